@@ -86,6 +86,22 @@ enum class RuleMutant : uint8_t {
     PromotedByState,       // a promoted message reaches those that sleep when it is applied
     NotesNotLoaded,        // the gateway's notes are lost in a snapshot
     AssociationNotLoaded,  // a snapshot loses who keeps a DTLS association
+    ExactlyOnceInParts,    // an owner sends QoS 2 and wills to parts
+    PartRefusalIgnored,    // an owner acknowledges what a part has not taken
+    StalledPartsRefuse,    // the backlog goes to the home while all members are away
+    PartOnlyForwards,      // a part does not commit the messages of clean members
+    PartKeepsLeaver,       // a part does not check its own shard's subscriptions
+    PartTakesOldMember,    // a part takes a member whose subscription has changed since
+    PartEndsWithMembers,   // a part without members drops its backlog
+    PartIdIgnored,         // the part of an ended group serves the next one of that name
+    PartNotLoaded,         // a snapshot loses which group a part belongs to
+    UnmadePartListed,      // the route lists a part before its shard has the group's ID
+    HomePickBeyondWindow,  // the home and the part together overfill a member's window
+    HomeGetsNoRoom,        // a part with a backlog starves the home
+    RoomAlwaysReported,    // the home hears of every acknowledgement
+    HashSpreadsWithBacklog,  // parts overtake the backlog of a hash strategy
+    LaggingPartKept,         // a slow member's backlog waits although others are idle
+    BacklogAlwaysReturned,   // the home takes a backlog that nobody consumes
 };
 
 #ifdef QUORATE_MUTANTS

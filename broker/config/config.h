@@ -330,6 +330,7 @@ enum class SharedHandover : uint8_t { SessionEnd, Disconnect };
 struct SharedConfig {
     SharedStrategy strategy = SharedStrategy::RoundRobin;
     SharedHandover handover = SharedHandover::SessionEnd;
+    uint32_t spread_rate = 500;
 };
 
 struct JwtConfig {

@@ -348,6 +348,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
     CHOICE(shared.handover, kHandoverNames, Restart,
            "When a member's unacknowledged QoS 1 messages are redelivered to another member: when "
            "its session ends, or as soon as it disconnects."),
+    OPTION(shared.spread_rate, 0, kCountMax, Restart,
+           "Messages a second above which a shared group in a cluster is spread over the shards of "
+           "its members, so that more nodes carry more. 0: this node spreads no group, and sends "
+           "all messages of a spread group to the group's own shard."),
 
     OPTION(sparkplug.aware, 0, 0, Restart,
            "Act as a Sparkplug 3.0 aware broker: retain the latest NBIRTH and DBIRTH of each edge "

@@ -326,6 +326,7 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     shard.shared_handover_on_disconnect = config.shared.handover == SharedHandover::Disconnect;
     options.shared_member_window = config.mqtt.max_inflight;
     options.shared_strategy = strategy(config.shared.strategy);
+    options.shared_spread_rate = config.shared.spread_rate;
     options.seed = system_seed();
     return options;
 }

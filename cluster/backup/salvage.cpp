@@ -147,6 +147,10 @@ Status Salvage::repair_shard(ShardId shard) {
     if (Status loaded = machine.load(*group.state, {}, {}); !loaded.ok()) return loaded;
     ShardState& state = machine.shard();
     note_age(group, state);
+    for (const std::string& name : state.groups()) {
+        const ShardState::GroupQueue part = state.group_queue(name);
+        if (part.role == GroupRole::Part) report_.queued += part.messages;  // the repair moves them
+    }
     if (Status repaired = reconciler_.repair(shard, state, *group.state); !repaired.ok())
         return repaired;
     const ShardCounts counts = state.counts();

@@ -23,6 +23,15 @@ std::set<MemberKey> durable_members(const std::vector<GroupMember>& members) {
     return out;
 }
 
+Status apply_own(ShardState& state, const CommandBody& body, storage::StateBatch& batch) {
+    CommandHeader header;
+    header.lane = {kImporter, 0, LaneClass::Leader};
+    std::string command;
+    encode_command(command, header, body);
+    Actions actions;
+    return state.apply(state.now(), command, batch, actions);
+}
+
 // By commands, so that the group's own route follows.
 Status replace_members(ShardState& state, const std::string& group,
                        const std::vector<GroupMember>& members, storage::StateBatch& batch) {
@@ -43,14 +52,24 @@ Status replace_members(ShardState& state, const std::string& group,
         changes.push_back({filter, member, qos, false, serial});
     changes.push_back({filter, stand_in, mqtt::QoS::AtMostOnce, true, latest});
 
-    CommandHeader header;
-    header.lane = {kImporter, 0, LaneClass::Leader};
     for (const Route& change : changes) {
-        std::string command;
-        encode_command(command, header, change);
-        Actions actions;
-        if (Status applied = state.apply(state.now(), command, batch, actions); !applied.ok())
-            return applied;
+        if (Status applied = apply_own(state, change, batch); !applied.ok()) return applied;
+    }
+    return {};
+}
+
+// A part and its home may disagree on whether the other exists. So all parts return their backlog
+// and end, and the homes make new ones.
+Status dissolve_parts(ShardState& state, storage::StateBatch& batch) {
+    for (const std::string& group : state.groups()) {
+        const GroupRole role = state.group_queue(group).role;
+        Status status;
+        if (role == GroupRole::Home) status = apply_own(state, SpreadGroup{group}, batch);
+        if (role == GroupRole::Part)
+            status = apply_own(state, ReturnBacklog{group, UINT32_MAX}, batch);
+        if (role == GroupRole::Part && status.ok())
+            status = apply_own(state, SetPart{group}, batch);
+        if (!status.ok()) return status;
     }
     return {};
 }
@@ -59,7 +78,7 @@ Status replace_members(ShardState& state, const std::string& group,
 
 Status ShardReconciler::survey(const ShardState& state, const storage::StateStore& store) {
     state.for_each_kept_route([this](const WantedRoute& each) {
-        if (each.member == SessionId()) return;
+        if (each.member == SessionId() || each.part) return;
         const Route& route = each.route;
         members_[each.shard][std::string(*shared_group_of(route.filter))].push_back(
             {route.destination, route.best_qos, route.serial});
@@ -86,6 +105,9 @@ Status ShardReconciler::survey(const ShardState& state, const storage::StateStor
 
 Status ShardReconciler::repair(ShardId shard, ShardState& state, storage::StateStore& store) {
     storage::StateBatch batch;
+    for (const auto& [target, highest] : received_[shard])
+        state.skip_outbox_numbers(target, highest);
+    if (Status dissolved = dissolve_parts(state, batch); !dissolved.ok()) return dissolved;
     Members members = std::move(members_[shard]);
     for (const std::string& group : state.groups())
         members.try_emplace(group);
@@ -93,15 +115,14 @@ Status ShardReconciler::repair(ShardId shard, ShardState& state, storage::StateS
         if (Status replaced = replace_members(state, group, durable, batch); !replaced.ok())
             return replaced;
     }
-    for (const auto& [target, highest] : received_[shard])
-        state.skip_outbox_numbers(target, highest);
     state.for_each_kept_route([this](const WantedRoute& each) {
         if (each.member != SessionId()) return;
         const Route& route = each.route;
         const GroupId at =
             each.at == WantedRoute::At::Shard ? group_of(each.shard) : kWildcardsGroup;
-        routes_[at].emplace_back(route.filter, RouteEntry{route.destination, route.best_qos,
-                                                          route.serial, route.selector});
+        routes_[at].emplace_back(route.filter,
+                                 RouteEntry{route.destination, route.best_qos, route.serial,
+                                            route.selector, route.parts});
     });
     state.end_entry(batch);
     return store.write(batch);

@@ -249,6 +249,10 @@ struct SharedAck {
 };
 
 // A durable member of a shared group came back, or went away without leaving the group.
+//
+// With Feature::SpreadGroups, `member` may be a Shard, which speaks for itself. A part tells
+// the home that it lags (`connected`) or has stalled, with its backlog as `room`, or without `room`
+// that it keeps up. The home asks a part to return `room` messages.
 struct SharedPresence {
     ShardId shard;      // of the group
     std::string group;  // "name/filter"
@@ -358,6 +362,9 @@ struct GroupPublish {
     SharedBytes message;  // flat
     std::optional<OutboxSource> source;
     bool to_outbox = false;  // straight from an outbox: `source` is answered by HandOverDone
+    // Its owner has chosen this shard among a group's parts, which takes it up to this load. It is
+    // answered as group_parts.h says. Needs Feature::SpreadGroups.
+    std::optional<PartLoad> for_part{};
 };
 
 // An entry of a shard's outbox on its way to the worker that takes it over.

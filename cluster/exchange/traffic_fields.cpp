@@ -148,7 +148,8 @@ void write_field(RecordWriter& out, const GroupPublish& publish) {
     out.u64(publish.ticket);
     out.text(publish.message.text());
     write_optional(out, publish.source);
-    write_flag(out, publish.to_outbox);
+    const unsigned kind = publish.for_part ? 2 + static_cast<unsigned>(*publish.for_part) : 0;
+    out.u8(static_cast<uint8_t>(publish.to_outbox ? 1 : kind));
 }
 void read_field(RecordReader& in, GroupPublish& publish) {
     publish.group.shard = in.id<ShardId>();
@@ -156,7 +157,10 @@ void read_field(RecordReader& in, GroupPublish& publish) {
     publish.ticket = in.u64();
     publish.message = read_message(in);
     if (read_flag(in)) publish.source = OutboxSource::read(in);
-    publish.to_outbox = read_flag(in);
+    const uint8_t kind = in.u8();
+    publish.to_outbox = kind == 1;
+    if (kind >= 2) publish.for_part = static_cast<PartLoad>(kind - 2);
+    if (publish.for_part && (publish.for_part >= PartLoad::Closed || publish.source)) in.fail();
     // An outbox waits for an answer under the source's number.
     if (publish.to_outbox && !publish.source) in.fail();
 }

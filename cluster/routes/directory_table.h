@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/topics/group_parts.h"
 #include "cluster/topics/selector.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/filter_tree.h"
@@ -34,8 +35,9 @@ struct ShardRoute {
 };
 
 struct GroupRoute {
-    ShardId shard;      // holds the group's state
-    std::string group;  // "name/filter"
+    ShardId shard;       // holds the group's state
+    std::string group;   // "name/filter"
+    GroupParts parts{};  // of a spread group: where else its messages may go
     bool operator==(const GroupRoute&) const = default;
 };
 

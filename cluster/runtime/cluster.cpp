@@ -148,7 +148,9 @@ void Cluster::Impl::make_threads() {
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes->others(), options.may_publish_will ? &options.may_publish_will : nullptr, &log,
             options.host.metrics, options.node.feature_level, budgets.get(),
-            options.rewrite_will ? &options.rewrite_will : nullptr, &kClock}));
+            options.rewrite_will ? &options.rewrite_will : nullptr, &kClock,
+            options.shared_spread_rate != 0 ? std::optional(options.shared_strategy)
+                                            : std::nullopt}));
         enforcers.push_back(
             std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
     }
@@ -163,6 +165,7 @@ Status Cluster::Impl::make_groups() {
     router_of(kWildcardsGroup).add_runner(kWildcardsGroup, *wildcards);
     SharedLeaderOptions shared;
     shared.strategy = options.shared_strategy;
+    shared.spread_rate = options.shared_spread_rate;
     shared.member_window = options.shared_member_window;
     shared.waiting_max = options.shard.group_messages_max;
     for (uint32_t s = 0; s < options.layout.shards; ++s) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/topics/group_parts.h"
+
 namespace quorate::cluster {
 
 SharedDispatcher::Member* SharedDispatcher::find(const Destination& member) {
@@ -66,7 +68,7 @@ std::optional<mqtt::QoS> SharedDispatcher::granted(const Destination& member) co
 }
 
 SharedDispatcher::Rank SharedDispatcher::rank(const Member& member, const SharedMessage& message) {
-    if (member.connected) return Rank::Connected;
+    if (member.connected) return member.busy ? Rank::Busy : Rank::Connected;
     const bool downgraded =
         message.qos != mqtt::QoS::AtMostOnce && member.member.qos == mqtt::QoS::AtMostOnce;
     return downgraded ? Rank::Loses : Rank::Keeps;
@@ -90,7 +92,24 @@ std::optional<std::size_t> SharedDispatcher::from(std::size_t start,
     return best;
 }
 
+std::optional<std::size_t> SharedDispatcher::preferred_in_part(const SharedMessage& message) {
+    const auto count =
+        static_cast<uint64_t>(std::ranges::count(members_, message.part, &Member::part));
+    if (count == 0) return std::nullopt;
+    uint64_t turn = strategy_ == SharedStrategy::Random ? random_.next() : part_turn_++;
+    // Other bits than those that have chosen the part.
+    if (const auto hash = hash_of(strategy_, message))
+        turn = (*hash * 0x9E3779B97F4A7C15ULL) >> 32U;
+    std::size_t at = 0;
+    for (uint64_t skip = turn % count; members_[at].part != message.part || skip-- > 0;)
+        ++at;
+    return at;
+}
+
 std::size_t SharedDispatcher::preferred(const SharedMessage& message) {
+    if (message.part && strategy_ != SharedStrategy::Sticky) {
+        if (const auto at = preferred_in_part(message)) return *at;
+    }
     switch (strategy_) {
         case SharedStrategy::RoundRobin:
             return next_;
@@ -174,6 +193,36 @@ bool SharedDispatcher::hears(const Destination& member, Term term) {
     if (found == nullptr || term < found->term) return false;
     found->term = term;
     return true;
+}
+
+void SharedDispatcher::assign_parts(const ShardLayout& layout) {
+    for (Member& each : members_) {
+        if (!each.part) each.part = part_of(each.member.member, layout);
+    }
+}
+
+SharedDispatcher::PartStatus SharedDispatcher::status_of(ShardId part) const {
+    PartStatus status;
+    for (const Member& each : members_) {
+        if (each.part != part) continue;
+        status = {true, status.any_connected || each.connected, takes(each, {})};
+        if (status.any_takes) break;
+    }
+    return status;
+}
+
+void SharedDispatcher::set_busy(const std::function<bool(ShardId)>& busy) {
+    for (Member& each : members_)
+        each.busy = each.part && busy(*each.part);
+}
+
+uint64_t SharedDispatcher::idle_room() const {
+    uint64_t room = 0;
+    for (const Member& each : members_) {
+        if (each.busy || !takes(each, {})) continue;
+        room += by_room(each) ? each.room - each.in_transit : static_cast<uint64_t>(each.credit);
+    }
+    return room;
 }
 
 bool SharedDispatcher::any_takes() const {

@@ -30,7 +30,16 @@ struct SharedMessage {
     mqtt::QoS qos = mqtt::QoS::AtLeastOnce;
     uint64_t now_ms = 0;
     uint64_t bytes = 0;
+    std::optional<ShardId> part{};  // of a spread group: its members are preferred
 };
+
+// What a hash strategy keeps together; nothing for the others.
+[[nodiscard]] inline std::optional<uint64_t> hash_of(SharedStrategy strategy,
+                                                     const SharedMessage& message) {
+    if (strategy == SharedStrategy::HashClientId) return message.publisher;
+    if (strategy == SharedStrategy::HashTopic) return message.topic_hash;
+    return std::nullopt;
+}
 
 class SharedDispatcher {
   public:
@@ -77,6 +86,21 @@ class SharedDispatcher {
     void unpick(const Destination& member, uint64_t bytes = 0);
 
     [[nodiscard]] std::size_t members() const { return members_.size(); }
+    [[nodiscard]] SharedStrategy strategy() const { return strategy_; }
+
+    // Of a spread group.
+    // After set_members().
+    void assign_parts(const ShardLayout& layout);
+    struct PartStatus {
+        bool any = false;
+        bool any_connected = false;
+        bool any_takes = false;
+    };
+    [[nodiscard]] PartStatus status_of(ShardId part) const;
+    // Members of busy parts get a message only if no other connected member takes it.
+    void set_busy(const std::function<bool(ShardId)>& busy);
+    // How many messages the members of the other parts take now.
+    [[nodiscard]] uint64_t idle_room() const;
 
   private:
     struct Member {
@@ -89,9 +113,11 @@ class SharedDispatcher {
         uint32_t in_transit = 0;  // picked, and not yet in its queue
         uint64_t progress_at_ms = 0;
         Term term{};
+        std::optional<ShardId> part{};
+        bool busy = false;
     };
     // How well a member can take a message, best first.
-    enum class Rank : uint8_t { Connected, Keeps, Loses };
+    enum class Rank : uint8_t { Connected, Busy, Keeps, Loses };
     [[nodiscard]] static Rank rank(const Member& member, const SharedMessage& message);
     [[nodiscard]] bool by_room(const Member& member) const {
         return bounded_ && member.member.durable();
@@ -103,12 +129,15 @@ class SharedDispatcher {
     [[nodiscard]] std::optional<std::size_t> from(std::size_t start,
                                                   const SharedMessage& message) const;
     [[nodiscard]] std::size_t preferred(const SharedMessage& message);
+    // Nothing: the message's part has no member here.
+    [[nodiscard]] std::optional<std::size_t> preferred_in_part(const SharedMessage& message);
 
     SharedStrategy strategy_;
     Random random_;
     std::vector<Member> members_;
     bool bounded_ = false;
     std::size_t next_ = 0;                 // of round robin
+    uint64_t part_turn_ = 0;               // the same among the members of a part
     std::optional<Destination> favoured_;  // of sticky
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/mutants.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
@@ -13,7 +14,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 1;
-constexpr uint8_t kHasWindow = 0x80;  // in a member's QoS
+constexpr uint8_t kSpreadVersion = 2;  // of a spread group's record
 
 std::string group_key(std::string_view name) {
     return std::string(StateKey(Family::Group).last_text(name).view());
@@ -24,17 +25,17 @@ StateKey message_key(uint64_t group, MessageNumber number) {
 }
 
 void write_group(RecordWriter& out, const SharedGroup& group) {
-    out.u8(kVersion);
+    out.u8(group.is_spread() ? kSpreadVersion : kVersion);
     out.u64(group.id);
     out.id(group.next);
     out.id(group.purge_at);
     out.u32(static_cast<uint32_t>(group.members.size()));
-    for (const GroupMember& member : group.members) {
-        member.member.write(out);
-        out.u8(static_cast<uint8_t>(static_cast<unsigned>(member.qos) |
-                                    (member.window != 0 ? kHasWindow : 0U)));
-        out.id(member.serial);
-        if (member.window != 0) out.u16(member.window);
+    for (const GroupMember& member : group.members)
+        member.write(out);
+    if (group.is_spread()) {
+        out.u64(group.home_id);
+        out.id(group.spread_serial);
+        group.parts.write(out);
     }
     if (group.cap != 0) out.u32(group.cap);
 }
@@ -86,6 +87,24 @@ SharedGroup& SharedGroups::get(std::string_view name) {
     return group;
 }
 
+void SharedGroups::spread(SharedGroup& group, RouteSerial serial) {
+    if (!group.is_spread()) {
+        spread_messages_ += group.messages.size();
+        spread_bytes_ += group.bytes;
+    }
+    group.spread_serial = serial;
+    mark(group);
+}
+
+void SharedGroups::count(SharedGroup& group, const GroupMessage& message, bool added) {
+    const auto change = [added](uint64_t& sum, uint64_t by) { sum = added ? sum + by : sum - by; };
+    change(group.bytes, message.bytes);
+    change(messages_, 1);
+    if (!group.is_spread()) return;
+    change(spread_bytes_, message.bytes);
+    change(spread_messages_, 1);
+}
+
 bool SharedGroups::change_member(SharedGroup& group, const GroupMember& member, bool remove) {
     const auto at = std::ranges::find(group.members, member.member, &GroupMember::member);
     if (at == group.members.end()) {
@@ -128,8 +147,7 @@ MessageNumber SharedGroups::push(SharedGroup& group, const GroupMessage& message
                                  storage::StateBatch& batch) {
     const MessageNumber number = group.next;
     ++group.next;
-    group.bytes += message.bytes;
-    ++messages_;
+    count(group, message, true);
     group.messages.emplace_hint(group.messages.end(), number, message);
     mark(group);
     batch.put_new_with(message_key(group.id, number).view(),
@@ -142,8 +160,7 @@ std::optional<GroupMessage> SharedGroups::take(SharedGroup& group, MessageNumber
     const auto found = group.messages.find(number);
     if (found == group.messages.end()) return std::nullopt;
     const GroupMessage message = found->second;
-    group.bytes -= message.bytes;
-    --messages_;
+    count(group, message, false);
     group.messages.erase(found);
     batch.remove(message_key(group.id, number).view());
     return message;
@@ -194,18 +211,16 @@ Status SharedGroups::load_group(std::string_view key, std::string_view value) {
     group.next = in.id<MessageNumber>();
     group.purge_at = in.id<ClusterTime>();
     const uint32_t members = in.u32();
-    bool sane = version == kVersion && !key.empty();
-    for (uint32_t i = 0; i < members && !in.failed(); ++i) {
-        GroupMember member;
-        member.member = Destination::read(in);
-        const uint8_t flags = in.u8();
-        const auto qos = static_cast<uint8_t>(flags & ~kHasWindow);
-        member.qos = static_cast<mqtt::QoS>(qos);
-        member.serial = in.id<RouteSerial>();
-        if (flags != qos) member.window = in.u16();
-        sane = sane && qos <= 2 && (flags == qos || member.window != 0);
-        group.members.push_back(member);
+    for (uint32_t i = 0; i < members && !in.failed(); ++i)
+        group.members.push_back(GroupMember::read(in));
+    if (version == kSpreadVersion) {
+        group.home_id = in.u64();
+        group.spread_serial = in.id<RouteSerial>();
+        group.parts = GroupParts::read(in);
     }
+    bool sane = version == (group.is_spread() ? kSpreadVersion : kVersion) && !key.empty() &&
+                (!group.is_part() || group.spread_serial == RouteSerial());
+    if (group.is_part() && mutated(RuleMutant::PartNotLoaded)) group.home_id = UINT64_MAX;
     if (!in.failed() && !in.rest().empty()) {
         group.cap = in.u32();
         sane = sane && group.cap != 0;
@@ -239,8 +254,7 @@ Status SharedGroups::load_message(std::string_view key, std::string_view value,
         !bodies.restore_reference(message.body)) {
         return corrupt_record("shared group message", key);
     }
-    group->bytes += message.bytes;
-    ++messages_;
+    count(*group, message, true);
     group->messages.emplace(number, message);
     return {};
 }

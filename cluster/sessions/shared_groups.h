@@ -5,6 +5,8 @@
 // takes one out (into the shard's outbox), at whatever place it stands. The leader decides
 // which messages of a group without a durable member are committed.
 //
+// The part of a spread group is held like a group of that name, with some of its members.
+//
 // Thread: the shard's worker. Owner: ShardState. Errors: load answers Corrupt with the key.
 // Spec: MQTT 5 §4.8.2; rules, "Shared groups".
 #pragma once
@@ -19,6 +21,7 @@
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/topics/destination.h"
+#include "cluster/topics/group_parts.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 
@@ -41,7 +44,13 @@ struct SharedGroup {
     ClusterTime purge_at;
     uint32_t cap = 0;  // above a node's budget it holds no more messages than this; 0: none
     bool dirty = false;
+    // Of a home: parts that are made from this serial on are its own. 0: it is not spread.
+    RouteSerial spread_serial{};
+    GroupParts parts{};    // of a home: what its route is to list
+    uint64_t home_id = 0;  // of a part: the group's `id` at its home
 
+    [[nodiscard]] bool is_part() const { return home_id != 0; }
+    [[nodiscard]] bool is_spread() const { return is_part() || spread_serial != RouteSerial(); }
     [[nodiscard]] bool any_durable() const;
     [[nodiscard]] const GroupMember* find(const Destination& member) const;
 };
@@ -53,6 +62,8 @@ class SharedGroups {
     [[nodiscard]] SharedGroup* find(uint64_t id);
     // An existing group or a new one.
     SharedGroup& get(std::string_view name);
+
+    void spread(SharedGroup& group, RouteSerial serial);
 
     // Adds, updates or removes a member; an older serial changes nothing. True: it changed.
     bool change_member(SharedGroup& group, const GroupMember& member, bool remove);
@@ -78,6 +89,9 @@ class SharedGroups {
     }
     // In the queues of all groups.
     [[nodiscard]] uint64_t messages() const { return messages_; }
+    // In those of spread groups.
+    [[nodiscard]] uint64_t spread_messages() const { return spread_messages_; }
+    [[nodiscard]] uint64_t spread_bytes() const { return spread_bytes_; }
     [[nodiscard]] uint64_t next_id() const { return next_id_; }
     void set_next_id(uint64_t id) { next_id_ = id; }
     [[nodiscard]] uint64_t digest() const;
@@ -89,11 +103,15 @@ class SharedGroups {
                                       MessageStore& bodies);
 
   private:
+    void count(SharedGroup& group, const GroupMessage& message, bool added);
+
     std::map<std::string, SharedGroup, std::less<>> groups_;
     std::map<uint64_t, SharedGroup*> by_id_;
     std::vector<std::string> dirty_;
     uint64_t next_id_ = 1;
     uint64_t messages_ = 0;
+    uint64_t spread_messages_ = 0;
+    uint64_t spread_bytes_ = 0;
 };
 
 }  // namespace quorate::cluster

@@ -138,6 +138,21 @@ OwedRoute SubscriptionIndex::set_shared(const RouteKey& key, bool present, mqtt:
     return route;
 }
 
+void SubscriptionIndex::renew_shared(const RouteKey& key, storage::StateBatch& batch) {
+    OwedRoute& route = shared_[key];
+    route.present = true;
+    owe(key, route, batch);
+}
+
+std::vector<RouteKey> SubscriptionIndex::parts(const std::string& filter) const {
+    std::vector<RouteKey> keys;
+    for (auto at = shared_.lower_bound(RouteKey::of_part(filter, ShardId()));
+         at != shared_.end() && at->first.filter == filter; ++at) {
+        keys.push_back(at->first);
+    }
+    return keys;
+}
+
 const OwedRoute* SubscriptionIndex::find(const RouteKey& key) const {
     if (is_shared(key.filter)) {
         const auto found = shared_.find(key);

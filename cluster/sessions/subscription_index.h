@@ -36,11 +36,20 @@ class StateStore;
 namespace quorate::cluster {
 
 // Which route: a filter's (member 0, group false), a member's of a shared group ("$share/..." and
-// the session), or a group's own ("$share/...", member 0).
+// the session), or a group's own ("$share/...", member 0). The part of a spread group is owed like
+// a route, under a number that no session has.
 struct RouteKey {
+    static constexpr uint64_t kPartBit = uint64_t{1} << 63U;
+
     std::string filter;
     SessionId member;
     auto operator<=>(const RouteKey&) const = default;
+
+    [[nodiscard]] static RouteKey of_part(std::string filter, ShardId shard) {
+        return {std::move(filter), SessionId(kPartBit | shard.value())};
+    }
+    [[nodiscard]] bool is_part() const { return (member.value() & kPartBit) != 0; }
+    [[nodiscard]] ShardId part() const { return ShardId(static_cast<uint32_t>(member.value())); }
 };
 
 struct OwedRoute {
@@ -75,6 +84,10 @@ class SubscriptionIndex {
     // A member's or a group's route ("$share/..."): present with this QoS, or to be removed.
     OwedRoute set_shared(const RouteKey& key, bool present, mqtt::QoS best_qos,
                          storage::StateBatch& batch);
+    // Makes such a route present, and owed again because what it carries has changed.
+    void renew_shared(const RouteKey& key, storage::StateBatch& batch);
+    // Of the group with this "$share/..." filter.
+    [[nodiscard]] std::vector<RouteKey> parts(const std::string& filter) const;
     [[nodiscard]] OwedRoute route(const RouteKey& key) const;
     // made never falls; a route that is removed and made is forgotten. False: unknown or not newer.
     bool made(const RouteKey& key, RouteSerial serial, storage::StateBatch& batch);

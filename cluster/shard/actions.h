@@ -130,8 +130,9 @@ struct ReplayResult {
 
 struct EnqueueGroupResult {
     bool queued = false;
-    bool repeat = false;   // taken before. Neither: the group keeps nothing of it
-    MessageNumber number;  // in the group's queue; 0 when it went to the member that was named
+    bool repeat = false;     // taken before. Neither: the group keeps nothing of it
+    MessageNumber number;    // in the group's queue; 0 when it went to the member that was named
+    bool delivered = false;  // it is in that member's queue; only a leader's own commands say so
 };
 
 struct AckResult {
@@ -264,7 +265,8 @@ struct Actions {
     std::vector<std::string> group_messages;  // groups with something to pick; may repeat
     std::vector<LimitAction> limited;
     std::vector<LongQueue> long_queues;
-    std::vector<SessionId> member_room;        // members whose shared entries changed; may repeat
+    std::vector<SessionId> member_room;  // members whose shared entries changed; may repeat
+    std::vector<SessionId> home_picks;   // members of parts, once for each message from the home
     std::vector<OutboxTarget> outbox_targets;  // those that `outbox_ready` is about; may repeat
     uint32_t acknowledged = 0;                 // messages that subscribers have settled
     bool routes_wanted = false;                // wanted_routes() has more than before

@@ -43,6 +43,9 @@ enum class Kind : uint8_t {
     SetClock = 28,
     KeepDeadLetter = 29,
     TakeDeadLetters = 30,
+    SpreadGroup = 31,
+    SetPart = 32,
+    ReturnBacklog = 33,
 };
 
 template <typename Enum>
@@ -148,7 +151,8 @@ void write(RecordWriter& out, const Enqueue& body) {
 void write(RecordWriter& out, const EnqueueGroup& body) {
     out.text(body.group);
     out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.drop_oldest ? 2U : 0U) |
-                                (body.member ? 4U : 0U) | (body.always ? 8U : 0U)));
+                                (body.member ? 4U : 0U) | (body.always ? 8U : 0U) |
+                                (body.for_part ? 16U : 0U)));
     if (body.source) body.source->write(out);
     if (body.member) body.member->write(out);
     out.text(body.message);
@@ -205,7 +209,9 @@ void write(RecordWriter& out, const OutboxReturn& body) {
 constexpr unsigned kRouteRemoves = 1;
 constexpr unsigned kRouteHasWindow = 2;
 constexpr unsigned kRouteHasSelector = 4;
-constexpr unsigned kRouteFlags = kRouteRemoves | kRouteHasWindow | kRouteHasSelector;
+constexpr unsigned kRouteHasParts = 8;
+constexpr unsigned kRouteFlags =
+    kRouteRemoves | kRouteHasWindow | kRouteHasSelector | kRouteHasParts;
 
 void write(RecordWriter& out, const Route& body) {
     out.text(body.filter);
@@ -213,10 +219,12 @@ void write(RecordWriter& out, const Route& body) {
     out.u8(static_cast<uint8_t>(body.best_qos));
     out.u8(static_cast<uint8_t>((body.remove ? kRouteRemoves : 0U) |
                                 (body.window != 0 ? kRouteHasWindow : 0U) |
-                                (body.selector.takes_all() ? 0U : kRouteHasSelector)));
+                                (body.selector.takes_all() ? 0U : kRouteHasSelector) |
+                                (body.parts.empty() ? 0U : kRouteHasParts)));
     out.id(body.serial);
     if (body.window != 0) out.u16(body.window);
     if (!body.selector.takes_all()) body.selector.write(out);
+    if (!body.parts.empty()) body.parts.write(out);
 }
 
 void write(RecordWriter& out, const Made& body) {
@@ -310,6 +318,24 @@ void write(RecordWriter& out, const GroupPick& body) {
     out.text(body.group);
     out.id(body.number);
     body.member.write(out);
+    if (body.retain) write_flag(out, true);
+}
+
+void write(RecordWriter& out, const SpreadGroup& body) {
+    out.text(body.group);
+}
+
+void write(RecordWriter& out, const SetPart& body) {
+    out.text(body.group);
+    out.u64(body.id);
+    out.u32(static_cast<uint32_t>(body.members.size()));
+    for (const GroupMember& member : body.members)
+        member.write(out);
+}
+
+void write(RecordWriter& out, const ReturnBacklog& body) {
+    out.text(body.group);
+    out.u32(body.messages);
 }
 
 void write(RecordWriter& out, const Replay& body) {
@@ -439,7 +465,8 @@ EnqueueGroup read_enqueue_group(RecordReader& in) {
     EnqueueGroup body;
     body.group = in.text();
     const uint8_t flags = in.u8();
-    if (flags > 15) in.fail();
+    if (flags > 31) in.fail();
+    body.for_part = (flags & 16U) != 0;
     body.always = (flags & 8U) != 0;
     if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
     body.drop_oldest = (flags & 2U) != 0;
@@ -520,6 +547,10 @@ Route read_route(RecordReader& in) {
         body.selector = Selector::read(in);
         if (body.destination.kind != DestinationKind::Shard) in.fail();
     }
+    if ((flags & kRouteHasParts) != 0) {
+        body.parts = GroupParts::read(in);
+        if (body.parts.empty() || body.destination.kind != DestinationKind::Group) in.fail();
+    }
     return body;
 }
 
@@ -545,6 +576,22 @@ GroupPick read_group_pick(RecordReader& in) {
     body.group = in.text();
     body.number = in.id<MessageNumber>();
     body.member = Destination::read(in);
+    if (in.failed() || in.rest().empty()) return body;
+    body.retain = read_flag(in);
+    if (!body.retain) in.fail();
+    return body;
+}
+
+SetPart read_set_part(RecordReader& in) {
+    SetPart body;
+    body.group = in.text();
+    body.id = in.u64();
+    const uint32_t count = read_count(in, 20);
+    body.members.reserve(count);
+    for (uint32_t i = 0; i < count && !in.failed(); ++i) {
+        const DestinationKind kind = body.members.emplace_back(GroupMember::read(in)).member.kind;
+        if (kind != DestinationKind::Session && kind != DestinationKind::Connection) in.fail();
+    }
     return body;
 }
 
@@ -685,6 +732,12 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return SetClock{MessageClock::read(in)};
         case Kind::SetWill:
             return SetWill{in.id<SessionId>(), in.id<Epoch>(), in.text()};
+        case Kind::SpreadGroup:
+            return SpreadGroup{in.text()};
+        case Kind::SetPart:
+            return read_set_part(in);
+        case Kind::ReturnBacklog:
+            return ReturnBacklog{in.text(), in.u32()};
     }
     in.fail();
     return Void{};
@@ -775,7 +828,8 @@ const char* command_name(const CommandBody& body) {
         "outbox-return", "replay",           "purge-queue",
         "set-limits",    "trim-queue",       "evict",
         "cap-queue",     "register-topic",   "set-will",
-        "set-clock",     "keep-dead-letter", "take-dead-letters"};
+        "set-clock",     "keep-dead-letter", "take-dead-letters",
+        "spread-group",  "set-part",         "return-backlog"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

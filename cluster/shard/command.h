@@ -23,6 +23,7 @@
 #include "cluster/shard/message_clock.h"
 #include "cluster/shard/shard_limits.h"
 #include "cluster/topics/destination.h"
+#include "cluster/topics/group_parts.h"
 #include "cluster/topics/replay.h"
 #include "cluster/topics/selector.h"
 #include "proto/base/ids.h"
@@ -168,6 +169,9 @@ struct EnqueueGroup {
     std::optional<Destination> member{};
     // Queued also if the group has no durable member. Needs Feature::StoredGroups.
     bool always = false;
+    // Its owner has another place for it, so a full queue counts no refusal. Needs
+    // Feature::SpreadGroups.
+    bool for_part = false;
 };
 
 enum class AckKind : uint8_t {
@@ -244,6 +248,7 @@ struct Route {
     RouteSerial serial;   // of the destination's changes: a smaller one changes nothing
     uint16_t window = 0;  // of a Connection; other than 0 it needs Feature::StoredGroups
     Selector selector{};  // of a Shard; other than all topics it needs Feature::RouteSelectors
+    GroupParts parts{};   // of a Group; any need Feature::SpreadGroups
 };
 
 struct MadeRoute {
@@ -282,6 +287,7 @@ struct GroupPick {
     std::string_view group;
     MessageNumber number;  // in the group's queue
     Destination member;    // Session or Connection
+    bool retain = false;   // the message's flag; set in spread groups only
 };
 
 // A page of retained messages for a session that has subscribed. Taken from the first on, as many
@@ -395,11 +401,32 @@ struct TakeDeadLetters {
     std::vector<uint64_t> numbers{};  // and of those only these; empty: all
 };
 
+// The next three need Feature::SpreadGroups.
+
+// By the leader of a group's home. Applied again, it renews all parts.
+struct SpreadGroup {
+    std::string_view group;
+};
+
+// From a group's home, as a route is sent: the members that this shard serves.
+struct SetPart {
+    std::string_view group;
+    uint64_t id = 0;  // of the group at its home; 0: it has ended. Another one drops the backlog
+    std::vector<GroupMember> members{};
+};
+
+// By the leader of a part: its oldest messages go to the home, through the outbox.
+struct ReturnBacklog {
+    std::string_view group;
+    uint32_t messages = 0;
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
-                 RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters>;
+                 RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
+                 SetPart, ReturnBacklog>;
 
 struct Command {
     CommandHeader header;

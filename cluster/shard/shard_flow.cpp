@@ -133,7 +133,8 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
     return shrinking || queue.span() < span_max(limits) || refuse(QueueLimit::Messages);
 }
 
-bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, bool may_drop) {
+bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, const EnqueueGroup& body) {
+    const bool may_drop = body.drop_oldest;
     const QueueLimits limits = limits_of(group);
     if (group.cap != 0 && group.messages.size() <= group.cap / 2) {
         group.cap = 0;
@@ -145,7 +146,7 @@ bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, bool may_dr
                         group.bytes > 0 ? group.bytes + bytes : 0);
     };
     const auto limit = full();
-    if (!limit) return true;
+    if (!limit || body.for_part) return !limit;
     uint32_t dropped = 0;
     for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped)
         bodies_.release(groups_.take(group, group.messages.begin()->first, *batch_)->body);
@@ -357,7 +358,10 @@ ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
     if (found == nullptr) return {0, 0, impl_->limits_of(SharedGroup{}), 0};
     const MessageNumber last =
         found->messages.empty() ? MessageNumber() : found->messages.rbegin()->first;
-    return {found->messages.size(), found->bytes, impl_->limits_of(*found), found->cap, last};
+    const MessageNumber first =
+        found->messages.empty() ? MessageNumber() : found->messages.begin()->first;
+    return {found->messages.size(), found->bytes, impl_->limits_of(*found), found->cap, last, first,
+            Impl::role_of(*found)};
 }
 
 QueueUsage ShardState::usage() const {
@@ -372,6 +376,9 @@ QueueUsage ShardState::usage() const {
     // Sessions that share a body each count all of it.
     used.connected_disk = std::min(used.disk, impl.connected_bytes_);
     used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes;
+    used.spread_disk = impl.groups_.spread_bytes();
+    used.spread_index = impl.groups_.spread_messages() *
+                        (QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes);
     used.retained = impl.retained_.bytes();
     used.cache = impl.tail_.bytes() + impl.bodies_.cache_bytes();
     return used;

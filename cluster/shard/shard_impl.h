@@ -106,6 +106,14 @@ class ShardState::Impl {
     // In shard_dead_letters.cpp.
     [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
 
+    // In shard_parts.cpp.
+    [[nodiscard]] bool has_part(const SharedGroup& group, ShardId shard) const;
+    [[nodiscard]] SetPart wanted_part(const RouteKey& key, const OwedRoute& owed) const;
+    [[nodiscard]] static GroupRole role_of(const SharedGroup& group) {
+        if (group.is_part()) return GroupRole::Part;
+        return group.is_spread() ? GroupRole::Home : GroupRole::Whole;
+    }
+
   private:
     // One session that an Enqueue reaches; its subscription ids are ids_[first_id, +id_count).
     struct Delivery {
@@ -183,6 +191,9 @@ class ShardState::Impl {
     void on(const SetClock& body);
     void on(const KeepDeadLetter& body);
     void on(const TakeDeadLetters& body);
+    void on(const SpreadGroup& body);
+    void on(const SetPart& body);
+    void on(const ReturnBacklog& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -269,7 +280,8 @@ class ShardState::Impl {
     void match(const Incoming& incoming, EnqueueResult& result);
     void match_session(const Incoming& incoming, std::size_t from, std::size_t to,
                        EnqueueResult& result);
-    void restrict_to(const Incoming& incoming, const Restriction& only, bool from_group);
+    void restrict_to(const Incoming& incoming, const Restriction& only,
+                     const OutboxStream* picked_by);
     void deliver(const Incoming& incoming, EnqueueResult& result);
     void live_copy(const Incoming& incoming, const Delivery& delivery, EnqueueResult& result);
     void push(const Incoming& incoming, const Delivery& delivery, BodyId body,
@@ -292,7 +304,7 @@ class ShardState::Impl {
     [[nodiscard]] uint64_t span_max(const QueueLimits& limits) const;
     // False: the message is not to be queued, which is counted.
     [[nodiscard]] bool make_room(Session& session, uint64_t bytes, EnqueueResult& result);
-    [[nodiscard]] bool make_room(SharedGroup& group, uint64_t bytes, bool may_drop);
+    [[nodiscard]] bool make_room(SharedGroup& group, uint64_t bytes, const EnqueueGroup& body);
     // False when nothing below `before` may be dropped.
     [[nodiscard]] bool drop_oldest(Session& session, QueueLimit limit,
                                    MessageNumber before = MessageNumber(UINT64_MAX));
@@ -327,6 +339,27 @@ class ShardState::Impl {
     void return_to_queue(const OutboxEntry& entry);
     void drop_group_messages(SharedGroup& group);
     void purge_group(SharedGroup& group);
+
+    // In shard_parts.cpp.
+    struct LocalMember {
+        Session* session = nullptr;
+        Subscription subscription;
+    };
+    // Its members have changed. The next three do nothing for a group that is not spread.
+    void owe_part(const SharedGroup& group, ShardId shard);
+    void list_parts(SharedGroup& group);
+    void end_parts(const SharedGroup& group);
+    [[nodiscard]] bool is_current(const std::string& filter, const GroupMember& member) const;
+    void leave_part(const Session& session, std::string_view filter);
+    // Nothing: messages reach the member through the outbox.
+    [[nodiscard]] std::optional<LocalMember> local_member(const SharedGroup& group,
+                                                          const Destination& member);
+    [[nodiscard]] static bool has_window(const Session& session);
+    // Takes over the reference to the body.
+    void queue_picked(const LocalMember& member, const GroupMessage& message, bool retain);
+    // Of a message that the home has picked for the session. True: the part has queued it.
+    [[nodiscard]] bool wait_in_part(const Session& session, std::string_view filter,
+                                    const Incoming& incoming);
 
     // Load.
     [[nodiscard]] Status load_header(const storage::StateStore& store);

@@ -58,7 +58,7 @@ void ShardState::Impl::on(const Enqueue& body) {
     if (body.only) {
         const bool from_group =
             body.source && body.source->stream.target.kind == OutboxTargetKind::Session;
-        restrict_to(incoming, *body.only, from_group);
+        restrict_to(incoming, *body.only, from_group ? &body.source->stream : nullptr);
     } else {
         match(incoming, result);
     }
@@ -119,7 +119,8 @@ void ShardState::Impl::match_session(const Incoming& incoming, std::size_t from,
 }
 
 void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& only,
-                                   bool from_group) {
+                                   const OutboxStream* picked_by) {
+    const bool from_group = picked_by != nullptr;
     for (const SessionId id : only.sessions) {
         Session* session = sessions_.find(id);
         const Subscription* subscription = nullptr;
@@ -145,6 +146,10 @@ void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& 
             continue;
         }
         if (from_group) note_member_room(*session);
+        if (from_group && picked_by->source != identity_.shard &&
+            wait_in_part(*session, only.filter, incoming)) {
+            continue;
+        }
         Delivery delivery;
         delivery.session = session;
         delivery.qos = std::min(subscription->qos, incoming.view.qos);

@@ -183,8 +183,8 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     const uint64_t bytes = body.message.size();
     // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
     const bool needs_room = !returned && !(body.source && repeats_.taken(*body.source, place));
-    if (needs_room && !make_room(*group, bytes, body.drop_oldest)) {
-        ++counters_.group_full;
+    if (needs_room && !make_room(*group, bytes, body)) {
+        if (!body.for_part) ++counters_.group_full;
         answer(AnswerCode::LimitExceeded, result);
         return;
     }
@@ -197,8 +197,12 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     result.queued = true;
     const GroupMessage message{bodies_.add(body.message, *batch_), static_cast<uint32_t>(bytes),
                                expiry_of(view->message_expiry_s), static_cast<uint8_t>(view->qos)};
-    if (body.member && group->find(*body.member) != nullptr &&
-        outbox_.takes_pick(*body.member, bytes)) {
+    const bool picked = body.member && group->find(*body.member) != nullptr;
+    const auto local = picked ? local_member(*group, *body.member) : std::nullopt;
+    if (local && has_window(*local->session)) {
+        result.delivered = true;
+        queue_picked(*local, message, view->retain);
+    } else if (picked && !local && outbox_.takes_pick(*body.member, bytes)) {
         put_picked(*group, message, *body.member);
     } else {
         result.number = group->next;
@@ -256,6 +260,13 @@ void ShardState::Impl::on(const GroupPick& body) {
         answer(AnswerCode::NotFound);
         return;
     }
+    if (const auto local = local_member(*group, body.member)) {
+        if (!has_window(*local->session)) return answer(AnswerCode::NotFound);
+        queue_picked(*local, *groups_.take(*group, body.number, *batch_), body.retain);
+        EnqueueGroupResult result;
+        result.delivered = true;
+        return answer(AnswerCode::Applied, result);
+    }
     if (!outbox_.takes_pick(body.member, group->messages.at(body.number).bytes)) {
         answer(AnswerCode::LimitExceeded);
         return;
@@ -298,6 +309,14 @@ void ShardState::Impl::on(const OutboxReturn& body) {
 
 void ShardState::Impl::return_to_queue(const OutboxEntry& entry) {
     SharedGroup* group = groups_.find(entry.group);
+    // A salvage dissolves parts, while their group lives on.
+    if (group == nullptr && options_.level12 &&
+        shard_of_group(entry.group, identity_.layout) != identity_.shard) {
+        OutboxEntry back = entry;
+        back.member = {};
+        back.granted.reset();
+        return return_to_group(share_filter_of(entry.group), std::move(back));
+    }
     if (group == nullptr) {
         ++counters_.session_ended;
         bodies_.release(entry.body);

@@ -364,8 +364,9 @@ std::vector<Incarnation> ShardState::attached_incarnations() const {
 
 namespace {
 
-WantedRoute wanted_route(const ShardState::Identity& self, const RouteKey& key,
-                         const OwedRoute& owed) {
+template <typename State>
+WantedRoute wanted_route(const State& state, const RouteKey& key, const OwedRoute& owed) {
+    const ShardState::Identity& self = state.identity_;
     WantedRoute wanted;
     wanted.member = key.member;
     wanted.made_filter = key.filter;
@@ -375,6 +376,11 @@ WantedRoute wanted_route(const ShardState::Identity& self, const RouteKey& key,
     wanted.route.serial = owed.wanted;
     wanted.route.selector = owed.selector;
     const auto group = shared_group_of(key.filter);
+    if (group && key.is_part()) {
+        wanted.shard = key.part();
+        wanted.part = state.wanted_part(key, owed);
+        return wanted;
+    }
     if (group && key.member.value() != 0) {
         wanted.shard = shard_of_group(*group, self.layout);
         wanted.route.destination = Destination::to_session(self.shard, key.member);
@@ -383,6 +389,8 @@ WantedRoute wanted_route(const ShardState::Identity& self, const RouteKey& key,
     wanted.route.destination = Destination::to_shard(self.shard);
     if (group) {
         wanted.route.destination = Destination::to_group(self.shard, *group);
+        if (const SharedGroup* found = state.groups_.find(*group))
+            wanted.route.parts = found->parts;
         wanted.route.filter.remove_prefix(key.filter.size() - filter_of_group(*group).size());
     }
     const auto owner = shard_of_filter(wanted.route.filter, self.layout);
@@ -397,7 +405,7 @@ std::vector<WantedRoute> ShardState::wanted_routes(RouteSerial after, uint32_t m
     std::vector<WantedRoute> out;
     impl_->subscriptions_.owed(after, [&](const RouteKey& key, const OwedRoute& owed) {
         if (out.size() == max) return false;
-        out.push_back(wanted_route(impl_->identity_, key, owed));
+        out.push_back(wanted_route(*impl_, key, owed));
         return true;
     });
     return out;
@@ -405,7 +413,7 @@ std::vector<WantedRoute> ShardState::wanted_routes(RouteSerial after, uint32_t m
 
 void ShardState::for_each_kept_route(const std::function<void(const WantedRoute&)>& visit) const {
     impl_->subscriptions_.present([&](const RouteKey& key, const OwedRoute& route) {
-        visit(wanted_route(impl_->identity_, key, route));
+        visit(wanted_route(*impl_, key, route));
     });
 }
 
@@ -512,6 +520,8 @@ std::optional<ShardState::GroupView> ShardState::group(std::string_view name) co
     view.next = group->next;
     view.first = group->messages.empty() ? group->next : group->messages.begin()->first;
     view.queued = group->messages.size();
+    view.role = Impl::role_of(*group);
+    view.parts = group->parts;
     return view;
 }
 

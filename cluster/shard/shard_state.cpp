@@ -33,6 +33,7 @@ void Actions::clear() {
     limited.clear();
     long_queues.clear();
     member_room.clear();
+    home_picks.clear();
     outbox_targets.clear();
     acknowledged = 0;
     routes_wanted = outbox_ready = work_left = topics_changed = retained_changed = false;
@@ -510,7 +511,11 @@ ShardCounts ShardState::Impl::counts() const {
     counts.routes = routes_.size();
     counts.retained = retained_.size();
     counts.retained_bytes = retained_.bytes();
-    counts.groups = groups_.all().size();
+    for (const auto& [name, group] : groups_.all()) {
+        ++(group.is_part() ? counts.group_parts : counts.groups);
+        if (group.is_spread() && !group.is_part()) ++counts.spread_groups;
+    }
+    counts.group_messages = groups_.messages();
     counts.outbox = outbox_.size();
     counts.outbox_bytes = outbox_.bytes();
     counts.lanes = producers_.lanes();

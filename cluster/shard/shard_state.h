@@ -104,7 +104,10 @@ struct ShardCounts {
     uint64_t routes = 0;
     uint64_t retained = 0;
     uint64_t retained_bytes = 0;
-    uint64_t groups = 0;
+    uint64_t groups = 0;          // whose home is here
+    uint64_t spread_groups = 0;   // of those
+    uint64_t group_parts = 0;     // of groups whose home is elsewhere
+    uint64_t group_messages = 0;  // in the queues of both
     uint64_t outbox = 0;
     uint64_t outbox_bytes = 0;
     uint64_t lanes = 0;
@@ -126,6 +129,8 @@ struct QueueUsage {
     uint64_t index = 0;
     uint64_t connected_disk = 0;  // the part of connected sessions
     uint64_t connected_index = 0;
+    uint64_t spread_disk = 0;  // the part of spread groups
+    uint64_t spread_index = 0;
     uint64_t cache = 0;     // messages that are kept in memory as well
     uint64_t retained = 0;  // bytes of retained messages, which are in no budget
     bool operator==(const QueueUsage&) const = default;
@@ -254,7 +259,11 @@ struct WantedRoute {
     Route route;
     std::string_view made_filter;  // this and the next are what MadeRoute names
     SessionId member;
+    std::optional<SetPart> part{};  // is sent instead of `route`
 };
+
+// What a shard holds of a shared group.
+enum class GroupRole : uint8_t { Whole, Home, Part };
 
 struct OutboxEntryView {
     OutboxSource source;                 // high and unfinished as of now
@@ -440,17 +449,24 @@ class ShardState {
         MessageNumber first;
         MessageNumber next;
         uint64_t queued = 0;
+        GroupRole role = GroupRole::Whole;
+        GroupParts parts{};  // of a Home, as its route lists them
     };
     struct GroupQueue {
         uint64_t messages = 0;
         uint64_t bytes = 0;
         QueueLimits limits;
-        uint32_t cap = 0;      // see CapQueue
-        MessageNumber last{};  // the newest that is queued; 0: none
+        uint32_t cap = 0;       // see CapQueue
+        MessageNumber last{};   // the newest that is queued; 0: none
+        MessageNumber first{};  // the oldest
+        GroupRole role = GroupRole::Whole;
     };
     [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
+    // Parts too.
     [[nodiscard]] std::vector<std::string> groups() const;
+    // At a group's home: whether that shard's part belongs to this group, and to no earlier one.
+    [[nodiscard]] bool has_part(std::string_view group, ShardId shard) const;
     // Whether the group's queue has had it, also when nothing of the group is left.
     [[nodiscard]] bool group_had(std::string_view group, const OutboxSource& source) const;
     Status read_group(

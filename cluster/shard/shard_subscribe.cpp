@@ -14,10 +14,6 @@ namespace quorate::cluster {
 
 namespace {
 
-std::string share_filter_of(std::string_view group) {
-    return std::string("$share/").append(group);
-}
-
 // A free number for a shared subscription; 0 when the session has as many as there are numbers.
 uint16_t take_share_number(DurableState& durable, std::string_view filter) {
     for (const auto& [number, name] : durable.shares) {
@@ -217,6 +213,7 @@ void ShardState::Impl::on(const Unsubscribe& body) {
 
 void ShardState::Impl::remove_from_index(Session& session, std::string_view filter,
                                          const Subscription& subscription) {
+    if (subscription.share != 0) leave_part(session, filter);
     const OwedRoute route = subscription.share != 0
                                 ? subscriptions_.set_shared({std::string(filter), session.id},
                                                             false, mqtt::QoS::AtMostOnce, *batch_)
@@ -352,6 +349,10 @@ void ShardState::Impl::on(const Made& body) {
     for (const MadeRoute& made : body.routes) {
         const RouteKey key{std::string(made.filter), made.member};
         if (!subscriptions_.made(key, made.serial, *batch_)) continue;
+        if (key.is_part()) {
+            if (SharedGroup* group = groups_.find(*shared_group_of(key.filter))) list_parts(*group);
+            continue;
+        }
         actions_->made.push_back({key.filter, key.member, made.serial});
         // The group's leader takes a new member for connected; one that has left since was unknown
         // to it when it did.
@@ -378,8 +379,8 @@ void ShardState::Impl::on(const Route& body) {
         change_member(body);
         return;
     }
-    const RouteChange change{body.filter, body.destination, body.best_qos,
-                             body.remove, body.serial,      body.selector};
+    const RouteChange change{body.filter, body.destination, body.best_qos, body.remove,
+                             body.serial, body.selector,    body.parts};
     if (routes_.change(change)) {
         actions_->topics_changed = true;
         if (body.remove) {
@@ -394,10 +395,14 @@ void ShardState::Impl::on(const Route& body) {
 void ShardState::Impl::change_member(const Route& body) {
     const std::string_view name = *shared_group_of(body.filter);
     const bool known = groups_.find(name) != nullptr;
+    if (known && groups_.find(name)->is_part()) return answer(AnswerCode::Malformed);
     if (known || !body.remove) {
         SharedGroup& group = groups_.get(name);
         const GroupMember member{body.destination, body.best_qos, body.serial, body.window};
-        if (groups_.change_member(group, member, body.remove)) group_changed(group);
+        if (groups_.change_member(group, member, body.remove)) {
+            owe_part(group, part_of(body.destination, identity_.layout));
+            group_changed(group);
+        }
     }
     // A member counts once the group's own route is made; leaving waits for nothing.
     const OwedRoute route = subscriptions_.route({share_filter_of(name), SessionId()});
@@ -406,15 +411,23 @@ void ShardState::Impl::change_member(const Route& body) {
 
 // The group's own route follows its members; without members it ends and its messages die.
 void ShardState::Impl::group_changed(SharedGroup& group) {
+    // A part keeps its backlog until the home asks for it, or says that the group has ended.
+    if (group.is_part()) {
+        if (group.members.empty() && mutated(RuleMutant::PartEndsWithMembers))
+            drop_group_messages(group);
+        return actions_->group_messages.push_back(group.name);
+    }
     const auto best = SharedGroups::best_qos(group);
     const OwedRoute route =
         subscriptions_.set_shared({share_filter_of(group.name), SessionId()}, best.has_value(),
                                   best.value_or(mqtt::QoS::AtMostOnce), *batch_);
     if (route.wait_for().value() != 0) actions_->routes_wanted = true;
     if (best) {
+        list_parts(group);
         if (!group.messages.empty()) actions_->group_messages.push_back(group.name);
         return;
     }
+    end_parts(group);
     drop_group_messages(group);
     groups_.erase(group, *batch_);
 }

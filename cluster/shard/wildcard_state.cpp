@@ -63,8 +63,8 @@ AnswerCode WildcardState::route(const Route& body, storage::StateBatch& batch, A
     if (kind == DestinationKind::Node && producers_.down(body.destination.node)) {
         return AnswerCode::Fenced;
     }
-    const RouteChange change{body.filter, body.destination, body.best_qos,
-                             body.remove, body.serial,      body.selector};
+    const RouteChange change{body.filter, body.destination, body.best_qos, body.remove,
+                             body.serial, body.selector,    body.parts};
     if (!routes_.change(change)) return AnswerCode::Applied;
     actions.topics_changed = true;
     if (body.remove) {

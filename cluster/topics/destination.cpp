@@ -8,6 +8,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::string_view kShare = "$share/";
+constexpr uint8_t kHasWindow = 0x80;  // in a member's QoS
 
 // The first `levels` levels of a topic, or all of it when it has no more.
 std::string_view first_levels(std::string_view topic, uint32_t levels) {
@@ -122,6 +123,25 @@ Destination Destination::read(RecordReader& in) {
     }
 }
 
+void GroupMember::write(RecordWriter& out) const {
+    member.write(out);
+    out.u8(static_cast<uint8_t>(static_cast<unsigned>(qos) | (window != 0 ? kHasWindow : 0U)));
+    out.id(serial);
+    if (window != 0) out.u16(window);
+}
+
+GroupMember GroupMember::read(RecordReader& in) {
+    GroupMember out;
+    out.member = Destination::read(in);
+    const uint8_t flags = in.u8();
+    const auto level = static_cast<uint8_t>(flags & ~kHasWindow);
+    out.qos = static_cast<mqtt::QoS>(level);
+    out.serial = in.id<RouteSerial>();
+    if (flags != level) out.window = in.u16();
+    if (level > 2 || (flags != level && out.window == 0)) in.fail();
+    return out;
+}
+
 ShardId shard_of_topic(std::string_view topic, const ShardLayout& layout) {
     if (layout.topic_hash_levels != 0) topic = first_levels(topic, layout.topic_hash_levels);
     return shard_of(topic, layout.shards);
@@ -144,6 +164,10 @@ ShardId shard_of_group(std::string_view group, const ShardLayout& layout) {
 std::optional<std::string_view> shared_group_of(std::string_view filter) {
     if (!filter.starts_with(kShare)) return std::nullopt;
     return filter.substr(kShare.size());
+}
+
+std::string share_filter_of(std::string_view group) {
+    return std::string(kShare).append(group);
 }
 
 std::string_view filter_of_group(std::string_view group) {

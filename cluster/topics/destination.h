@@ -55,6 +55,9 @@ struct GroupMember {
     uint16_t window = 0;  // of a connection; 0: it has not told it
 
     [[nodiscard]] bool durable() const { return member.kind == DestinationKind::Session; }
+
+    void write(RecordWriter& out) const;
+    [[nodiscard]] static GroupMember read(RecordReader& in);
 };
 
 void write_connection(RecordWriter& out, const ConnectionRef& connection);
@@ -76,6 +79,7 @@ struct ShardLayout {
 
 // "$share/name/filter" -> "name/filter"; none when it is not a shared subscription.
 [[nodiscard]] std::optional<std::string_view> shared_group_of(std::string_view filter);
+[[nodiscard]] std::string share_filter_of(std::string_view group);
 // "name/filter" -> "filter".
 [[nodiscard]] std::string_view filter_of_group(std::string_view group);
 

@@ -43,8 +43,8 @@ Status load_route(std::string_view key, std::string_view value, RouteTable& tabl
         entry.serial.value() == 0) {
         return corrupt_record("route", key);
     }
-    if (!table.change(
-            {filter, entry.destination, entry.best_qos, false, entry.serial, entry.selector})) {
+    if (!table.change({filter, entry.destination, entry.best_qos, false, entry.serial,
+                       entry.selector, entry.parts})) {
         return corrupt_record("route", key);
     }
     return {};

@@ -11,6 +11,7 @@ namespace {
 
 // Optional fields end an entry, behind a byte that says which. Without any, that byte is left out.
 constexpr unsigned kEntryHasSelector = 1;
+constexpr unsigned kEntryHasParts = 2;
 
 }  // namespace
 
@@ -18,9 +19,11 @@ void RouteEntry::write(RecordWriter& out) const {
     destination.write(out);
     out.u8(static_cast<uint8_t>(best_qos));
     out.id(serial);
-    const unsigned fields = selector.takes_all() ? 0U : kEntryHasSelector;
+    const unsigned fields =
+        (selector.takes_all() ? 0U : kEntryHasSelector) | (parts.empty() ? 0U : kEntryHasParts);
     if (fields != 0) out.u8(static_cast<uint8_t>(fields));
     if ((fields & kEntryHasSelector) != 0) selector.write(out);
+    if ((fields & kEntryHasParts) != 0) parts.write(out);
 }
 
 RouteEntry RouteEntry::read(RecordReader& in) {
@@ -32,10 +35,14 @@ RouteEntry RouteEntry::read(RecordReader& in) {
     entry.serial = in.id<RouteSerial>();
     if (in.finished()) return entry;
     const unsigned fields = in.u8();
-    if (fields == 0 || fields > kEntryHasSelector) in.fail();
+    if (fields == 0 || fields > (kEntryHasSelector | kEntryHasParts)) in.fail();
     if ((fields & kEntryHasSelector) != 0) {
         entry.selector = Selector::read(in);
         if (entry.destination.kind != DestinationKind::Shard) in.fail();
+    }
+    if ((fields & kEntryHasParts) != 0) {
+        entry.parts = GroupParts::read(in);
+        if (entry.parts.empty() || entry.destination.kind != DestinationKind::Group) in.fail();
     }
     return entry;
 }

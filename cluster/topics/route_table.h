@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "cluster/topics/destination.h"
+#include "cluster/topics/group_parts.h"
 #include "cluster/topics/selector.h"
 #include "proto/base/compact_vector.h"
 #include "proto/base/ids.h"
@@ -29,6 +30,7 @@ struct RouteEntry {
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
     RouteSerial serial;   // of the destination's changes; an older change never beats a newer one
     Selector selector{};  // of a Shard
+    GroupParts parts{};   // of a Group
 
     // As in its record, and in digests.
     void write(RecordWriter& out) const;
@@ -42,8 +44,11 @@ struct RouteChange {
     bool remove = false;
     RouteSerial serial;
     Selector selector{};
+    GroupParts parts{};
 
-    [[nodiscard]] RouteEntry entry() const { return {destination, best_qos, serial, selector}; }
+    [[nodiscard]] RouteEntry entry() const {
+        return {destination, best_qos, serial, selector, parts};
+    }
 };
 
 class RouteTable {

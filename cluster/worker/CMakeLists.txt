@@ -5,6 +5,7 @@ quorate_library(quorate_worker
             leader/outbox_watch.cpp leader/route_driver.cpp leader/session_feed.cpp
             leader/outbox_driver.cpp leader/shard_look.cpp leader/shard_runner.cpp
             leader/shared_flights.cpp leader/shared_leader.cpp leader/user_tally.cpp
+            leader/part_balancer.cpp leader/spread_leader.cpp publish/part_chooser.cpp
             leader/wildcards_runner.cpp publish/copy_desk.cpp publish/live_relay.cpp
             publish/node_routes.cpp publish/owner.cpp publish/sequencer.cpp publish/stream_desk.cpp
             publish/transfer_drain.cpp leadership_rounds.cpp retained_replayer.cpp

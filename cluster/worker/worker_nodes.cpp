@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/mutants.h"
 #include "cluster/stream/flat_run.h"
+#include "proto/base/hash.h"
 #include "proto/base/metrics.h"
 #include "proto/mqtt/topic.h"
 
@@ -14,6 +16,8 @@ namespace {
 // Loops refuse what a shard without a quorum does not answer in time, and come with more. Most of
 // its topics' gate stays free for publishes that do not go there.
 constexpr std::size_t kWaitingMax = OwnerGate::kOpenMax / 16;
+// After so many refusals by parts, a message goes to the group's home.
+constexpr uint32_t kPartRefusalsMax = 2;
 
 }  // namespace
 
@@ -26,6 +30,7 @@ WorkerNodes::WorkerNodes(WorkerServices& services, const RunnerTable& runners,
       copies_(*this, services.layout().shards),
       relay_(outbound_, owner_, others, services.layout()),
       drain_(outbound_, others),
+      parts_((uint64_t{others.self.value()} << 16U) | services.id().value()),
       places_(kFirstShardGroup + services.layout().shards) {
     const WorkerServices::Context& context = services.context();
     if (context.metrics != nullptr) owner_.watch(*context.log, context.metrics->make_shard());
@@ -186,10 +191,22 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
         groups_.erase(found);
         return true;
     }
-    Unanswered& sum = of_groups_[found->second.publish.group.shard];
-    --sum.publishes;
-    sum.bytes -= found->second.publish.message.size();
+    GroupSend sent = std::move(found->second);
     groups_.erase(found);
+    GroupRoute& to = sent.publish.group;
+    Unanswered& sum = of_groups_[to.shard];
+    --sum.publishes;
+    sum.bytes -= sent.publish.message.size();
+    if (std::exchange(sent.publish.for_part, std::nullopt)) {
+        parts_.answered(to.group, to.shard, load_of(taken.code), now());
+        of_owner.code = mqtt::ReasonCode::Success;
+        if (taken.receivers == 0 && !mutated(RuleMutant::PartRefusalIgnored)) {
+            to.shard = shard_of_group(to.group, services_.layout());
+            sent.publish.ticket = sent.ticket;
+            send_to_group(std::move(sent.publish), sent.refusals + 1);
+            return true;
+        }
+    }
     owner_.on_taken(of_owner);
     return true;
 }
@@ -279,20 +296,45 @@ void WorkerNodes::to_group(const GroupRoute& group, Ticket ticket, const SharedB
                            const OutboxSource* source) {
     GroupPublish publish{local_port(outbound_.self()), group, ticket, flat, std::nullopt};
     if (source != nullptr) publish.source = *source;
+    send_to_group(std::move(publish), 0);
+}
+
+// The next owner may choose another part, so only the home recognizes what comes again.
+void WorkerNodes::choose_part(GroupPublish& publish) {
+    const auto strategy = services_.context().part_strategy;
+    if (!strategy || *strategy == SharedStrategy::Sticky) return;
+    const auto message = mqtt::decode_message(publish.message.text());
+    ASSERT(message.has_value(), "a message of this process is well formed");
+    const bool once = publish.source || message->qos == mqtt::QoS::ExactlyOnce;
+    if (once && !mutated(RuleMutant::ExactlyOnceInParts)) return;
+    const uint64_t topic = *strategy == SharedStrategy::HashTopic ? hash64(message->topic) : 0;
+    const auto choice =
+        parts_.choose(publish.group, hash_of(*strategy, {message->publisher, topic}), now());
+    if (!choice || choice->shard.value() >= services_.layout().shards) return;
+    if (publish.ticket != 0 && !may_enqueue(choice->shard)) return;
+    publish.group.shard = choice->shard;
+    publish.for_part = choice->tolerated;
+    if (publish.ticket != 0) parts_.sent(publish.group.group, choice->shard, now());
+}
+
+void WorkerNodes::send_to_group(GroupPublish publish, uint32_t refusals) {
+    if (!publish.group.parts.empty() && refusals < kPartRefusalsMax) choose_part(publish);
     if (publish.ticket == 0) return relay_.to_group(publish);
-    const GroupPublish& sent = keep(publish);
+    const GroupPublish& sent = keep(publish, refusals);
     Unanswered& sum = of_groups_[publish.group.shard];
     ++sum.publishes;
     sum.bytes += publish.message.size();
     outbound_.leader(group_of(publish.group.shard)).groups.push_back(sent);
-    sent_to_leader(publish.group.shard);
+    // A witness is asked for while the item is distributed, and not when a part has refused it.
+    if (refusals == 0) sent_to_leader(publish.group.shard);
 }
 
 // Until it is answered, under a ticket of this worker.
-const GroupPublish& WorkerNodes::keep(const GroupPublish& publish) {
+const GroupPublish& WorkerNodes::keep(const GroupPublish& publish, uint32_t refusals) {
     const uint64_t ticket = kGroupTicketBit | next_ticket_++;
     GroupSend& kept = groups_[ticket];
     kept.ticket = publish.ticket;
+    kept.refusals = refusals;
     kept.publish = publish;
     kept.publish.ticket = ticket;
     return kept.publish;
@@ -463,6 +505,7 @@ void WorkerNodes::send_route(GroupId holder, const NodeRoutes::Change& change) {
 
 void WorkerNodes::announce() {
     next_announcement_ = now() + kAnnounceEvery;
+    parts_.forget_unused(now());
     if (led_.empty()) return;
     const std::string item = encode_announcement({led_.begin(), led_.end()});
     for (const auto& [node, peer] : peers_) {

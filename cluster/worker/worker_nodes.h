@@ -22,6 +22,7 @@
 #include "cluster/worker/publish/hand_over_order.h"
 #include "cluster/worker/publish/live_relay.h"
 #include "cluster/worker/publish/node_routes.h"
+#include "cluster/worker/publish/part_chooser.h"
 #include "cluster/worker/publish/stream_desk.h"
 #include "cluster/worker/publish/transfer_drain.h"
 #include "cluster/worker/worker_mode.h"
@@ -42,6 +43,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     struct GroupSend {
         Ticket ticket = 0;  // the owner's; 0: of pass_to_leader
         GroupPublish publish;
+        uint32_t refusals = 0;  // by parts
     };
     // What its shared groups were sent and have not answered.
     struct Unanswered {
@@ -63,6 +65,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
         rounds_.answer_confirmed(shard, what);
     }
     bool pass_to_leader(const GroupRoute& group, const SharedBytes& message) override;
+    void pass_to_home(const GroupPublish& publish) override { relay_.to_group(publish); }
 
     // WorkerMode
     void before_parcel() override;
@@ -148,7 +151,10 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     // Before the rest of the parcel, whose publishes and answers they confirm.
     void read_witnesses(const WorkerParcel& parcel);
     [[nodiscard]] bool table_holds() const;
-    const GroupPublish& keep(const GroupPublish& publish);
+    const GroupPublish& keep(const GroupPublish& publish, uint32_t refusals = 0);
+    // To the group's home, or to one of its parts.
+    void send_to_group(GroupPublish publish, uint32_t refusals);
+    void choose_part(GroupPublish& publish);
     void follow_leaders();
     void follow_peers();
     void announce();
@@ -161,6 +167,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     TransferDrain drain_;
     NodeRoutes routes_;
     HandOverOrder hand_over_order_;
+    PartChooser parts_;
     std::vector<HandOver> held_;  // bounded by the windows of the outboxes
     std::map<GroupId, Term> led_;
     uint64_t leader_changes_ = 0;         // as of the last look,

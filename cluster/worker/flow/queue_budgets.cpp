@@ -18,6 +18,8 @@ void QueueBudgets::change(const QueueUsage& before, const QueueUsage& now) {
     index_.fetch_add(now.index - before.index, kRelaxed);
     connected_disk_.fetch_add(now.connected_disk - before.connected_disk, kRelaxed);
     connected_index_.fetch_add(now.connected_index - before.connected_index, kRelaxed);
+    spread_disk_.fetch_add(now.spread_disk - before.spread_disk, kRelaxed);
+    spread_index_.fetch_add(now.spread_index - before.spread_index, kRelaxed);
     cache_.fetch_add(now.cache - before.cache, kRelaxed);
 }
 
@@ -34,6 +36,12 @@ std::optional<QueueBudget> QueueBudgets::exceeded() const {
 std::optional<QueueBudget> QueueBudgets::pressure() const {
     if (connected_index_.load(kRelaxed) >= limits_.index / 2) return QueueBudget::Index;
     if (connected_disk_.load(kRelaxed) >= limits_.disk / 2) return QueueBudget::Disk;
+    return std::nullopt;
+}
+
+std::optional<QueueBudget> QueueBudgets::spread_pressure() const {
+    if (spread_index_.load(kRelaxed) >= limits_.index / 2) return QueueBudget::Index;
+    if (spread_disk_.load(kRelaxed) >= limits_.disk / 2) return QueueBudget::Disk;
     return std::nullopt;
 }
 

@@ -35,6 +35,8 @@ class QueueBudgets {
     [[nodiscard]] std::optional<QueueBudget> exceeded() const;
     // The budget of which connected queues use half or more: they pace then.
     [[nodiscard]] std::optional<QueueBudget> pressure() const;
+    // The same for spread groups, whose parts are each small against a budget.
+    [[nodiscard]] std::optional<QueueBudget> spread_pressure() const;
     [[nodiscard]] bool caches_full() const { return cache_.load(kRelaxed) > limits_.cache; }
     void change_group_memory(uint64_t before, uint64_t now) {
         group_memory_.fetch_add(now - before, kRelaxed);
@@ -63,6 +65,8 @@ class QueueBudgets {
     std::atomic<uint64_t> index_{0};
     std::atomic<uint64_t> connected_disk_{0};
     std::atomic<uint64_t> connected_index_{0};
+    std::atomic<uint64_t> spread_disk_{0};
+    std::atomic<uint64_t> spread_index_{0};
     std::atomic<uint64_t> cache_{0};
     std::atomic<uint64_t> group_memory_{0};
     std::mutex mutex_;

@@ -74,8 +74,9 @@ bool QueueSupervisor::budget_pressure() const {
 }
 
 std::string_view QueueSupervisor::pacing_option(const QueuePacer& pacer) const {
-    const auto budget =
-        services_.budgets() != nullptr ? services_.budgets()->pressure() : std::nullopt;
+    const QueueBudgets* budgets = services_.budgets();
+    auto budget = budgets != nullptr ? budgets->pressure() : std::nullopt;
+    if (!budget && budgets != nullptr) budget = budgets->spread_pressure();
     if (pacer.cause() == QueuePacer::Cause::Budget && budget) return option_of(*budget);
     return option_of(pacer.cause() == QueuePacer::Cause::Bytes ? QueueLimit::Bytes
                                                                : QueueLimit::Messages);
@@ -134,7 +135,7 @@ uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample 
     auto found = groups_.find(group);
     if (found == groups_.end()) found = groups_.emplace(group, Watch{}).first;
     Watch& watch = found->second;
-    sample.budget_pressure = budget_pressure();
+    sample.budget_pressure = sample.budget_pressure || budget_pressure();
     if (const QueueBudgets* budgets = services_.budgets()) {
         constexpr uint64_t kEntry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
         sample.limit.messages = std::min(sample.limit.messages, budgets->limits().index / kEntry);

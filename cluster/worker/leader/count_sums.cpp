@@ -16,6 +16,9 @@ void add(ShardCounts& sum, const ShardCounts& part) {
     sum.retained += part.retained;
     sum.retained_bytes += part.retained_bytes;
     sum.groups += part.groups;
+    sum.spread_groups += part.spread_groups;
+    sum.group_parts += part.group_parts;
+    sum.group_messages += part.group_messages;
     sum.outbox += part.outbox;
     sum.outbox_bytes += part.outbox_bytes;
     sum.lanes += part.lanes;

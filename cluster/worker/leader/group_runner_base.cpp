@@ -217,7 +217,8 @@ DirectoryOp GroupRunnerBase::directory_op(std::string_view filter,
                 op.shards.push_back({route.destination.shard, route.best_qos, route.selector});
                 break;
             case DestinationKind::Group:
-                op.groups.push_back({route.destination.shard, route.destination.group});
+                op.groups.push_back(
+                    {route.destination.shard, route.destination.group, route.parts});
                 break;
             case DestinationKind::Node:
                 op.nodes.push_back(route.destination.node);

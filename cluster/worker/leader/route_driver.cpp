@@ -28,9 +28,10 @@ void RouteDriver::drive(const ShardState& state) {
             sent_[token] = {{std::string(route.made_filter), route.member}, serial};
             const GroupId target =
                 route.at == WantedRoute::At::Wildcards ? kWildcardsGroup : group_of(route.shard);
-            services_.lanes().submit(target, LaneClass::Control,
-                                     lane_token(LaneUser::Routes, shard_, token),
-                                     SourceFence{shard_, term_}, route.route);
+            services_.lanes().submit(
+                target, LaneClass::Control, lane_token(LaneUser::Routes, shard_, token),
+                SourceFence{shard_, term_},
+                route.part ? CommandBody(*route.part) : CommandBody(route.route));
             sent_up_to_ = serial;
         }
     }

@@ -173,20 +173,13 @@ void ShardRunner::applied(LogIndex) {
             feed_.touch(session);  // which drops its feed
         for (const LiveCopy& copy : actions_.live)
             send_live(copy);
-        std::vector<SessionId>& members = actions_.presence;
-        if (state_->limits().flow_control) {
-            members.insert(members.end(), actions_.member_room.begin(), actions_.member_room.end());
-            for (const RouteMade& made : actions_.made) {
-                if (made.member.value() != 0) members.push_back(made.member);
-            }
-            std::ranges::sort(members);
-            members.erase(std::unique(members.begin(), members.end()), members.end());
-        }
-        for (const SessionId session : members)
-            tell_presence(session);
+        for (const std::string& group : actions_.group_messages)
+            shared_.touch(group);
+        tell_members();
         for (const SessionEnded& ended : actions_.ended) {
             feed_.ended(ended.session);
             rooms_.forget(ended.session);
+            home_reports_.forget(ended.session);
             kept_qos0_.ended(ended.session);
             promotions_.ended(ended.session);
         }
@@ -196,8 +189,6 @@ void ShardRunner::applied(LogIndex) {
             shared_.outbox_moved();
             outbox_watch_.outbox_moved(*state_);
         }
-        for (const std::string& group : actions_.group_messages)
-            shared_.touch(group);
         if (actions_.work_left) {
             propose_own(Tick{});
             owe_node_downs();
@@ -419,6 +410,7 @@ void ShardRunner::end_leading() {
     routes_.stop();
     feed_.clear();
     rooms_ = {};
+    home_reports_ = {};
     kept_qos0_.clear();
     // Some may yet be committed; alone, all are.
     if (policy().lanes_resend) services_.exchange().count_lost(promotions_.clear());
@@ -538,7 +530,7 @@ void ShardRunner::want(const Want& want) {
     if (kept_qos0_.holds(want.session)) send_kept(want);
     const uint16_t window_before = feed_.window(want.session);
     feed_.want(want);
-    if (want.window != window_before) tell_presence(want.session);
+    if (want.window != window_before) tell_presence(want.session, false);
     const auto queue =
         supervisor_.watches(want.session) ? state_->queue_status(want.session) : std::nullopt;
     if (!queue || worker_ == nullptr) return;
@@ -633,23 +625,60 @@ void ShardRunner::presence(const SharedPresence& presence) {
     if (leading()) shared_.presence(presence, *state_);
 }
 
-void ShardRunner::tell_presence(SessionId id) {
+void ShardRunner::tell_members() {
+    std::vector<SessionId>& urgent = actions_.presence;
+    std::vector<SessionId>& members = actions_.member_room;
+    if (state_->limits().flow_control) {
+        for (const RouteMade& made : actions_.made) {
+            if (made.member.value() != 0) urgent.push_back(made.member);
+        }
+    }
+    for (const SessionId session : actions_.home_picks)
+        home_reports_.picked(session, group_->time().value());
+    members.insert(members.end(), urgent.begin(), urgent.end());
+    std::ranges::sort(urgent);
+    std::ranges::sort(members);
+    members.erase(std::unique(members.begin(), members.end()), members.end());
+    for (const SessionId session : members)
+        tell_presence(session, std::ranges::binary_search(urgent, session));
+}
+
+void ShardRunner::tell_presence(SessionId id, bool urgent) {
     const auto queue = state_->queue_status(id);
     const std::vector<std::string_view> filters = state_->shared_filters(id);
-    if (!queue || filters.empty()) return rooms_.forget(id);
+    if (!queue || filters.empty()) {
+        home_reports_.forget(id);
+        return rooms_.forget(id);
+    }
     const bool connected = queue->connection && !queue->evicted;
     std::optional<uint32_t> room;
+    uint64_t allowed = 0;
     if (services_.mode().has(Feature::FlowControl)) {
-        const uint64_t allowed = rooms_.allowed(*queue, feed_.window(id), group_->time());
+        allowed = rooms_.allowed(*queue, feed_.window(id), group_->time());
         room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
     }
+    std::optional<std::optional<uint32_t>> home_room;  // asked for once
     for (const std::string_view filter : filters) {
         const std::string_view group = *shared_group_of(filter);
-        const ShardId at = shard_of_group(group, services_.layout());
+        SharedPresence presence{shard_of_group(group, services_.layout()),
+                                std::string(group),
+                                Destination::to_session(shard_, id),
+                                connected,
+                                room,
+                                term()};
+        const ShardState::GroupQueue here = state_->group_queue(group);
+        // At once, since its picks have just arrived and are no longer counted as under way.
+        if (here.role != GroupRole::Whole) shared_.presence(presence, *state_);
+        if (here.role == GroupRole::Home) continue;
+        if (here.role == GroupRole::Part) {
+            const HomeReports::Sample sample{connected, allowed, queue->acknowledged, urgent};
+            if (!home_room) home_room = home_reports_.report(id, sample, group_->time().value());
+            if (!*home_room) continue;
+            if (here.messages > 0) presence.room = **home_room;
+        }
         services_.outbound()
-            .leader(group_of(at))
-            .presence.push_back({at, std::string(group), Destination::to_session(shard_, id),
-                                 connected, room, term()});
+            .leader(group_of(presence.shard))
+            .presence.push_back(std::move(presence));
     }
 }
 
@@ -701,7 +730,7 @@ void ShardRunner::open_gate() {
 
 void ShardRunner::schedule_flow() {
     if (flow_scheduled_ || worker_ == nullptr ||
-        !(supervisor_.active() || shared_.waits() || rooms_.waits()))
+        !(supervisor_.active() || shared_.waits() || rooms_.waits() || home_reports_.waits()))
         return;
     flow_scheduled_ =
         worker_
@@ -713,6 +742,8 @@ void ShardRunner::schedule_flow() {
                              supervisor_.tick(*state_, group_->time());
                              shared_.retry();
                              for (const SessionId member : rooms_.stalled(group_->time()))
+                                 tell_presence(member);
+                             for (const SessionId member : home_reports_.take_withheld())
                                  tell_presence(member);
                          })
             .ok();

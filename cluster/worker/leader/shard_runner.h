@@ -26,6 +26,7 @@
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "cluster/worker/leader/downtime_meter.h"
 #include "cluster/worker/leader/group_runner_base.h"
+#include "cluster/worker/leader/home_reports.h"
 #include "cluster/worker/leader/kept_qos0.h"
 #include "cluster/worker/leader/let_go_driver.h"
 #include "cluster/worker/leader/member_rooms.h"
@@ -147,7 +148,9 @@ class ShardRunner final : public GroupRunnerBase {
     void repeat_let_gos();
     void schedule_repeat();
     // Tells the leaders of a session's shared groups whether it is connected.
-    void tell_presence(SessionId session);
+    // Unless `urgent`, the homes of spread groups may hear it later.
+    void tell_presence(SessionId session, bool urgent = true);
+    void tell_members();
     void settle_expired();
     void schedule();
     void owe_node_downs();
@@ -166,6 +169,7 @@ class ShardRunner final : public GroupRunnerBase {
     OutboxDriver outbox_{shard_, services_, shared_};
     DowntimeMeter downtime_;
     MemberRooms rooms_;
+    HomeReports home_reports_;
     KeptQos0 kept_qos0_;
     PromotionBudget promotions_{options_.promoted_bytes_max};
     QueueSupervisor supervisor_;

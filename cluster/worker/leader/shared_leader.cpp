@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/mutants.h"
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "proto/base/assert.h"
@@ -31,8 +32,12 @@ bool is_returned(const GroupPublish& publish) {
 
 }  // namespace
 
-LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy)
-    : name(text), hash(hash64(text)), dispatcher(strategy, hash64(text)) {}
+LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy, ShardId shard,
+                               WorkerServices& services)
+    : name(text),
+      hash(hash64(text)),
+      dispatcher(strategy, hash64(text)),
+      spread(shard, services, name, dispatcher) {}
 
 void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
@@ -54,7 +59,7 @@ void SharedLeader::end() {
 SharedLeader::Group& SharedLeader::group(std::string_view name) {
     const auto found = groups_.find(name);
     if (found != groups_.end()) return *found->second;
-    auto made = std::make_unique<Group>(name, options_.strategy);
+    auto made = std::make_unique<Group>(name, options_.strategy, shard_, services_);
     Group& added = *groups_.emplace(std::string(name), std::move(made)).first->second;
     look_at(added);  // which forgets it if there is nothing to it
     return added;
@@ -88,6 +93,12 @@ void SharedLeader::presence(const SharedPresence& presence, const ShardState& st
     const auto found = groups_.find(presence.group);
     if (found == groups_.end()) return;
     if (!found->second->loaded) load(*found->second, state);
+    if (presence.member.kind == DestinationKind::Shard) {
+        Group& to = *found->second;
+        const uint32_t messages = to.spread.hear(presence, status_of(to, state));
+        if (messages > 0) propose_(ReturnBacklog{to.name, messages}, 0);
+        return look_at(to);
+    }
     if (presence.room && !found->second->dispatcher.hears(presence.member, presence.term)) return;
     found->second->dispatcher.set_connected(presence.member, presence.connected);
     if (presence.room) {
@@ -132,6 +143,7 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     group.any_acknowledges = std::ranges::any_of(
         members, [](const GroupMember& member) { return member.qos != mqtt::QoS::AtMostOnce; });
     group.dispatcher.set_members(members);
+    group.spread.load(view ? &*view : nullptr);
     if (state.limits().flow_control) group.dispatcher.bound_durable_members();
     forget_room(group);
     for (const GroupMember& member : members) {
@@ -143,6 +155,8 @@ void SharedLeader::load(Group& group, const ShardState& state) {
 }
 
 bool SharedLeader::stores(const Group& group, const ShardState& state) const {
+    if (mutated(RuleMutant::PartOnlyForwards) && group.spread.role() == GroupRole::Part)
+        return group.any_durable;
     return group.any_durable ||
            (services_.mode().policy.repeats && group.any_acknowledges && state.limits().level9);
 }
@@ -162,20 +176,61 @@ void SharedLeader::report_memory() {
 }
 
 std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::MessageView& message,
-                                                     ClusterTime now) {
+                                                     ClusterTime now, bool for_part) {
     const uint64_t topic =
         options_.strategy == SharedStrategy::HashTopic ? hash64(message.topic) : 0;
-    auto member = group.dispatcher.pick(
-        {message.publisher, topic, message.qos, now.value(), message.payload.size()});
+    SharedMessage shared{message.publisher, topic, message.qos, now.value(),
+                         message.payload.size()};
+    shared.part = group.spread.part_for(shared, for_part);
+    auto member = group.dispatcher.pick(shared);
     // A member has credit, so only time is missing.
     if (!member && group.dispatcher.any_takes()) waits_ = group.waits = true;
     return member;
 }
 
+SpreadLeader::Status SharedLeader::status_of(const Group& group, const ShardState& state) const {
+    return {state, group.picked, group.consumed, clock_().value()};
+}
+
+// A refusal needs no proof of leadership: the owner has another place for the message.
+bool SharedLeader::admit_to_part(Group& group, const GroupPublish& publish,
+                                 const ShardState& state) {
+    const PartLoad load = group.spread.observe(status_of(group, state));
+    if (publish.ticket != 0) {
+        if (load <= *publish.for_part) return true;
+        services_.mode().give(
+            std::pair(publish.from, TakenBatch::Taken{publish.ticket, 0, code_of(load)}));
+        return false;
+    }
+    const ShardId home = shard_of_group(group.name, services_.layout());
+    if (home == shard_ || group.dispatcher.any_connected()) return true;
+    services_.mode().pass_to_home({local_port(services_.outbound().self()),
+                                   {home, group.name},
+                                   0,
+                                   publish.message,
+                                   std::nullopt});
+    return false;
+}
+
+TakenBatch::Taken SharedLeader::taken_of(const GroupPublish& publish, uint32_t receivers,
+                                         mqtt::ReasonCode code, uint16_t hold_ms) const {
+    if (publish.for_part) {
+        const auto found = groups_.find(publish.group.group);
+        const bool open = receivers > 0 && found != groups_.end();
+        code = code_of(open ? found->second->spread.last_load(clock_().value()) : PartLoad::Closed);
+    }
+    return {publish.ticket, receivers, code, hold_ms};
+}
+
 void SharedLeader::publish(const GroupPublish& publish, const ShardState& state) {
     Group& to = group(publish.group.group);
     if (!to.loaded) load(to, state);
+    if (publish.for_part && !admit_to_part(to, publish, state)) return;
     const mqtt::MessageView message = view_of(publish.message);
+    if (!publish.source && message.qos != mqtt::QoS::ExactlyOnce &&
+        to.spread.spreads(options_.spread_rate, options_.spread_period_ms, status_of(to, state))) {
+        propose_(SpreadGroup{to.name}, 0);
+    }
     const bool once = message.qos == mqtt::QoS::ExactlyOnce && publish.source;
     if (once && state.group_had(to.name, *publish.source)) {
         answer(publish, 1, mqtt::ReasonCode::Success);
@@ -224,6 +279,9 @@ uint16_t SharedLeader::hold_of(const GroupPublish& publish, const ShardState& st
         sample.size = {queue.messages, queue.bytes};
         sample.limit = {queue.limits.messages_max, queue.limits.bytes_max};
     }
+    sample.budget_pressure = led.spread.role() != GroupRole::Whole &&
+                             services_.budgets() != nullptr &&
+                             services_.budgets()->spread_pressure();
     const bool is_short =
         sample.size.messages <= std::min(kShortMessages, sample.limit.messages / 4) &&
         sample.size.bytes <= sample.limit.bytes / 64;
@@ -242,6 +300,7 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
     body.message = publish.message.text();
     body.source = publish.source;
     body.always = !group.any_durable && state.limits().level9;
+    body.for_part = publish.for_part.has_value();
     body.drop_oldest =
         group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
     const auto ahead = ahead_.find(message.publisher);
@@ -250,7 +309,7 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
                      services_.mode().has(Feature::FewerCommands);
     // A returned message can arrive before the news that its member has left, and would go back.
     if (own && ahead == ahead_.end() && !is_returned(publish))
-        body.member = pick_early(group, message, state);
+        body.member = pick_early(group, message, state, body.for_part);
     if (!body.member) ++ahead_[message.publisher].messages;
     if (!own) {
         ++ahead_[message.publisher].in_lane;
@@ -270,12 +329,12 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
 }
 
 std::optional<Destination> SharedLeader::pick_early(Group& group, const mqtt::MessageView& message,
-                                                    const ShardState& state) {
+                                                    const ShardState& state, bool for_part) {
     if (group.outbox_full || !group.waiting.empty() || message.message_expiry_s == 0U ||
         state.group_queue(group.name).last > group.picked) {
         return std::nullopt;
     }
-    const auto member = pick_member(group, message, clock_());
+    const auto member = pick_member(group, message, clock_(), for_part);
     if (!member) return std::nullopt;
     return member->member;
 }
@@ -296,15 +355,15 @@ void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardS
 
 void SharedLeader::on_own_answer(const Answer& answer, const ShardState& state) {
     const auto asked = proposed_.extract(answer.token);
-    if (!asked) return on_pick(answer.token, answer.code);
+    const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
+    const bool delivered = result != nullptr && result->delivered;
+    if (!asked) return on_pick(answer.token, answer.code, delivered);
     if (const auto pick = picks_.extract(answer.token)) {
         Group& to = *pick.mapped().group;
-        const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
-        if (result != nullptr && result->queued && result->number == MessageNumber()) {
-            ++to.consumed;
-        } else {
-            to.dispatcher.unpick(pick.mapped().member);
-        }
+        const bool picked =
+            result != nullptr && result->queued && result->number == MessageNumber();
+        if (picked) ++to.consumed;
+        if (!picked || delivered) to.dispatcher.unpick(pick.mapped().member);
         --to.early_picks;
         look_at(to);
     } else {
@@ -339,7 +398,7 @@ void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
                                                                : mqtt::ReasonCode::Success;
     services_.mode().give(
-        std::pair(publish.from, TakenBatch::Taken{publish.ticket, taken ? 1U : 0U, code, hold_ms}));
+        std::pair(publish.from, taken_of(publish, taken ? 1U : 0U, code, hold_ms)));
 }
 
 // Nothing of it is in the log, and a later leader may know a durable member.
@@ -352,7 +411,7 @@ void SharedLeader::answer(const GroupPublish& publish, uint32_t receivers, mqtt:
         const OutboxSource& from = *publish.source;
         tell(HandOverDone{from.stream.source, from.stream.target, from.number, hold_ms});
     } else if (publish.ticket != 0) {
-        tell(std::pair(publish.from, TakenBatch::Taken{publish.ticket, receivers, code, hold_ms}));
+        tell(std::pair(publish.from, taken_of(publish, receivers, code, hold_ms)));
     }
 }
 
@@ -366,7 +425,10 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     }
     // Those that wait go first.
     WaitingShared held = waiting(publish.message, message);
-    const bool sent = (group.waiting.empty() || !answered) && dispatch(group, held, message);
+    const bool sent = (group.waiting.empty() || !answered) &&
+                      dispatch(group, held, message, publish.for_part.has_value());
+    // In memory it would be lost when the part's last member leaves.
+    if (!sent && publish.for_part) return answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
     if (!sent && answered) {
         if (group.waiting.size() >= options_.waiting_max ||
             group.waiting_bytes >= options_.waiting_bytes_max) {
@@ -432,9 +494,9 @@ void SharedLeader::age_waiting(Group& group) {
 }
 
 bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
-                            const mqtt::MessageView& message) {
+                            const mqtt::MessageView& message, bool for_part) {
     const SharedBytes& flat = held.message;
-    const auto member = pick_member(group, message, clock_());
+    const auto member = pick_member(group, message, clock_(), for_part);
     if (!member) return false;
     if (member->member.kind != DestinationKind::Connection) {
         group.dispatcher.unpick(member->member);
@@ -665,7 +727,10 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
             load(*to, state);
         drain(*to, state);
         if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
-        const bool over = to->dispatcher.members() == 0 && to->waiting.empty() &&
+        const bool watched = to->spread.work(status_of(*to, state));
+        if (watched) waits_ = to->waits = true;
+        any_returning_ = any_returning_ || to->spread.returning();
+        const bool over = !watched && to->dispatcher.members() == 0 && to->waiting.empty() &&
                           to->picking.empty() && to->early_picks == 0 && !to->touched;
         if (over && !flights_.any(*to)) groups_.erase(groups_.find(to->name));
     }
@@ -687,7 +752,7 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
                                  if (group.more) return false;
                                  const auto member = pick_member(group, message, leader_now);
                                  if (!member) return false;
-                                 propose_pick(group, number, *member);
+                                 propose_pick(group, number, *member, message.retain);
                              }
                              group.picked = number;
                              ++read;
@@ -697,22 +762,26 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
     return status;
 }
 
-void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member) {
+void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member,
+                                bool retain) {
     if (member.durable() && !group.dispatcher.bounded()) group.dispatcher.unpick(member.member);
     ++group.consumed;
     const uint64_t token = next_pick_++;
     picks_[token] = {&group, number, member.member};
     group.picking.insert(number);
-    propose_(GroupPick{group.name, number, member.member}, token);
+    propose_(GroupPick{group.name, number, member.member,
+                       retain && group.spread.role() != GroupRole::Whole},
+             token);
 }
 
-void SharedLeader::on_pick(uint64_t token, AnswerCode code) {
+void SharedLeader::on_pick(uint64_t token, AnswerCode code, bool delivered) {
     const auto found = picks_.find(token);
     if (found == picks_.end()) return;
     const Pick pick = found->second;
     picks_.erase(found);
     Group& group = *pick.group;
     group.picking.erase(pick.number);
+    if (delivered) group.dispatcher.unpick(pick.member);
     if (code != AnswerCode::Applied) {
         // Its member is gone, it has expired, or the outbox is full. If it is still queued, it is
         // picked again, by the members as they are now.
@@ -726,6 +795,7 @@ void SharedLeader::on_pick(uint64_t token, AnswerCode code) {
 }
 
 void SharedLeader::outbox_moved() {
+    if (std::exchange(any_returning_, false)) retry();
     if (!any_outbox_full_) return;
     any_outbox_full_ = false;
     for (auto& [name, group] : groups_) {

@@ -15,6 +15,8 @@
 // when a node ends, what its connections had of QoS 1 goes to other members, while what they had of
 // QoS 2 ends with them; and what waits here when another node comes to lead goes there.
 //
+// The home and the parts of a spread group are led alike; see spread_leader.h for the rest.
+//
 // Thread: the shard's worker. Owner: the shard's runner. Bounded: messages held per group; beyond
 // that the publish is refused with Quota Exceeded. Groups: those with a member or a message.
 // Errors: work() answers Corrupt with the key of a damaged record. Spec: MQTT 5 §4.8.2
@@ -38,6 +40,7 @@
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/leader/shared_flights.h"
+#include "cluster/worker/leader/spread_leader.h"
 #include "cluster/worker/services/worker_services.h"
 
 namespace quorate::cluster {
@@ -52,6 +55,9 @@ struct SharedLeaderOptions {
     uint32_t waiting_max = 100'000;  // messages of a group that no member has room for
     uint64_t waiting_bytes_max = 64ULL << 20;
     uint32_t member_window = 32;  // of a connection that has not told its own
+    // A group is spread after two periods with this many messages a second; 0: never.
+    uint32_t spread_rate = 500;
+    uint32_t spread_period_ms = 1'000;
 };
 
 // An outbox entry that a connection has been sent and has not settled.
@@ -68,10 +74,12 @@ struct WaitingShared {
 
 // One group, as its leader sees it.
 struct LedSharedGroup {
-    explicit LedSharedGroup(std::string_view text, SharedStrategy strategy);
+    LedSharedGroup(std::string_view text, SharedStrategy strategy, ShardId shard,
+                   WorkerServices& services);
     std::string name;
     uint64_t hash = 0;
     SharedDispatcher dispatcher;
+    SpreadLeader spread;
     bool loaded = false;   // the members are those of the state
     bool touched = false;  // has a place in SharedLeader::touched_
     bool any_durable = false;
@@ -133,7 +141,8 @@ class SharedLeader {
     // A command that was given to Propose was applied.
     void on_own_answer(const Answer& answer, const ShardState& state);
     // A proposed pick was applied. One that was refused left its message in the queue.
-    void on_pick(uint64_t token, AnswerCode code);
+    // `delivered`: see EnqueueGroupResult.
+    void on_pick(uint64_t token, AnswerCode code, bool delivered = false);
     // The shard's outbox may have room again.
     void outbox_moved();
     // An outbox entry whose picked member is a connection of this node. One of an earlier start
@@ -182,12 +191,19 @@ class SharedLeader {
     void report_memory();
     [[nodiscard]] std::optional<GroupMember> pick_member(Group& group,
                                                          const mqtt::MessageView& message,
-                                                         ClusterTime now);
+                                                         ClusterTime now, bool for_part = false);
+    [[nodiscard]] SpreadLeader::Status status_of(const Group& group, const ShardState& state) const;
+    // Of a message whose owner has chosen this shard. False: it has been refused or passed on.
+    [[nodiscard]] bool admit_to_part(Group& group, const GroupPublish& publish,
+                                     const ShardState& state);
+    // The answer to an owner, which for a part says its load.
+    [[nodiscard]] TakenBatch::Taken taken_of(const GroupPublish& publish, uint32_t receivers,
+                                             mqtt::ReasonCode code, uint16_t hold_ms) const;
     void commit(Group& group, const GroupPublish& publish, const ShardState& state);
     // Nothing while messages of the group's queue wait for a member.
     [[nodiscard]] std::optional<Destination> pick_early(Group& group,
                                                         const mqtt::MessageView& message,
-                                                        const ShardState& state);
+                                                        const ShardState& state, bool for_part);
     void arrived_in_queue(uint64_t publisher, bool by_lane);
     void committed(const GroupPublish& publish, const Answer& answer, const ShardState& state);
     // For a message that the group has just taken (G11).
@@ -198,7 +214,8 @@ class SharedLeader {
     void send(uint64_t ticket, const SharedFlight& flight, SharedBytes message);
     void member_ended(uint64_t ticket);
     // False when no member has room.
-    bool dispatch(Group& group, const WaitingShared& flat, const mqtt::MessageView& message);
+    bool dispatch(Group& group, const WaitingShared& flat, const mqtt::MessageView& message,
+                  bool for_part = false);
     [[nodiscard]] WaitingShared waiting(const SharedBytes& flat,
                                         const mqtt::MessageView& message) const;
     // Drops the group's first messages that have expired; the next one says what time it has left
@@ -210,7 +227,7 @@ class SharedLeader {
     [[nodiscard]] std::optional<WaitingShared> take_waiting(Group& group);
     void drain(Group& group, const ShardState& state);
     [[nodiscard]] Status pick(Group& group, const ShardState& state, ClusterTime leader_now);
-    void propose_pick(Group& group, MessageNumber number, const GroupMember& member);
+    void propose_pick(Group& group, MessageNumber number, const GroupMember& member, bool retain);
     // What waits in memory for a member goes to the replicated queue, now that there is one.
     void commit_waiting(Group& group, const ShardState& state);
     // Messages a member has from the group, or that are on their way to it.
@@ -241,6 +258,7 @@ class SharedLeader {
     uint32_t next_asked_ = 0;
     std::unordered_map<uint64_t, Pick> picks_;
     bool any_outbox_full_ = false;
+    bool any_returning_ = false;
     uint64_t dropped_ = 0;
     uint64_t expired_ = 0;
     uint64_t refused_ = 0;

@@ -56,6 +56,8 @@ class LeaderMode {
                                               const SharedBytes& /*message*/) {
         return false;
     }
+    // QoS 0 that a part has no member for, to the shard that `publish` names.
+    virtual void pass_to_home(const GroupPublish& /*publish*/) {}
 
     const Policy policy;
 };

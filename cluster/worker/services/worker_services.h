@@ -11,6 +11,7 @@
 
 #include "cluster/exchange/exchange.h"
 #include "cluster/routes/directory.h"
+#include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/worker/services/body_cache.h"
 #include "cluster/worker/services/feed_budget.h"
 #include "cluster/worker/services/leader_mode.h"
@@ -48,6 +49,8 @@ class WorkerServices {
         QueueBudgets* budgets = nullptr;             // outlives the shards; null: the node has none
         const WillRewriter* rewrite_will = nullptr;  // outlives the router; or null
         const Clock* clock = nullptr;  // of a node that is alone; outlives the router, or null
+        // By which owners choose among the parts of a spread group; nothing: they use its home.
+        std::optional<SharedStrategy> part_strategy = SharedStrategy::RoundRobin;
     };
     explicit WorkerServices(const Context& context)
         : context_(context),

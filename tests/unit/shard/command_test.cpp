@@ -73,7 +73,13 @@ std::vector<CommandBody> examples() {
             SetClock{{Term(1), ClusterTime(2), 3, 4}},
             KeepDeadLetter{SessionId(1), Epoch(2), DeadLetterKind::Inbound, MessageNumber(3), 4, 5,
                            6, "cause", "message"},
-            TakeDeadLetters{SessionId(1), DeadLetterFate::Redrive, 9, {2, 3}}};
+            TakeDeadLetters{SessionId(1), DeadLetterFate::Redrive, 9, {2, 3}},
+            SpreadGroup{"g/t"},
+            SetPart{"g/t",
+                    7,
+                    {{Destination::to_connection(connection), mqtt::QoS::AtLeastOnce,
+                      RouteSerial(3), 20}}},
+            ReturnBacklog{"g/t", 256}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

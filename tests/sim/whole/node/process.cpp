@@ -126,6 +126,7 @@ void Process::make_threads() {
         context.sessions = &sessions_;
         context.wills = &rights_.will_judge();
         context.others = &others_;
+        context.part_strategy = world_.stage.plan.limits.strategy;
         if (world_.stage.plan.flow) context.budgets = &budgets_;
         routers_.push_back(std::make_unique<cluster::WorkerRouter>(context));
         enforcers_.push_back(std::make_unique<cluster::BudgetEnforcer>(*routers_.back(), budgets_,

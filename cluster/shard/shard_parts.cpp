@@ -1,0 +1,207 @@
+// Shared groups that are spread: the home keeps a part in the shard of each member, and a part
+// serves its members without the outbox.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "cluster/mutants.h"
+#include "cluster/shard/shard_impl.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::cluster {
+
+// At the home.
+
+void ShardState::Impl::on(const SpreadGroup& body) {
+    SharedGroup* group = groups_.find(body.group);
+    if (group == nullptr || group->is_part()) return answer(AnswerCode::NotFound);
+    groups_.spread(*group, subscriptions_.last_serial().next());
+    std::set<ShardId> shards;
+    for (const GroupMember& member : group->members)
+        shards.insert(part_of(member.member, identity_.layout));
+    for (const ShardId shard : shards)
+        owe_part(*group, shard);
+    list_parts(*group);
+    actions_->group_messages.push_back(group->name);
+    answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::owe_part(const SharedGroup& group, ShardId shard) {
+    if (!group.is_spread() || shard == identity_.shard) return;
+    subscriptions_.renew_shared(RouteKey::of_part(share_filter_of(group.name), shard), *batch_);
+    actions_->routes_wanted = true;
+}
+
+// Until then the shard may hold the part of an earlier group of that name, which is to be dropped.
+bool ShardState::Impl::has_part(const SharedGroup& group, ShardId shard) const {
+    if (!group.is_spread() || group.is_part()) return false;
+    if (shard == identity_.shard || mutated(RuleMutant::UnmadePartListed)) return true;
+    const RouteKey key = RouteKey::of_part(share_filter_of(group.name), shard);
+    return subscriptions_.route(key).made >= group.spread_serial;
+}
+
+void ShardState::Impl::list_parts(SharedGroup& group) {
+    if (!group.is_spread() || group.is_part()) return;
+    std::map<ShardId, uint32_t> members;
+    for (const GroupMember& member : group.members)
+        ++members[part_of(member.member, identity_.layout)];
+    std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
+    GroupParts parts(members);
+    if (parts == group.parts) return;
+    group.parts = std::move(parts);
+    groups_.mark(group);
+    subscriptions_.renew_shared({share_filter_of(group.name), SessionId()}, *batch_);
+    actions_->routes_wanted = true;
+    actions_->group_messages.push_back(group.name);
+}
+
+void ShardState::Impl::end_parts(const SharedGroup& group) {
+    if (!group.is_spread()) return;
+    for (const RouteKey& key : subscriptions_.parts(share_filter_of(group.name)))
+        (void)subscriptions_.set_shared(key, false, mqtt::QoS::AtMostOnce, *batch_);
+    actions_->routes_wanted = true;
+}
+
+SetPart ShardState::Impl::wanted_part(const RouteKey& key, const OwedRoute& owed) const {
+    SetPart part;
+    part.group = *shared_group_of(key.filter);
+    const SharedGroup* group = groups_.find(part.group);
+    if (!owed.present || group == nullptr) return part;
+    part.id = group->id;
+    for (const GroupMember& member : group->members) {
+        if (part_of(member.member, identity_.layout) == key.part()) part.members.push_back(member);
+    }
+    return part;
+}
+
+bool ShardState::has_part(std::string_view name, ShardId shard) const {
+    const SharedGroup* found = impl_->groups_.find(name);
+    return found != nullptr && impl_->has_part(*found, shard);
+}
+
+// At a part.
+
+void ShardState::Impl::on(const SetPart& body) {
+    const std::string filter = share_filter_of(body.group);
+    const auto parsed = mqtt::parse_filter(filter);
+    SharedGroup* part = groups_.find(body.group);
+    if (!parsed || !parsed->shared() || (part != nullptr && !part->is_part()) ||
+        shard_of_group(body.group, identity_.layout) == identity_.shard) {
+        return answer(AnswerCode::Malformed);
+    }
+    const bool renamed = body.id != 0 && mutated(RuleMutant::PartIdIgnored);
+    if (part != nullptr && part->home_id != body.id && !renamed) {
+        drop_group_messages(*part);
+        groups_.erase(*part, *batch_);
+    }
+    actions_->group_messages.emplace_back(body.group);
+    if (body.id == 0) return answer(AnswerCode::Applied);
+    part = &groups_.get(body.group);
+    part->home_id = body.id;
+    part->members.clear();
+    for (const GroupMember& member : body.members) {
+        if (!is_current(filter, member) || part->find(member.member) != nullptr) continue;
+        part->members.push_back(member);
+        if (member.durable()) actions_->presence.push_back(member.member.session);
+    }
+    groups_.mark(*part);
+    answer(AnswerCode::Applied);
+}
+
+// A durable member that passes proves that its group has not ended: that takes a later serial. If
+// it has subscribed again, the home has yet to hear of it, and then sends the members again.
+bool ShardState::Impl::is_current(const std::string& filter, const GroupMember& member) const {
+    if (!member.durable()) return !producers_.down(member.member.node);
+    const OwedRoute route = subscriptions_.route({filter, member.member.session});
+    return member.member.shard == identity_.shard &&
+           ((route.present && route.wanted == member.serial) ||
+            mutated(RuleMutant::PartTakesOldMember));
+}
+
+void ShardState::Impl::leave_part(const Session& session, std::string_view filter) {
+    SharedGroup* part = groups_.find(*shared_group_of(filter));
+    if (part == nullptr || !part->is_part() || mutated(RuleMutant::PartKeepsLeaver)) return;
+    const GroupMember member{Destination::to_session(identity_.shard, session.id),
+                             mqtt::QoS::AtMostOnce, RouteSerial(UINT64_MAX)};
+    if (groups_.change_member(*part, member, true)) group_changed(*part);
+}
+
+void ShardState::Impl::on(const ReturnBacklog& body) {
+    SharedGroup* part = groups_.find(body.group);
+    if (part == nullptr || !part->is_part()) return answer(AnswerCode::NotFound);
+    const std::string filter = share_filter_of(body.group);
+    for (uint32_t left = body.messages; left > 0 && !part->messages.empty(); --left) {
+        const GroupMessage message = *groups_.take(*part, part->messages.begin()->first, *batch_);
+        OutboxEntry entry;
+        entry.body = message.body;
+        entry.bytes = message.bytes;
+        entry.expires_at = message.expires_at;
+        entry.qos = message.qos;
+        return_to_group(filter, std::move(entry));
+    }
+    answer(AnswerCode::Applied);
+}
+
+// A member of QoS 0 is sent a copy of the body, which only the outbox's driver can read.
+std::optional<ShardState::Impl::LocalMember> ShardState::Impl::local_member(
+    const SharedGroup& group, const Destination& member) {
+    if (!group.is_spread() || member.kind != DestinationKind::Session ||
+        member.shard != identity_.shard) {
+        return std::nullopt;
+    }
+    Session* session = sessions_.find(member.session);
+    if (session == nullptr || !session->durable) return std::nullopt;
+    const auto& subscriptions = session->durable->subscriptions;
+    const auto found = subscriptions.find(share_filter_of(group.name));
+    if (found == subscriptions.end() || found->second.qos == mqtt::QoS::AtMostOnce)
+        return std::nullopt;
+    return LocalMember{session, found->second};
+}
+
+bool ShardState::Impl::has_window(const Session& session) {
+    return session.attached() &&
+           session.durable->queue.shared() < session.attachment->receive_maximum;
+}
+
+void ShardState::Impl::queue_picked(const LocalMember& member, const GroupMessage& message,
+                                    bool retain) {
+    const Subscription& subscription = member.subscription;
+    EntryRecord entry;
+    entry.qos = std::min(subscription.qos, static_cast<mqtt::QoS>(message.qos));
+    entry.retain = retain && subscription.retain_as_published;
+    entry.share = subscription.share;
+    entry.expires_at = message.expires_at;
+    entry.queued_at_s = QueueAges::second_of(now_);
+    entry.bytes = message.bytes;
+    entry.body = message.body;
+    if (subscription.id != 0) entry.subscription_ids.push_back(subscription.id);
+    EnqueueResult counted;
+    (void)append(*member.session, entry, {}, counted);
+    bodies_.release(message.body);
+    note_member_room(*member.session);
+}
+
+// The home and the part fill the same window, and the home knows its room late. What does not fit
+// takes its turn in the part.
+bool ShardState::Impl::wait_in_part(const Session& session, std::string_view filter,
+                                    const Incoming& incoming) {
+    const auto name = shared_group_of(filter);
+    SharedGroup* part = name ? groups_.find(*name) : nullptr;
+    if (part == nullptr || !part->is_part() ||
+        part->find(Destination::to_session(identity_.shard, session.id)) == nullptr) {
+        return false;
+    }
+    actions_->home_picks.push_back(session.id);
+    const bool fits = part->messages.empty() && has_window(session);
+    if (fits || incoming.view.qos == mqtt::QoS::AtMostOnce ||
+        mutated(RuleMutant::HomePickBeyondWindow)) {
+        return false;
+    }
+    push_group(*part,
+               {bodies_.add(incoming.flat, *batch_), static_cast<uint32_t>(incoming.flat.size()),
+                incoming.expires_at, static_cast<uint8_t>(incoming.view.qos)});
+    return true;
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,121 @@
+#include "cluster/worker/leader/spread_leader.h"
+
+#include <algorithm>
+
+#include "cluster/group/group_ids.h"
+#include "cluster/mutants.h"
+
+namespace quorate::cluster {
+
+void SpreadLeader::load(const ShardState::GroupView* view) {
+    role_ = view != nullptr ? view->role : GroupRole::Whole;
+    parts_ = view != nullptr ? view->parts : GroupParts();
+    if (role_ != GroupRole::Whole) dispatcher_.assign_parts(services_.layout());
+}
+
+// The home finds the part for a hash as owners do, so that QoS 2 meets the same member.
+std::optional<ShardId> SpreadLeader::part_for(const SharedMessage& message, bool for_part) const {
+    if (role_ == GroupRole::Part || (role_ == GroupRole::Home && for_part)) return shard_;
+    const auto hash = hash_of(dispatcher_.strategy(), message);
+    if (!hash || parts_.empty()) return std::nullopt;
+    return parts_.at(parts_.index_of(*hash)).shard;
+}
+
+bool SpreadLeader::has_backlog(const Status& status) const {
+    return status.state.group_queue(group_).last > status.picked;
+}
+
+bool SpreadLeader::spreads(uint32_t rate, uint64_t period_ms, const Status& status) {
+    if (role_ != GroupRole::Whole || rate == 0 || !services_.mode().policy.repeats ||
+        !status.state.limits().level12 || dispatcher_.strategy() == SharedStrategy::Sticky ||
+        dispatcher_.members() == 0 || !trigger_.count(rate, period_ms, status.now_ms)) {
+        return false;
+    }
+    // New messages would overtake the backlog.
+    const bool ordered = hash_of(dispatcher_.strategy(), {}).has_value();
+    if (ordered && has_backlog(status) && !mutated(RuleMutant::HashSpreadsWithBacklog))
+        return false;
+    trigger_ = {};
+    return true;
+}
+
+PartLoad SpreadLeader::observe(const Status& status) {
+    PartMonitor::Sample sample;
+    if (role_ != GroupRole::Whole && status.state.limits().level12) {
+        const SharedDispatcher::PartStatus members = dispatcher_.status_of(shard_);
+        sample = {members.any, members.any_connected, members.any_takes && !has_backlog(status),
+                  status.consumed};
+    }
+    monitor_.observe(sample, status.now_ms);
+    return monitor_.load(status.now_ms);
+}
+
+bool SpreadLeader::outbox_returns(const ShardState& state) const {
+    return state.outbox().size({OutboxTargetKind::Group, home(), Incarnation()}) >=
+           PartBalancer::kRequestMax / 2;
+}
+
+uint32_t SpreadLeader::hear(const SharedPresence& presence, const Status& status) {
+    const ShardId from = presence.member.shard;
+    if (role_ == GroupRole::Home && status.state.has_part(group_, from)) {
+        PartLoad load = presence.connected ? PartLoad::Lagging : PartLoad::Stalled;
+        if (!presence.room) load = PartLoad::Ready;
+        balancer_.hear(from, load, presence.room.value_or(0), status.now_ms);
+    }
+    if (role_ != GroupRole::Part || from != home() || returning_ || outbox_returns(status.state))
+        return 0;
+    monitor_.asked();
+    const ShardState::GroupQueue queue = status.state.group_queue(group_);
+    if (queue.messages == 0) return 0;
+    returning_ = {queue.first, status.now_ms};
+    // The outbox sends a whole window at once, which has to fit a link.
+    constexpr uint64_t kReturnBytes = uint64_t{4} << 20U;
+    const uint64_t fit = kReturnBytes / std::max<uint64_t>(1, queue.bytes / queue.messages);
+    return std::min(presence.room.value_or(0),
+                    static_cast<uint32_t>(std::clamp<uint64_t>(fit, 1, PartBalancer::kRequestMax)));
+}
+
+bool SpreadLeader::work(const Status& status) {
+    if (role_ == GroupRole::Whole) return false;
+    (void)observe(status);
+    if (role_ == GroupRole::Part) return report(status);
+    if (balancer_.active()) balance(status);
+    return false;
+}
+
+bool SpreadLeader::report(const Status& status) {
+    const ShardState::GroupQueue queue = status.state.group_queue(group_);
+    if (returning_) {
+        const bool proposed = queue.first == returning_->first &&
+                              status.now_ms < returning_->at_ms + PartMonitor::kRepeatMs;
+        if (proposed || outbox_returns(status.state)) return true;
+        returning_.reset();
+    }
+    const bool backlog = queue.last > status.picked;
+    if (monitor_.take_report(backlog, status.now_ms)) {
+        const PartLoad load = monitor_.load(status.now_ms);
+        std::optional<uint32_t> messages;
+        if (load != PartLoad::Ready) messages = backlog ? static_cast<uint32_t>(queue.messages) : 0;
+        tell(home(), load <= PartLoad::Lagging, messages);
+    }
+    return queue.messages > 0 || monitor_.busy();
+}
+
+void SpreadLeader::balance(const Status& status) {
+    const bool together = hash_of(dispatcher_.strategy(), {}).has_value();
+    const PartLoad busy = together ? PartLoad::Stalled : PartLoad::Lagging;
+    dispatcher_.set_busy([&](ShardId part) { return balancer_.load(part, status.now_ms) >= busy; });
+    const PartBalancer::Home home{has_backlog(status), dispatcher_.any_takes(),
+                                  together ? 0 : dispatcher_.idle_room(), status.consumed};
+    for (const PartBalancer::Request& request : balancer_.requests(home, status.now_ms))
+        tell(request.part, true, request.messages);
+}
+
+void SpreadLeader::tell(ShardId to, bool connected, std::optional<uint32_t> messages) {
+    services_.outbound()
+        .leader(group_of(to))
+        .presence.push_back(
+            {to, group_, Destination::to_shard(shard_), connected, messages, Term()});
+}
+
+}  // namespace quorate::cluster
