@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cluster/backup/import.h"
+#include "cluster/backup/offline_shard.h"
 #include "cluster/backup/salvaged_group.h"
 #include "cluster/backup/shard_reconciler.h"
 #include "cluster/group/group_ids.h"
