@@ -45,6 +45,7 @@ enum class ProblemKind : uint8_t {
     LoginsFail,
     ConnectorStopped,
     ConnectorRetrying,
+    ConnectorSaturated,
     ConnectorBehind,
     ConnectorQueueFilling,
 };
