@@ -75,6 +75,7 @@ SessionView view_of(const Session& session, const State& state) {
     if (session.attachment) {
         view.connection = session.attachment->connection;
         view.receive_maximum = session.attachment->receive_maximum;
+        view.acknowledged = session.attachment->acknowledged;
     }
     if (session.durable) {
         const SessionQueue& queue = session.durable->queue;

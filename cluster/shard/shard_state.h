@@ -207,6 +207,7 @@ struct SessionView {
     uint32_t expiry_s = 0;
     std::optional<ClusterTime> expires_at;  // while it is away
     uint16_t receive_maximum = 0;
+    uint64_t acknowledged = 0;  // as in QueueStatus
     MessageNumber first_unacked;
     MessageNumber next;
     MessageNumber mark;  // of earlier connections
