@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/services/gathering.h"
+#include "proto/base/environment.h"
 
 namespace quorate::broker {
 namespace {
@@ -68,6 +69,7 @@ void add_queue_of(const v1::ConnectorStatusPart& status, v1::ConnectorPartition&
     partition.set_lag(queue->messages());
     partition.set_lag_bytes(queue->bytes());
     partition.set_age_seconds(queue->oldest_seconds());
+    partition.set_saturated_seconds(queue->saturated_seconds());
     partition.set_queue_messages_max(queue->messages_max());
     partition.set_queue_bytes_max(queue->bytes_max());
     partition.set_queue_dropped(queue->dropped());
@@ -79,6 +81,12 @@ void add_queue_of(const v1::ConnectorStatusPart& status, v1::ConnectorPartition&
     sum.set_dead_letters_kept(sum.dead_letters_kept() + queue->dead_letters());
     sum.set_dead_letters_kept_bytes(sum.dead_letters_kept_bytes() + queue->dead_letter_bytes());
     sum.set_dead_letters_dropped(sum.dead_letters_dropped() + queue->dead_letters_dropped());
+}
+
+// More partitions do not help with a far side that fails now and then, or that limits the rate.
+bool runs_smoothly(const v1::ConnectorPartition& partition) {
+    return partition.state() == "running" &&
+           partition.last_error_at() < until_text(SystemClock().wall() - std::chrono::minutes(1));
 }
 
 void describe_record(const ConnectorEntry& entry, v1::Connector& out) {
@@ -117,6 +125,7 @@ void describe_connector(const ConnectorEntry& entry, const v1::ConnectorStatusPa
                 add_counters(run, partition, sum);
         }
         add_queue_of(status, partition, sum);
+        if (!runs_smoothly(partition)) partition.clear_saturated_seconds();
         if (std::ranges::find(kWorstStateFirst, partition.state()) <
             std::ranges::find(kWorstStateFirst, sum.state()))
             sum.set_state(partition.state());

@@ -39,6 +39,7 @@ void fill_queue(const connector::QueueStatus& queue, v1::ConnectorStatusPart::Qu
     out.set_bytes_max(queue.bytes_max);
     out.set_dropped(queue.dropped);
     out.set_oldest_seconds(queue.oldest_s);
+    out.set_saturated_seconds(queue.saturated_s);
     out.set_dead_letters(queue.dead_letters);
     out.set_dead_letter_bytes(queue.dead_letter_bytes);
     out.set_dead_letters_dropped(queue.dead_letters_dropped);

@@ -79,11 +79,10 @@ class ManagedConnectors final : public ConnectorTarget {
     std::vector<std::string> placement(const ConnectorEntry& entry) const override {
         const connector::Manager::Members members = manager_.members();
         const std::string affinity = members.by_affinity ? entry.affinity : "";
+        const connector::Placed placed{entry.name, entry.partitions, affinity, entry.allowed_nodes,
+                                       members.evenly};
         std::vector<std::string> out;
-        for (uint32_t partition = 0; partition < entry.partitions; ++partition) {
-            const std::string_view node =
-                connector::preferred_node(connector::placement_key(entry.name, partition, affinity),
-                                          members.serving, entry.allowed_nodes);
+        for (const std::string_view node : connector::preferred_nodes(placed, members.serving)) {
             if (!node.empty() && std::ranges::count(out, node) == 0) out.emplace_back(node);
         }
         return out;

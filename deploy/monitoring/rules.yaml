@@ -525,6 +525,15 @@ groups:
       summary: Connector {{ $labels.connector }} has been failing for 10 minutes
       description: Its far side is down or refuses it. Messages are queued. quoratectl connector list
         shows the last error.
+  - alert: QuorateConnectorSaturated
+    expr: max by (namespace, job, cluster, connector) (quorate_connector_saturated_seconds) > 60 unless
+      sum by (namespace, job, cluster, connector) (increase(quorate_connector_retries_total[5m])) > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Connector {{ $labels.connector }} cannot keep up with the publishers
+      description: Its far side takes messages, but the backlog does not shrink. It needs more partitions.
   - alert: QuorateConnectorBehind
     expr: max by (namespace, job, cluster, connector) (quorate_connector_oldest_queued_seconds) > 1800
     for: 5m

@@ -144,6 +144,11 @@ const storage::MemoryStateStore& sound() {
         attach.client_id = "c";
         attach.session_expiry_s = 10;
         attach.will = WillRequest{message, 1};
+        ShardLimits newest = options();
+        newest.flow_control = newest.level9 = newest.level12 = true;
+        Attach partition = attach;
+        partition.client_id = "p";
+        partition.queue_limits = {8, 1U << 20U, QueuePolicy::Reject, 1, 3};
         const CommandBody bodies[] = {
             attach,
             Subscribe{SessionId(1), Epoch(1), {{"t", mqtt::QoS::AtLeastOnce}}},
@@ -155,7 +160,12 @@ const storage::MemoryStateStore& sound() {
                   mqtt::QoS::AtLeastOnce, false, RouteSerial(1)},
             EnqueueGroup{"g/t", message, std::nullopt},
             Route{"t", Destination::to_shard(ShardId(1)), mqtt::QoS::AtLeastOnce, false,
-                  RouteSerial(1)}};
+                  RouteSerial(1)},
+            SetLimits{newest},
+            partition,
+            Subscribe{SessionId(2), Epoch(1), {{"u", mqtt::QoS::AtLeastOnce}}},
+            Route{"u", Destination::to_shard(ShardId(1)), mqtt::QoS::AtLeastOnce, false,
+                  RouteSerial(2), 0, Selector::of_partition(1, 3)}};
         for (const CommandBody& body : bodies) {
             ++header.number;
             std::string command;

@@ -51,6 +51,7 @@ HEALTHY = {
     RUNNING: "1x5 0x4 1x100", RETRYING: "0x5 1x4 0x100",
     of_connector("state", state="starting"): level(0),
     of_connector("oldest_queued_seconds"): level(300),
+    of_connector("saturated_seconds"): "0+60x5 0x100",
     of_connector("queued_bytes"): level(7e8), of_connector("queue_limit_bytes"): level(1e9),
     of_connector("queued_messages"): level(7e5), of_connector("queue_limit_messages"): level(1e6),
     **{of_connector(f"{name}_total"): level(4)
@@ -176,6 +177,7 @@ FAULTS = (
     ("QuorateConnectorNotRunning",
      {RUNNING: level(0), of_connector("state", state="starting"): "0x10 1x100"}, 15),
     ("QuorateConnectorRetrying", {RUNNING: level(0), RETRYING: level(1)}, 15),
+    ("QuorateConnectorSaturated", {of_connector("saturated_seconds"): "0+60x100"}, 15),
     ("QuorateConnectorBehind", {of_connector("oldest_queued_seconds"): level(2000)}, 10),
     ("QuorateConnectorQueueFilling", {of_connector("queued_bytes"): level(9e8)}, 5),
     ("QuorateConnectorQueueDrops", {of_connector("queue_dropped_total"): "4x10 9x100"}, 12),

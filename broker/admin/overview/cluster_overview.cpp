@@ -20,6 +20,8 @@ using cluster::NodeSummary;
 
 // As in the alert QuorateConnectorBehind.
 constexpr uint64_t kConnectorBehindSeconds = uint64_t{30} * 60;
+// Absorbing a shorter burst is what the queue is for. As on the console's page of a connector.
+constexpr uint64_t kConnectorSaturatedSeconds = 60;
 
 // "n1 is", "n1 and n2 are", "n1, n2 and n3 are", "5 nodes are"
 std::string names_are(const std::vector<std::string>& names) {
@@ -338,6 +340,18 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
     } else if (retries) {
         add(ProblemKind::ConnectorRetrying,
             fmt::format("is retrying after an error: {:.200}", sum.last_error()));
+    }
+    const auto saturated = std::ranges::count_if(connector.partitions(), [](const auto& each) {
+        return each.saturated_seconds() >= kConnectorSaturatedSeconds;
+    });
+    // Modbus has no partitions.
+    if (saturated > 0 && sum.kind() != "modbus") {
+        add(ProblemKind::ConnectorSaturated,
+            fmt::format("cannot keep up although its remote system takes messages: the backlog "
+                        "of {} does not shrink",
+                        sum.partitions() == 1
+                            ? "its only partition"
+                            : fmt::format("{} of its {} partitions", saturated, sum.partitions())));
     }
     if (sum.age_seconds() > kConnectorBehindSeconds) {
         add(ProblemKind::ConnectorBehind,

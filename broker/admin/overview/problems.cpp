@@ -116,10 +116,9 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "Check the remote system and the credentials with `quoratectl connector test {0}`."},
     {ProblemKind::ConnectorSaturated, "connector_saturated", kSeverityWarning,
      "QuorateConnectorSaturated",
-     "Give it more partitions, which send in parallel. Their number cannot change, so copy "
-     "`quoratectl connector show {0} --definition`, give the copy another name and a higher "
-     "`partitions`, and put it. Remove {0} once its oldest message is younger than the copy. "
-     "Until then both send each new message."},
+     "Use more partitions, which send different topics in parallel. Their number cannot change, "
+     "so put a copy of `quoratectl connector show {0} --definition` with another name and a "
+     "higher `partitions` (up to 64). Then let {0} drain as the runbook describes, and remove it."},
     {ProblemKind::ConnectorBehind, "connector_behind", kSeverityWarning, "QuorateConnectorBehind",
      "`quoratectl connector show {0}` gives its state. Resume it if it is paused; if it is "
      "running, raise its batch size or speed up the remote system."},

@@ -197,14 +197,16 @@ void read_credentials(Section& section, BridgeSettings& out) {
         section.fail("password_file", "MQTT 3.1.1 needs a user with a password");
 }
 
-bool is_id_of_bridge(const std::string& id, const std::string& client_id) {
-    for (uint32_t partition = 1; partition < kPartitionsMax; ++partition) {
+bool is_id_of_bridge(const std::string& id, const std::string& client_id, uint32_t partitions) {
+    // Not up to kPartitionsMax, which would refuse definitions that are stored.
+    const uint32_t reserved = std::max(partitions, kPartitionsMaxBelowLevel12);
+    for (uint32_t partition = 1; partition < reserved; ++partition) {
         if (id == fmt::format("{}-{}", client_id, partition)) return true;
     }
     return id == client_id;
 }
 
-void read_session(Section& section, BridgeSettings& out) {
+void read_session(Section& section, uint32_t partitions, BridgeSettings& out) {
     Options& options = out.options;
     const bool cloud = out.profile != Profile::Generic;
     options.iot_hub = out.profile == Profile::AzureIotHub;
@@ -218,7 +220,7 @@ void read_session(Section& section, BridgeSettings& out) {
         section.fail("client_id", "the device ID cannot have /, + or #");
     out.test_client_id = mqtt_text(section, "test_client_id");
     if (!out.test_client_id.empty() &&
-        (options.iot_hub || is_id_of_bridge(out.test_client_id, options.client_id)))
+        (options.iot_hub || is_id_of_bridge(out.test_client_id, options.client_id, partitions)))
         section.fail("test_client_id", "test_client_id would displace the running bridge");
     options.clean_start = section.flag("clean_start", false);
     const Time never = std::chrono::seconds(UINT32_MAX);
@@ -298,7 +300,7 @@ BridgeSettings read_bridge_settings(Section& connector, const Settings& common) 
     options.out = read_rules(connector, "out");
     options.in = read_rules(connector, "in");
     read_endpoints(section, out);
-    read_session(section, out);
+    read_session(section, common.partitions, out);
     read_credentials(section, out);
     read_tls(section.section("tls"), out);
     read_limits(section.section("limits"), out.profile, options);

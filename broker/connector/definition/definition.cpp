@@ -182,6 +182,7 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     if (const Status read = reading.finish(); !read.ok()) return read.error();
     check_subscriptions(connector, element, out);
     out.level11_key = level11_key(element);
+    out.names_partitions = has_key(element, "partitions");
     out.text = canonical_text(element);
     if (out.text.size() > kDefinitionBytesMax) {
         connector.fail("", fmt::format("the definition is larger than the limit of {} KiB",
@@ -205,6 +206,17 @@ Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
         out.push_back(std::move(definition).value());
     }
     return out;
+}
+
+Result<Definition> with_partitions(const Definition& definition, uint32_t partitions,
+                                   std::span<const Kind> kinds) {
+    // The canonical text ends among the keys of its only connector.
+    const std::string text = fmt::format("{}    partitions: {}\n", definition.text, partitions);
+    const std::array<std::string, 1> no_lines{};
+    const std::string origin = fmt::format("with the stored `partitions: {}`", partitions);
+    Result<std::vector<Definition>> read = read_definitions({text, origin, false, no_lines}, kinds);
+    if (!read.ok()) return read.error();
+    return std::move(read->front());
 }
 
 TlsFiles read_tls_files(Section& tls) {

@@ -17,7 +17,8 @@ namespace quorate::broker::connector {
 
 inline constexpr std::size_t kConnectorsMax = 256;
 inline constexpr std::size_t kDefinitionBytesMax = std::size_t{128} << 10U;
-inline constexpr uint32_t kPartitionsMax = 16;
+inline constexpr uint32_t kPartitionsMax = 64;
+inline constexpr uint32_t kPartitionsMaxBelowLevel12 = 16;
 inline constexpr std::size_t kSubscriptionsMax = 1000;
 inline constexpr uint64_t kQueueMessagesMax = 12'000'000;  // a shard allows no more
 
@@ -27,7 +28,8 @@ struct Definition {
     // A document with this connector alone, without comments, anchors or merge keys. Equal
     // definitions have equal texts, and read_definitions() reads it.
     std::string text;
-    std::string level11_key;  // one that needs that feature level; empty: none does
+    std::string level11_key;        // one that needs that feature level; empty: none does
+    bool names_partitions = false;  // or has the default
     std::shared_ptr<const Driver> driver;
     std::vector<std::string> warnings;  // each as "connector NAME: cause"
 };
@@ -43,6 +45,10 @@ struct DefinitionSource {
 
 [[nodiscard]] Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
                                                                std::span<const Kind> kinds);
+
+// The definition as if it had this `partitions`. Requires: it does not name a number itself.
+[[nodiscard]] Result<Definition> with_partitions(const Definition& definition, uint32_t partitions,
+                                                 std::span<const Kind> kinds);
 
 // Reads ca, cert and key, and checks that the last two come together.
 [[nodiscard]] TlsFiles read_tls_files(Section& tls);

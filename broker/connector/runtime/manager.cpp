@@ -151,11 +151,11 @@ void Manager::run() {
         }
         std::unique_lock lock(mutex_);
         if (stopping_) return;
-        if (queues) queues_ = std::move(*queues);
+        if (queues) watch_queues(std::move(*queues));
         reconcile(now);
         const auto woken = [this] { return stopping_ || !reconciled_; };
         if (connectors_->empty() && retired_.empty()) {
-            queues_.clear();
+            watch_queues({});
             changed_.wait(lock, woken);
         } else {
             changed_.wait_for(lock, kPlacementPeriod, woken);
@@ -169,6 +169,7 @@ Manager::Members Manager::members() const {
     if (!summary.ok()) return out;
     out.cluster = cluster::link_cluster_id(summary->cluster_id);
     out.by_affinity = allows(summary->feature_level, cluster::Feature::DeadLetters);
+    out.evenly = allows(summary->feature_level, cluster::Feature::RouteSelectors);
     // By what `meta` records and not by what this node can reach, so that all nodes agree.
     for (const cluster::NodeSummary& node : summary->nodes) {
         const bool up = node.running != Incarnation() || node.unreachable;
@@ -189,32 +190,43 @@ void Manager::reconcile(const Members& members) {
         at = slots_.erase(at);
     }
     for (const auto& [name, stored] : *connectors_) {
-        for (uint32_t partition = 0; partition < stored.record.partitions; ++partition)
-            place({name, partition}, stored, members);
+        place(name, stored, members);
         if (stored.record.state == Record::State::Removing) finish_removal(name, stored.record);
     }
     reconciled_ = true;
 }
 
-void Manager::place(const Key& key, const StoredConnector& stored, const Members& members) {
+void Manager::place(const std::string& name, const StoredConnector& stored,
+                    const Members& members) {
     // Any one node ends all sessions of a removed connector, so it knows when that is done.
     const bool removing = stored.record.state == Record::State::Removing;
-    std::span<const std::string> allowed;
+    Placed placed{name, removing ? 1 : stored.record.partitions};
+    placed.evenly = members.evenly;
     std::string affinity;
     if (!removing && stored.definition) {
-        allowed = stored.definition->settings.nodes;
         if (members.by_affinity) affinity = stored.definition->driver->affinity();
+        placed.affinity = affinity;
+        placed.allowed = stored.definition->settings.nodes;
     }
-    const std::string id = placement_key(key.first, removing ? 0 : key.second, affinity);
     const bool may_run = (removing || stored.definition) &&
                          std::ranges::count(members.serving, parts_.node) > 0 &&
-                         !preferred_node(id, {&parts_.node, 1}, allowed).empty();
-    const bool preferred = may_run && preferred_node(id, members.serving, allowed) == parts_.node;
+                         placed.allows(parts_.node);
+    const std::vector<std::string_view> nodes = preferred_nodes(placed, members.serving);
+    for (uint32_t partition = 0; partition < stored.record.partitions; ++partition) {
+        const bool preferred = nodes[removing ? 0 : partition] == parts_.node;
+        const Claim claim = preferred ? Claim::Preferred : Claim::MayRun;
+        run_or_stop({name, partition}, stored, members, may_run ? claim : Claim::None);
+    }
+}
+
+void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const Members& members,
+                          Claim claim) {
+    const bool preferred = claim == Claim::Preferred;
     if (!preferred && !slots_.contains(key)) return;
     Slot& slot = slots_[key];
     if (PartitionRunner* runner = slot.runner.get()) {
         runner->set_preferred(preferred);
-        const bool outdated = !may_run || runner->record() != stored.record;
+        const bool outdated = claim == Claim::None || runner->record() != stored.record;
         if (outdated && !runner->stopping()) {
             runner->stop();
             slot.stop_deadline = SteadyClock::now() + kStopPatience;
@@ -290,14 +302,35 @@ std::vector<QueueStatus> Manager::read_queues() const {
                        session.queue_limits.messages_max, session.queue_limits.bytes_max,
                        session.dropped, static_cast<uint64_t>(look.oldest.count()),
                        session.connection.has_value(), session.dead_letters.messages,
-                       session.dead_letters.bytes, session.dead_letters.dropped});
+                       session.dead_letters.bytes, session.dead_letters.dropped,
+                       session.receive_maximum, session.acknowledged});
     }
     return out;
+}
+
+void Manager::watch_queues(std::vector<QueueStatus> queues) {
+    const auto now =
+        std::chrono::duration_cast<std::chrono::seconds>(SteadyClock::now().time_since_epoch());
+    std::map<Key, SaturationWatch> watches;
+    for (QueueStatus& queue : queues) {
+        if (!queue.attached) continue;
+        const Key key{queue.name, queue.partition};
+        SaturationWatch& watch = watches[key] = std::move(watches_[key]);
+        watch.add({now, queue.messages, queue.window, queue.acknowledged, queue.dropped});
+        queue.saturated_s = static_cast<uint64_t>(watch.saturated().count());
+    }
+    watches_ = std::move(watches);
+    queues_ = std::move(queues);
 }
 
 LocalStatus Manager::status() const {
     std::vector<QueueStatus> queues = read_queues();
     const std::lock_guard lock(mutex_);
+    for (QueueStatus& queue : queues) {
+        const auto watch = watches_.find({queue.name, queue.partition});
+        if (watch != watches_.end())
+            queue.saturated_s = static_cast<uint64_t>(watch->second.saturated().count());
+    }
     return {runs(), std::move(queues)};
 }
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "broker/connector/runtime/head_skipper.h"
+#include "broker/connector/runtime/saturation_watch.h"
 #include "broker/connector/runtime/status.h"
 #include "broker/connector/runtime/store_writer.h"
 #include "proto/mqtt/filter_tree.h"
@@ -70,6 +71,7 @@ class Manager {
         std::string cluster;
         std::vector<std::string> serving;  // the nodes among which partitions are placed
         bool by_affinity = false;          // all nodes place by Driver::affinity()
+        bool evenly = false;               // and by Placed::evenly
     };
     [[nodiscard]] Members members() const;
     // Does nothing unless this node runs the partition, and does not wait.
@@ -87,10 +89,16 @@ class Manager {
         std::chrono::steady_clock::time_point stop_deadline{};
     };
 
+    // Of this node on a partition. One that it may run stays here until another node takes it.
+    enum class Claim : uint8_t { None, MayRun, Preferred };
+
     void run();
     // These require the lock.
     void reconcile(const Members& members);
-    void place(const Key& key, const StoredConnector& stored, const Members& members);
+    void place(const std::string& name, const StoredConnector& stored, const Members& members);
+    void run_or_stop(const Key& key, const StoredConnector& stored, const Members& members,
+                     Claim claim);
+    void watch_queues(std::vector<QueueStatus> queues);
     void retire(Slot& slot);
     void finish_removal(const std::string& name, const Record& record);
     [[nodiscard]] std::vector<RunStatus> runs() const;
@@ -113,6 +121,7 @@ class Manager {
     std::map<Key, Slot> slots_;
     std::vector<std::unique_ptr<PartitionRunner>> retired_;  // until their threads have ended
     std::vector<QueueStatus> queues_;
+    std::map<Key, SaturationWatch> watches_;  // of queues_
     std::thread thread_;
 };
 

@@ -1,6 +1,7 @@
 #include "broker/connector/runtime/placement.h"
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -13,18 +14,32 @@ std::string client_id_of(std::string_view name, uint32_t partition) {
     return fmt::format("{}{}/{}", kInternalClientPrefix, name, partition);
 }
 
-std::string placement_key(std::string_view name, uint32_t partition, std::string_view affinity) {
-    return affinity.empty() ? client_id_of(name, partition) : std::string(affinity);
+bool Placed::allows(std::string_view node) const {
+    return allowed.empty() || std::ranges::find(allowed, node) != allowed.end();
 }
 
-std::string_view preferred_node(std::string_view client_id, std::span<const std::string> serving,
-                                std::span<const std::string> allowed) {
-    std::pair<uint64_t, std::string_view> best;
+std::vector<std::string_view> preferred_nodes(const Placed& connector,
+                                              std::span<const std::string> serving) {
+    std::vector<std::string_view> out(connector.partitions);
+    std::map<std::string_view, std::size_t> held;
     for (const std::string& node : serving) {
-        if (!allowed.empty() && std::ranges::find(allowed, node) == allowed.end()) continue;
-        best = std::max(best, {hash64(node, hash64(client_id)), node});
+        if (connector.allows(node)) held[node] = 0;
     }
-    return best.second;
+    if (held.empty()) return out;
+    const bool evenly = connector.evenly && connector.affinity.empty();
+    const std::size_t share = evenly ? (out.size() + held.size() - 1) / held.size() : out.size();
+    for (uint32_t partition = 0; partition < connector.partitions; ++partition) {
+        const uint64_t key = connector.affinity.empty()
+                                 ? hash64(client_id_of(connector.name, partition))
+                                 : hash64(connector.affinity);
+        std::pair<uint64_t, std::string_view> best;
+        for (const auto& [node, count] : held) {
+            if (count < share) best = std::max(best, {hash64(node, key), node});
+        }
+        out[partition] = best.second;
+        ++held[best.second];
+    }
+    return out;
 }
 
 }  // namespace quorate::broker::connector

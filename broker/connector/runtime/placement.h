@@ -8,18 +8,26 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace quorate::broker::connector {
 
 [[nodiscard]] std::string client_id_of(std::string_view name, uint32_t partition);
 
-// What preferred_node() hashes: the client ID, unless there is a Driver::affinity().
-[[nodiscard]] std::string placement_key(std::string_view name, uint32_t partition,
-                                        std::string_view affinity);
+struct Placed {
+    std::string_view name;
+    uint32_t partitions = 1;
+    std::string_view affinity{};  // Driver::affinity(): hashed in place of the client IDs
+    std::span<const std::string> allowed{};  // empty: all
+    // No node gets more than its share of the partitions, rounded up. By the hash alone, one of
+    // seven nodes often has three or four of eight.
+    bool evenly = false;
 
-// `allowed` empty: all. Returns an element of `serving`, or an empty name.
-[[nodiscard]] std::string_view preferred_node(std::string_view client_id,
-                                              std::span<const std::string> serving,
-                                              std::span<const std::string> allowed);
+    [[nodiscard]] bool allows(std::string_view node) const;
+};
+
+// For each partition an element of `serving`, or an empty name if none is allowed.
+[[nodiscard]] std::vector<std::string_view> preferred_nodes(const Placed& connector,
+                                                            std::span<const std::string> serving);
 
 }  // namespace quorate::broker::connector

@@ -27,7 +27,7 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
      "Sparkplug integers that gave no number, because their type and sign were unknown."},
 }};
 
-constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 9> kQueueFamilies{{
+constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 10> kQueueFamilies{{
     {{"quorate_connector_queued_messages", "Messages that wait for the far side (lag)."},
      &QueueStatus::messages},
     {{"quorate_connector_queued_bytes", "Bytes that wait for the far side."}, &QueueStatus::bytes},
@@ -39,6 +39,9 @@ constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 9> kQueueFamili
      &QueueStatus::dropped},
     {{"quorate_connector_oldest_queued_seconds", "Age of the oldest queued message."},
      &QueueStatus::oldest_s},
+    {{"quorate_connector_saturated_seconds",
+      "Time for which the backlog has not shrunk although the far side takes messages."},
+     &QueueStatus::saturated_s},
     {{"quorate_connector_dead_letter_queue_messages", "Dead letters that are kept."},
      &QueueStatus::dead_letters},
     {{"quorate_connector_dead_letter_queue_bytes", "Bytes of the dead letters that are kept."},

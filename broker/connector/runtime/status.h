@@ -48,6 +48,9 @@ struct QueueStatus {
     uint64_t dead_letters = 0;
     uint64_t dead_letter_bytes = 0;
     uint64_t dead_letters_dropped = 0;  // by limits and budgets, since the queue was created
+    uint64_t window = 0;                // this and the next as in QueueSample
+    uint64_t acknowledged = 0;
+    uint64_t saturated_s = 0;  // see SaturationWatch
 };
 
 struct LocalStatus {

@@ -51,6 +51,10 @@ std::vector<std::string> retire(std::vector<std::string> before,
 Status redefine(std::optional<Record>& record, const Definition& wanted,
                 const std::string& source) {
     const std::string& name = wanted.settings.name;
+    if (record && !wanted.names_partitions && record->partitions != wanted.settings.partitions) {
+        const Result<Definition> kept = with_partitions(wanted, record->partitions, all_kinds());
+        return kept.ok() ? redefine(record, *kept, source) : kept.error();
+    }
     if (!record) {
         record.emplace().partitions = wanted.settings.partitions;
     } else if (record->state == Record::State::Removing) {
@@ -76,6 +80,25 @@ Status redefine(std::optional<Record>& record, const Definition& wanted,
     record->source = source;
     record->withdrawn = false;
     return {};
+}
+
+struct NeededFeature {
+    cluster::Feature feature;
+    std::string key;  // that needs it, for a message
+};
+
+// None: every node that knows connectors can read the definition.
+std::optional<NeededFeature> newest_feature_of(const Definition& definition) {
+    using cluster::Feature;
+    if (definition.settings.partitions > kPartitionsMaxBelowLevel12) {
+        return NeededFeature{Feature::RouteSelectors,
+                             fmt::format("partitions above {}", kPartitionsMaxBelowLevel12)};
+    }
+    if (!definition.level11_key.empty())
+        return NeededFeature{Feature::DeadLetters, definition.level11_key};
+    if (definition.driver->plan().decodes_sparkplug)
+        return NeededFeature{Feature::BirthCertificates, "decode"};
+    return std::nullopt;
 }
 
 Error refusal(const std::string& name, cluster::MetaCode code) {
@@ -149,19 +172,17 @@ Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run) {
 Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
                                  const std::string& source, bool dry_run) {
     for (const Definition& wanted : definitions) {
-        const bool newer = !wanted.level11_key.empty();
-        if (!newer && !wanted.driver->plan().decodes_sparkplug) continue;
+        const auto newest = newest_feature_of(wanted);
+        if (!newest) continue;
         const auto summary = cluster_.summary();
         if (!summary.ok()) return summary.error();
-        const auto needed =
-            newer ? cluster::Feature::DeadLetters : cluster::Feature::BirthCertificates;
-        if (allows(summary->feature_level, needed)) continue;
+        if (allows(summary->feature_level, newest->feature)) continue;
         // A command is refused, but the definitions of a file wait for the upgrade.
-        return Error{source.empty() ? ErrorCode::LimitExceeded : ErrorCode::Unavailable,
-                     fmt::format("connector {}: {} needs feature level {}; upgrade every node "
-                                 "of the cluster first",
-                                 wanted.settings.name, newer ? wanted.level11_key : "decode",
-                                 static_cast<uint32_t>(needed))};
+        return Error{
+            source.empty() ? ErrorCode::LimitExceeded : ErrorCode::Unavailable,
+            fmt::format("connector {}: {} needs feature level {}; upgrade every node "
+                        "of the cluster first",
+                        wanted.settings.name, newest->key, static_cast<uint32_t>(newest->feature))};
     }
     PutResult result;
     for (const bool rehearsal : {true, false}) {

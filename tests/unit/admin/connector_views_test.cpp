@@ -3,6 +3,7 @@
 #include <quorate/v1/connectors.pb.h>
 #include <quorate/v1/inspect.pb.h>
 
+#include "proto/base/environment.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -27,6 +28,24 @@ v1::ConnectorStatusPart::Run& report_run(v1::ConnectorStatusPart& status, uint32
     run.set_subscribed(true);
     run.set_sent(10);
     return run;
+}
+
+TEST_CASE("a partition counts as saturated only while it runs without errors") {
+    const auto saturated = [](const char* state, std::chrono::seconds since_error) {
+        v1::ConnectorStatusPart status;
+        v1::ConnectorStatusPart::Run& run = report_run(status, 0, 1, state);
+        run.set_last_error("429");
+        run.set_last_error_ms(static_cast<uint64_t>((SystemClock().wall() - since_error).count()));
+        v1::ConnectorStatusPart::Queue& queue = *status.add_queues();
+        queue.set_name("c");
+        queue.set_saturated_seconds(70);
+        v1::ConnectorShowReply view;
+        describe_connector(two_partitions(), status, true, view);
+        return view.partitions(0).saturated_seconds();
+    };
+    CHECK(saturated("running", std::chrono::hours(1)) == 70);
+    CHECK(saturated("running", std::chrono::seconds(1)) == 0);
+    CHECK(saturated("paused", std::chrono::hours(1)) == 0);
 }
 
 TEST_CASE("a connector has the worst state, the sums and the latest error of its partitions",

@@ -347,5 +347,26 @@ TEST_CASE("connectors that are stopped, retrying or behind are problems", "[over
     CHECK(codes_in("removing").empty());
 }
 
+TEST_CASE("a connector that is saturated for a minute is advised more partitions", "[overview]") {
+    v1::ConnectorShowReply view;
+    view.mutable_connector()->set_name("history");
+    view.mutable_connector()->set_state("running");
+    view.mutable_connector()->set_partitions(2);
+    view.add_partitions();
+    v1::OverviewReply reply;
+    view.add_partitions()->set_saturated_seconds(59);
+    add_connector_problems(view, reply);
+    CHECK(reply.problems().empty());
+    view.mutable_partitions(1)->set_saturated_seconds(60);
+    add_connector_problems(view, reply);
+    REQUIRE(codes_of(reply) == Codes{"connector_saturated"});
+    CHECK(reply.problems(0).text().find("1 of its 2 partitions") != std::string::npos);
+    CHECK(reply.problems(0).advice().find("show history --definition") != std::string::npos);
+    reply.Clear();
+    view.mutable_connector()->set_kind("modbus");
+    add_connector_problems(view, reply);
+    CHECK(reply.problems().empty());
+}
+
 }  // namespace overview_test
 }  // namespace quorate::broker

@@ -22,10 +22,11 @@ class TwoShards {
     TwoShards() { reload(); }
     OfflineShard& operator[](ShardId id) { return *shards_[id.value()]; }
 
-    SessionId attach(ShardId id) {
+    SessionId attach(ShardId id, const std::optional<QueueLimits>& limits = {}) {
         Attach attach;
         attach.client_id = "c";
         attach.session_expiry_s = 60;
+        attach.queue_limits = limits;
         attach.connection.incarnation = kImporter;
         const auto result = std::get<AttachResult>((*this)[id].apply(attach));
         epoch = result.epoch;
@@ -95,6 +96,23 @@ TEST_CASE("routes are those of the subscriptions, whatever their shards had hear
     CHECK(routes.routes_of("a").at(0).best_qos == mqtt::QoS::AtLeastOnce);
     CHECK(routes.routes_of("a").at(0).serial == RouteSerial(1));
     CHECK(shards.wildcards.routes_of("b/#").at(0).destination == Destination::to_shard(home));
+}
+
+TEST_CASE("a route gets the selector that its subscribers need", "[R-4]") {
+    TwoShards shards;
+    const ShardId owner = shard_of_topic("a", kTwoShards);
+    const ShardId home = other_than(owner);
+    ShardLimits limits;
+    limits.flow_control = limits.level9 = limits.level12 = true;
+    shards[home].apply(SetLimits{limits});
+    const SessionId session = shards.attach(home, QueueLimits{10, 1000, QueuePolicy::Reject, 2, 4});
+    shards[home].apply(Subscribe{session, shards.epoch, {{"a"}, {"b/#"}}});
+    shards[owner].apply(Route{"a", Destination::to_shard(home), mqtt::QoS::AtMostOnce, false,
+                              RouteSerial(99), 0, Selector::of_partition(1, 4)});
+    shards.reconcile();
+    const Selector own = Selector::of_partition(2, 4);
+    CHECK(shards[owner].state().routes().routes_of("a").at(0).selector == own);
+    CHECK(shards.wildcards.routes_of("b/#").at(0).selector == own);
 }
 
 TEST_CASE("a shared group keeps its queue while its members become those that subscribe") {

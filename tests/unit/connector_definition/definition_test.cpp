@@ -3,6 +3,7 @@
 #include <array>
 
 #include "cluster/sessions/queue.h"
+#include "cluster/topics/selector.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::connector {
@@ -11,6 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 static_assert(kQueueMessagesMax <= cluster::SessionQueue::kSpanMax);
+static_assert(kPartitionsMax <= cluster::Selector::kModulusMax);
 
 // A kind that uses every call of Section. Its target is what it has read.
 class EchoDriver final : public Driver {
@@ -83,6 +85,17 @@ std::string with_keys(std::string_view keys) {
 void check_mistakes(const std::vector<std::pair<std::string, std::string>>& cases) {
     for (const auto& [keys, start] : cases)
         CHECK(mistake_of({with_keys(keys), "f"}).substr(0, start.size()) == start);
+}
+
+TEST_CASE("A definition that names no partitions can take over a stored number") {
+    const std::string keys = "mqtt: {columns: {b: x, a: y}}\nqos0: live\nwhere: ''";
+    const Definition plain = only_definition(with_keys(keys));
+    const Definition named = only_definition(with_keys("partitions: 64\n" + keys));
+    CHECK((named.names_partitions && !plain.names_partitions));
+    const Result<Definition> kept = with_partitions(plain, 64, kEchoKinds);
+    REQUIRE(kept.ok());
+    CHECK(kept->settings.partitions == 64);
+    CHECK(kept->text == named.text);
 }
 
 TEST_CASE("The common keys have defaults") {
@@ -158,7 +171,7 @@ TEST_CASE("A wrong common key is refused with its line") {
         {"mqtt:\nqueue: {messages: 12000001}", "f:4: connector c: queue.messages: expected"},
         {"mqtt:\nqueue: {full: pace}", "f:4: connector c: queue.full: expected one of drop_oldest"},
         {"mqtt:\npartitions: 0", "f:4: connector c: partitions: expected a whole number from 1"},
-        {"mqtt:\npartitions: 17", "f:4: connector c: partitions: expected"},
+        {"mqtt:\npartitions: 65", "f:4: connector c: partitions: expected"},
         {"mqtt:\nnodes: n1, n2", "f:4: connector c: nodes: expected a list"},
         {"mqtt:\nretry: {min: 2s, max: 1s}", "f:4: connector c: retry.max is below retry.min"},
         {"mqtt:\nretry: {max: never}", "f:4: connector c: retry.max: expected a duration"},

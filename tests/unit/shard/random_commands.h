@@ -192,6 +192,12 @@ class RandomCommands {
         if (below_(2) == 0) {
             out.will = WillRequest{message(), static_cast<uint32_t>(below_(10))};
         }
+        // Some are partitions, of three or of four.
+        if (out.receive_maximum > 2) {
+            const auto partition = static_cast<uint16_t>(out.connection.slot % out.receive_maximum);
+            out.queue_limits = {4, 1U << 20U, QueuePolicy::DropOldest, partition,
+                                out.receive_maximum};
+        }
         if (sessions_ < 1000) ++sessions_;
         return out;
     }
@@ -210,11 +216,14 @@ class RandomCommands {
     [[nodiscard]] CommandBody route() {
         const std::string_view name = filter();
         const bool shared = name.starts_with("$share") != (below_(20) == 0);
-        return Route{name,
-                     shared           ? member()
-                     : below_(2) == 0 ? Destination::to_node(incarnation())
-                                      : Destination::to_shard(ShardId(1)),
-                     qos(), below_(3) == 0, RouteSerial(1 + below_(30))};
+        Route out{name,
+                  shared           ? member()
+                  : below_(2) == 0 ? Destination::to_node(incarnation())
+                                   : Destination::to_shard(ShardId(1)),
+                  qos(), below_(3) == 0, RouteSerial(1 + below_(30))};
+        if (out.destination.kind == DestinationKind::Shard)
+            out.selector = Selector::of_partition(0, static_cast<uint32_t>(out.serial.value()));
+        return out;
     }
 
     [[nodiscard]] CommandBody rare() {

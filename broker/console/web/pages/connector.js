@@ -14,18 +14,24 @@ import { age, connectorState, isFailing, kindName, lag, lastError, queueFigure }
 import { ifFound, liveRegion } from "./live_region.js";
 
 const REFRESH_MS = 5000;
+const SATURATED_SECONDS = 60; // as for the problem connector_saturated
 
-/** @param {v1.Connector} connector */
-function notices(connector) {
+/** @param {v1.Connector} connector @param {v1.ConnectorPartition[]} rows */
+function notices(connector, rows) {
   const { state, source, last_error: error, last_error_at: at } = connector;
   const advice = (/** @type {string} */ alert) =>
     h("a", { href: href("runbook", { alert }) }, "What to do");
   const stopped = state === "stopped";
+  const saturated = connector.kind !== "modbus" &&
+    rows.some((row) => Number(row.saturated_seconds) >= SATURATED_SECONDS);
   return [
     stopped && notice("critical", "No node runs this connector, or one of its partitions. ",
       advice("QuorateConnectorNotRunning")),
     isFailing(connector) && notice("critical", `Last error${at && ` at ${dateTime(at)}`}: `,
       literal(error), " ", !stopped && advice("QuorateConnectorRetrying")),
+    saturated && notice("warning", "This connector cannot keep up although its far side takes " +
+      "messages. Replace it with one that has more partitions. ",
+    advice("QuorateConnectorSaturated")),
     state === "paused" && notice("info", "This connector is paused. Its queue goes on filling."),
     state === "withdrawn" && notice("warning",
       `The configuration file of ${source} does not define this connector any more, so it is ` +
@@ -119,7 +125,7 @@ async function load(name, after, signal) {
 /** @param {v1.Connector} connector @param {v1.ConnectorShowReply} reply @param {Node} letters */
 function detailsView(connector, reply, letters) {
   return [
-    h("div", { class: "stack" }, missingNotice(reply.missing), notices(connector)),
+    h("div", { class: "stack" }, missingNotice(reply.missing), notices(connector, reply.partitions)),
     summary(connector),
     figures(connector, reply.missing.length > 0),
     partitions(connector.name, reply.partitions),

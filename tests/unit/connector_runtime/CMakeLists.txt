@@ -1,0 +1,3 @@
+quorate_test(connector_runtime_test
+    SOURCES placement_test.cpp saturation_watch_test.cpp
+    DEPS quorate_connector_runtime)
