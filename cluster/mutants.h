@@ -31,6 +31,11 @@ enum class RuleMutant : uint8_t {
     RouteTakenForMade,     // a new leader takes what is wanted for made
     OlderRouteApplied,     // an older change of a route is applied over a newer one
     UnsubscribeIgnored,    // what a route leads to is not matched again
+    SurveyJoinedLate,      // a filter shares the answers to a question that has left
+    SurveyOldAnswer,       // an answer to an earlier survey counts
+    SurveySilenceIsNone,   // a shard whose leader has not answered is skipped
+    SurveyCutIsNone,       // a look at the index that ran out of steps has found nothing
+    SurveyBeforeRoute,     // a resumed replay does not wait for its route
     OutboxForgotten,       // what an earlier leader had to hand over is not handed over
     ReceivedIdDropped,     // identifiers of QoS 2 are dropped by time (14)
     ReceivedIdKept,        // PUBREL does not free the identifier

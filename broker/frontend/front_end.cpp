@@ -498,6 +498,7 @@ void FrontEnd::end_turn() {
         memory_queues_.report_copied(connections_.pool().bytes_in_use()));
     sessions_.end_turn();
     sparkplug_.end_turn(*publishes_);
+    retained_.end_turn();
     port_->flush();
     order_.end_turn();
     for (auto& endpoint : endpoints_)

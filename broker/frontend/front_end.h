@@ -184,6 +184,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void on_outbox(const cluster::OutboxReport& report) override { order_.on_outbox(report); }
     void on_credit() override;
     void on_moved(ShardId shard) override;
+    void on_surveyed(const cluster::SurveyResult& result) override {
+        retained_.on_surveyed(result);
+    }
     void end_memory_sessions() override;
 
   private:

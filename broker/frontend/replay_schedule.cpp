@@ -4,6 +4,17 @@
 #include <utility>
 
 namespace quorate::broker {
+namespace {
+
+// Of a client's replays, only the first so many take part in a survey: others get their turn.
+constexpr std::size_t kSurveyedAhead = 64;
+
+bool waits_for_survey(const ReplaySchedule::Replay& replay) {
+    return replay.survey == ReplaySchedule::Survey::Wanted ||
+           replay.survey == ReplaySchedule::Survey::Asked;
+}
+
+}  // namespace
 
 uint64_t ReplaySchedule::add(Who who, Replay&& replay) {
     Client& client = clients_[who];
@@ -53,7 +64,8 @@ std::vector<uint64_t> ReplaySchedule::cancel(Who who, std::string_view filter) {
 void ReplaySchedule::drop(Who who) {
     const auto found = clients_.find(who);
     if (found == clients_.end()) return;
-    ready_.erase(found->second.place);
+    unlist(found->second);
+    in_survey_.erase(who);
     waiting_.erase(who);
     clients_.erase(found);
 }
@@ -63,12 +75,51 @@ bool ReplaySchedule::has(Who who, std::string_view filter) const {
     return found != clients_.end() && found->second.by_filter.contains(filter);
 }
 
-std::optional<ReplaySchedule::Who> ReplaySchedule::next(uint32_t pages_max) {
-    if (ready_.empty() || busy(pages_max)) return std::nullopt;
-    const Who who = ready_.begin()->second;
-    ready_.erase(ready_.begin());
-    clients_.at(who).place = 0;
-    return who;
+std::optional<ReplaySchedule::Who> ReplaySchedule::next(uint32_t pages_max, uint32_t small_max) {
+    while (!ready_.empty()) {
+        const Who who = ready_.begin()->second;
+        Client& client = clients_.at(who);
+        const Replay& replay = client.replays.front();
+        if (busy(pages_max) && (replay.large || !takes_small(small_max))) break;
+        unlist(client);
+        if (!waits_for_survey(replay)) return who;
+        list(who, client);  // the replay that it was listed for has been cancelled or replaced
+    }
+    return std::nullopt;
+}
+
+void ReplaySchedule::fill_survey(const AddFilter& add) {
+    while (!unsurveyed_.empty()) {
+        const Who who = unsurveyed_.begin()->second;
+        Client& client = clients_.at(who);
+        std::size_t looked = 0;
+        for (Replay& replay : client.replays) {
+            if (looked++ == kSurveyedAhead) break;
+            if (replay.survey != Survey::Wanted) continue;
+            const std::optional<uint32_t> place = add(replay.entry.filter);
+            if (!place) break;
+            replay.survey = Survey::Asked;
+            replay.survey_place = *place;
+            in_survey_.insert(who);
+        }
+        if (client.replays.front().survey == Survey::Wanted) return;
+        unlist(client);
+        list(who, client);
+    }
+}
+
+void ReplaySchedule::surveyed(const cluster::SurveyResult& result) {
+    for (const Who who : std::exchange(in_survey_, {})) {
+        Client& client = clients_.at(who);
+        std::size_t looked = 0;
+        for (Replay& replay : client.replays) {
+            if (looked++ == kSurveyedAhead) break;
+            if (replay.survey != Survey::Asked) continue;
+            replay.survey = Survey::None;
+            replay.skipped = result.at(replay.survey_place);
+        }
+        if (client.token == 0 && !waiting_.contains(who)) list(who, client);
+    }
 }
 
 ReplaySchedule::Replay* ReplaySchedule::front(Who who) {
@@ -76,8 +127,9 @@ ReplaySchedule::Replay* ReplaySchedule::front(Who who) {
     return found == clients_.end() ? nullptr : &found->second.replays.front();
 }
 
-void ReplaySchedule::ask(Who who, uint64_t token) {
+void ReplaySchedule::ask(Who who, uint64_t token, bool small) {
     Client& client = clients_.at(who);
+    if (small) small_.insert(token);
     client.token = token;
     client.replays.front().begun = true;
     pages_.emplace(token, who);
@@ -91,7 +143,7 @@ std::vector<ReplaySchedule::Who> ReplaySchedule::ready(std::size_t most) const {
 }
 
 void ReplaySchedule::ride(Who who, uint64_t token) {
-    ready_.erase(std::exchange(clients_.at(who).place, 0));
+    unlist(clients_.at(who));
     ask(who, token);
     riding_.insert(token);
 }
@@ -106,6 +158,7 @@ ReplaySchedule::Replay* ReplaySchedule::arrived(uint64_t token, Who& who) {
     who = page->second;
     pages_.erase(page);
     riding_.erase(token);
+    small_.erase(token);
     const auto found = clients_.find(who);
     if (found == clients_.end() || found->second.token != token) return nullptr;
     Client& client = found->second;
@@ -120,7 +173,9 @@ std::vector<ReplaySchedule::Page> ReplaySchedule::under_way() {
         const auto found = clients_.find(page.second);
         return found == clients_.end() || found->second.token != page.first;
     });
-    std::erase_if(riding_, [this](uint64_t token) { return !pages_.contains(token); });
+    const auto gone = [this](uint64_t token) { return !pages_.contains(token); };
+    std::erase_if(riding_, gone);
+    std::erase_if(small_, gone);
     std::vector<Page> pages;
     for (const auto& [token, who] : pages_)
         pages.push_back({token, who, &clients_.at(who).replays.front()});
@@ -160,9 +215,16 @@ std::size_t ReplaySchedule::replays() const {
 }
 
 void ReplaySchedule::list(Who who, Client& client) {
-    if (client.place != 0) return;
+    const Survey survey = client.replays.front().survey;
+    if (client.place != 0 || survey == Survey::Asked) return;  // surveyed() lists it
     client.place = next_place_++;
-    ready_.emplace(client.place, who);
+    (survey == Survey::Wanted ? unsurveyed_ : ready_).emplace(client.place, who);
+}
+
+void ReplaySchedule::unlist(Client& client) {
+    ready_.erase(client.place);
+    unsurveyed_.erase(client.place);
+    client.place = 0;
 }
 
 void ReplaySchedule::pop(Who who, Client& client) {

@@ -1,5 +1,6 @@
 // Whose page of retained messages is asked for next: clients take turns page by page, each has one
-// replay and one page of it under way at a time, and a client without room waits aside.
+// replay and one page of it under way at a time, and a client without room waits aside. So
+// does one whose replay waits for a survey, which says what shards it can skip.
 //
 // Pure. Thread: the loop's. Owner: the RetainedDesk. Errors: none. Bounded: a client waits with at
 // most one replay of a filter, so with no more than it has subscriptions; a SUBSCRIBE of the same
@@ -9,6 +10,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
@@ -28,6 +30,13 @@ class ReplaySchedule {
         uint32_t generation = 0;
         auto operator<=>(const Who&) const = default;
     };
+    // AwaitsRoute ──the route is made──> Wanted ──fill_survey──> Asked ──surveyed──> None
+    enum class Survey : uint8_t {
+        None,
+        AwaitsRoute,  // resumed by a connection that has seen no SUBACK for it
+        Wanted,
+        Asked,
+    };
     struct Replay {
         SubscribeEntry entry;
         uint32_t subscription_id = 0;
@@ -37,7 +46,11 @@ class ReplaySchedule {
         bool whole_worker = false;
         bool all_shards = false;  // each is followed by the next, which is not in `todo` yet
         bool begun = false;
-        uint64_t hold = 0;  // see LiveHolds::begin
+        bool large = false;  // a shard has had more than one page for it, or refused a small one
+        Survey survey = Survey::None;
+        uint32_t survey_place = 0;  // while Asked
+        std::vector<bool> skipped;  // by shard; empty without a survey
+        uint64_t hold = 0;          // see LiveHolds::begin
     };
     // What comes after a page.
     enum class Then : uint8_t {
@@ -54,13 +67,14 @@ class ReplaySchedule {
     void drop(Who who);
     [[nodiscard]] bool has(Who who, std::string_view filter) const;
 
-    // The client whose turn it is while fewer than `pages_max` pages are under way. Must be
-    // followed by ask(), wait() or drop().
-    [[nodiscard]] std::optional<Who> next(uint32_t pages_max);
+    // The client whose turn it is while fewer than `pages_max` pages are under way, or else fewer
+    // than `small_max` small ones and its replay is not large. Must be followed by ask(), wait(),
+    // settle() or drop().
+    [[nodiscard]] std::optional<Who> next(uint32_t pages_max, uint32_t small_max = 0);
     // The client's replay under way, or the one it begins with; null: it has none.
     [[nodiscard]] Replay* front(Who who);
     // Its page is asked for under `token`.
-    void ask(Who who, uint64_t token);
+    void ask(Who who, uint64_t token, bool small = false);
     void wait(Who who);
     // The next clients in turn, at most so many.
     [[nodiscard]] std::vector<Who> ready(std::size_t most) const;
@@ -82,10 +96,18 @@ class ReplaySchedule {
     // There may be room again.
     void wake(Who who);
 
+    // Gives `add` the filters that wait for a survey, client by client, until it refuses one; see
+    // LoopPort::survey.
+    using AddFilter = std::function<std::optional<uint32_t>(std::string_view)>;
+    void fill_survey(const AddFilter& add);
+    void surveyed(const cluster::SurveyResult& result);
+    [[nodiscard]] bool wants_survey() const { return !unsurveyed_.empty(); }
+
     [[nodiscard]] std::vector<Who> waiting() const { return {waiting_.begin(), waiting_.end()}; }
     [[nodiscard]] bool busy(uint32_t pages_max) const {
-        return pages_.size() - riding_.size() >= pages_max;
+        return pages_.size() - riding_.size() - small_.size() >= pages_max;
     }
+    [[nodiscard]] bool takes_small(uint32_t small_max) const { return small_.size() < small_max; }
     [[nodiscard]] std::size_t replays() const;
 
   private:
@@ -95,18 +117,22 @@ class ReplaySchedule {
         std::multimap<std::string_view, std::list<Replay>::iterator> by_filter;
         uint64_t token = 0;      // of the page that is asked for; 0: none
         bool cancelled = false;  // the first, while its page is under way
-        uint64_t place = 0;      // in ready_; 0: not there
+        uint64_t place = 0;      // in ready_ or unsurveyed_; 0: not there
     };
 
     void list(Who who, Client& client);
+    void unlist(Client& client);
     void pop(Who who, Client& client);
 
     std::map<Who, Client> clients_;
-    std::map<uint64_t, Who> ready_;  // by when their turns come
+    std::map<uint64_t, Who> ready_;       // by when their turns come
+    std::map<uint64_t, Who> unsurveyed_;  // the same of those whose first replay wants a survey
+    std::set<Who> in_survey_;             // that is under way
     uint64_t next_place_ = 1;
     std::set<Who> waiting_;
     std::map<uint64_t, Who> pages_;
     std::set<uint64_t> riding_;  // of those tokens
+    std::set<uint64_t> small_;   // the same
 };
 
 }  // namespace quorate::broker

@@ -17,6 +17,7 @@ constexpr LoopTime kAnswer{5'000};
 constexpr uint64_t kLargePageBytes = uint64_t{64} << 10U;
 constexpr uint64_t kPagesBytes = uint64_t{4} << 20U;  // under way to one loop
 constexpr std::size_t kRidersMax = 1'024;
+constexpr uint32_t kSmallPagesPerScan = 16;
 
 ReplaySchedule::Who who_of(const Client& client) {
     return {client.slot(), client.key().generation};
@@ -38,6 +39,23 @@ void set_replay_waits(Client& client, const ChannelLimits& limits, bool waits) {
     if (waits && output_leaves_no_room(client, limits)) client.await_drain();
 }
 
+// The first shard from `from` on that the replay's survey has not ruled out.
+std::optional<ShardId> first_to_read(const ReplaySchedule::Replay& replay, ShardId from) {
+    for (ShardId shard = from; shard.value() < replay.skipped.size(); shard = shard.next()) {
+        if (!replay.skipped[shard.value()]) return shard;
+    }
+    return std::nullopt;
+}
+
+// Moves the replay past such shards. False: there is none left to read, and it stays.
+bool pass_skipped(ReplaySchedule::Replay& replay) {
+    if (replay.skipped.empty()) return true;
+    cluster::RetainedCursor& at = replay.todo.back();
+    const std::optional<ShardId> shard = first_to_read(replay, at.shard);
+    if (shard && *shard != at.shard) at = {*shard, {}};
+    return shard.has_value();
+}
+
 }  // namespace
 
 Client* RetainedDesk::client_of(ReplaySchedule::Who who) {
@@ -55,6 +73,7 @@ void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t s
         replay.todo.push_back({*shard, {}});
     } else {
         loop_.mode->scan_all_shards(replay);
+        if (loop_.port->has_surveys()) replay.survey = Survey::Wanted;
     }
     add(client, std::move(replay));
 }
@@ -67,12 +86,20 @@ void RetainedDesk::go_on(Client& client, std::string_view filter,
     replay.id = from.id;
     replay.noted = {from.shard, from.after};
     replay.todo.push_back({from.shard, from.after});
+    if (loop_.port->has_surveys() && !cluster::shard_of_filter(filter, loop_.port->layout())) {
+        // CONNACK does not wait for routes, as SUBACK does.
+        const bool resumed = from.id.epoch != client.session.epoch;
+        replay.survey = resumed ? Survey::AwaitsRoute : Survey::Wanted;
+    }
     add(client, std::move(replay));
 }
 
 void RetainedDesk::add(Client& client, ReplaySchedule::Replay&& replay) {
     ++begun_;
-    if (schedule_.busy(loop_.options.subscriptions.scans_max)) ++delayed_;
+    if (schedule_.busy(loop_.options.subscriptions.scans_max) &&
+        !schedule_.takes_small(small_pages_max())) {
+        ++delayed_;
+    }
     holds_.end(client, schedule_.add(who_of(client), std::move(replay)));
     ask_next();
 }
@@ -94,6 +121,23 @@ uint32_t RetainedDesk::pages_max() const {
     return static_cast<uint32_t>(std::min<uint64_t>(fit, loop_.options.subscriptions.scans_max));
 }
 
+uint32_t RetainedDesk::small_pages_max() const {
+    if (!loop_.port->has_surveys()) return 0;
+    return kSmallPagesPerScan * loop_.options.subscriptions.scans_max;
+}
+
+void RetainedDesk::end_turn() {
+    if (!schedule_.wants_survey()) return;
+    schedule_.fill_survey([this](std::string_view filter) { return loop_.port->survey(filter); });
+    ask_next();  // of a client whose replay was cancelled while it waited
+}
+
+void RetainedDesk::on_surveyed(const cluster::SurveyResult& result) {
+    loop_.metrics.add<Metric::RetainedSurveys>(1);
+    schedule_.surveyed(result);
+    ask_next();
+}
+
 // They have subscribed before this query leaves, so its page is as good as their own.
 void RetainedDesk::add_riders(const cluster::RetainedQuery& query) {
     for (const ReplaySchedule::Who who : schedule_.ready(kRidersMax)) {
@@ -111,13 +155,17 @@ void RetainedDesk::add_riders(const cluster::RetainedQuery& query) {
 }
 
 void RetainedDesk::ask_next() {
-    while (const auto who = schedule_.next(pages_max())) {
+    while (const auto who = schedule_.next(pages_max(), small_pages_max())) {
         Client* client = client_of(*who);
         if (client == nullptr) {
             schedule_.drop(*who);
             continue;
         }
-        const ReplaySchedule::Replay& replay = *schedule_.front(*who);
+        ReplaySchedule::Replay& replay = *schedule_.front(*who);
+        if (!pass_skipped(replay) && !client->session.durable) {
+            finish(*client, replay.hold);
+            continue;
+        }
         const uint32_t messages = room(*client, replay.entry);
         set_replay_waits(*client, loop_.channels.limits, messages == 0);
         if (messages == 0) {
@@ -128,25 +176,47 @@ void RetainedDesk::ask_next() {
     }
 }
 
+void RetainedDesk::finish(Client& client, uint64_t hold) {
+    // The end of the hold delivers live messages, which needs the leases.
+    if (!loop_.port->may_accept()) return schedule_.wait(who_of(client));
+    client.replay.waits = false;
+    schedule_.settle(who_of(client), Then::Done);
+    holds_.end(client, hold);
+}
+
 void RetainedDesk::ask(Client& client, const ReplaySchedule::Replay& replay, uint32_t room) {
+    using Kind = cluster::RetainedQuery::Kind;
     cluster::RetainedQuery query;
     query.token = next_token_++;
     query.filter = replay.entry.filter;
     query.at = replay.todo.back();
     query.whole_worker = replay.whole_worker;
+    const bool small = schedule_.busy(pages_max());
+    if (small) query.kind = Kind::SmallPage;
     if (client.session.durable) {
-        query.durable = cluster::RetainedQuery::Durable{client.session.shard, client.session.id,
-                                                        replay.entry.filter,  replay.id,
-                                                        replay.noted,         {}};
-        if (!cluster::shard_of_filter(replay.entry.filter, loop_.port->layout())) {
-            loop_.mode->pass_empty_shards(query);
-        }
+        describe_durable(client, replay, query);
     } else {
         query.room = room;
     }
-    schedule_.ask(who_of(client), query.token);
-    if (!query.durable && page_bytes_ >= kLargePageBytes) add_riders(query);
+    schedule_.ask(who_of(client), query.token, small);
+    if (!query.durable && !small && page_bytes_ >= kLargePageBytes) add_riders(query);
+    if (query.kind == Kind::Page || query.kind == Kind::SmallPage)
+        loop_.metrics.add<Metric::RetainedPages>(1);
     loop_.port->retained(query);
+}
+
+void RetainedDesk::describe_durable(const Client& client, const ReplaySchedule::Replay& replay,
+                                    cluster::RetainedQuery& query) {
+    query.durable = cluster::RetainedQuery::Durable{
+        client.session.shard, client.session.id, replay.entry.filter, replay.id, replay.noted, {}};
+    if (replay.survey == Survey::AwaitsRoute) {
+        query.kind = cluster::RetainedQuery::Kind::RouteCheck;
+    } else if (!replay.skipped.empty()) {
+        if (!first_to_read(replay, query.at.shard)) query.kind = cluster::RetainedQuery::Kind::End;
+        query.durable->then = first_to_read(replay, query.at.shard.next());
+    } else if (!cluster::shard_of_filter(replay.entry.filter, loop_.port->layout())) {
+        loop_.mode->pass_empty_shards(query);
+    }
 }
 
 void RetainedDesk::on_page(const cluster::RetainedPage& page) {
@@ -195,7 +265,13 @@ void RetainedDesk::on_moved(ShardId shard) {
 
 RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& replay,
                                       const cluster::RetainedPage& page) {
+    if (replay.survey == Survey::AwaitsRoute) {
+        if (page.full) return Then::Wait;
+        replay.survey = Survey::Wanted;
+        return Then::GoOn;
+    }
     cluster::RetainedCursor& at = replay.todo.back();
+    if (page.next && page.next->shard == at.shard && !page.full) replay.large = true;
     for (const SharedBytes& flat : page.messages) {
         if (!takes(client, replay.entry, flat.size())) return Then::Wait;
         const std::string_view topic = read(flat).topic;
@@ -210,7 +286,8 @@ RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& re
         replay.todo.push_back({following, {}});
     }
     if (page.next && page.noted) replay.noted = *page.next;
-    if (replay.todo.empty()) return Then::Done;
+    if (replay.todo.empty() || (!client.session.durable && !pass_skipped(replay)))
+        return Then::Done;
     return page.full ? Then::Wait : Then::GoOn;
 }
 

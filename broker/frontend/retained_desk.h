@@ -7,6 +7,9 @@
 // . So a replay drops no message, live or retained, and lasts as long as its reader takes; it
 // ends with the connection and with the subscription.
 //
+// In a cluster, a filter that can match in any shard is surveyed first, and only shards that may
+// have a match are read; see cluster/stream/retained_survey.h.
+//
 // Thread: the loop's. Owner: the front-end. Errors: none. Bounded: pages under way on the loop; per
 // client see ReplaySchedule. Spec: R-4; MQTT 5 §3.3.1.3, §3.8.4, §3.10.4.
 #pragma once
@@ -40,6 +43,9 @@ class RetainedDesk {
     void cancel(Client& client, std::string_view filter);
     void drop(Client& client);
     void on_page(const cluster::RetainedPage& page);
+    void on_surveyed(const cluster::SurveyResult& result);
+    // Before the port's flush: the filters of one turn share a survey.
+    void end_turn();
     // Pages that were asked for at the shard may be lost: they are asked for again.
     void on_moved(ShardId shard);
     // After anything that may have made room for a client that waits for it.
@@ -57,12 +63,19 @@ class RetainedDesk {
 
   private:
     using Then = ReplaySchedule::Then;
+    using Survey = ReplaySchedule::Survey;
 
     void add(Client& client, ReplaySchedule::Replay&& replay);
     void ask_next();
     void ask(Client& client, const ReplaySchedule::Replay& replay, uint32_t room);
+    void describe_durable(const Client& client, const ReplaySchedule::Replay& replay,
+                          cluster::RetainedQuery& query);
+    // Of a memory session that has no shard left to read.
+    void finish(Client& client, uint64_t hold);
     // While pages are large, fewer are under way, and one serves all who wait for the same.
     [[nodiscard]] uint32_t pages_max() const;
+    // Beside those; see RetainedQuery::Kind::SmallPage.
+    [[nodiscard]] uint32_t small_pages_max() const;
     void add_riders(const cluster::RetainedQuery& query);
     void on_page(uint64_t token, const cluster::RetainedPage& page);
     Then take(Client& client, ReplaySchedule::Replay& replay, const cluster::RetainedPage& page);

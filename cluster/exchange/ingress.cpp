@@ -1,11 +1,13 @@
 #include "cluster/exchange/ingress.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "cluster/exchange/live_ticket.h"
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/exchange/parcel_codec.h"
 #include "cluster/group/group_ids.h"
+#include "cluster/meta/replica_id.h"
 #include "proto/mqtt/message.h"
 
 namespace quorate::cluster {
@@ -19,6 +21,15 @@ bool has_local_sections(const WorkerParcel& parcel) {
 
 bool has_local_sections(const LoopParcel& parcel) {
     return parcel.publishes.count > 0;
+}
+
+// A node speaks only for its own replicas.
+bool names_own_replicas(const LoopParcel& parcel, Incarnation from) {
+    const auto own = [from](const ShardTerm& of) { return node_of(of.replica) == node_of(from); };
+    return std::ranges::all_of(parcel.survey_answers, [&own](const SurveyAnswer& answer) {
+        return std::ranges::all_of(answer.followed, own) &&
+               std::ranges::all_of(answer.led, own, &ShardFinding::leader);
+    });
 }
 
 }  // namespace
@@ -45,7 +56,8 @@ void Ingress::arrived(Incarnation from, std::string_view item) {
     }
     if (good && address->kind == ParcelAddress::Kind::Loop) {
         auto parcel = decode_loop_parcel(in.rest());
-        good = parcel.ok() && !has_local_sections(**parcel) && exchange_.is_loop(address->port);
+        good = parcel.ok() && !has_local_sections(**parcel) && exchange_.is_loop(address->port) &&
+               names_own_replicas(**parcel, from);
         const PortRef sender{from, address->from};
         if (good && resolve(sender, (*parcel)->payload_numbers, (*parcel)->deliveries.payloads))
             to_loop(sender, address->port, std::move(parcel).value());
@@ -161,6 +173,8 @@ void Ingress::post_with_markers(const PortRef& from, const WorkerParcel& parcel)
     for (const Receipt& receipt : parcel.receipts) {
         if (WorkerParcel* to = part(receipt.shard)) to->receipts.push_back(receipt);
     }
+    for (const SurveyQuestion& question : parcel.surveys)
+        part(ShardId())->surveys.push_back(question);
     for (const OutboxQuery& query : parcel.outbox_queries) {
         if (query.connection.incarnation != from.node) continue;
         if (WorkerParcel* to = part(query.shard)) to->outbox_queries.push_back(query);

@@ -77,6 +77,17 @@ std::size_t bytes_of(const RetainedPage& page) {
     return sum;
 }
 
+std::size_t bytes_of(const SurveyQuestion& question) {
+    return sizeof(question) + question.filters.size();
+}
+
+std::size_t bytes_of(const SurveyAnswer& answer) {
+    std::size_t sum = sizeof(answer) + answer.followed.size() * sizeof(ShardTerm);
+    for (const ShardFinding& found : answer.led)
+        sum += sizeof(found) + (found.voters.size() + found.outgoing.size()) * sizeof(ReplicaId);
+    return sum;
+}
+
 std::size_t bytes_of(const HandOver& entry) {
     return sizeof(entry) + entry.group.size() + entry.message.size() +
            entry.source.unfinished.size() * sizeof(OutboxNumber);

@@ -36,6 +36,7 @@ void for_each_section(WorkerParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.witness_queries);
     visit(parcel.witnesses);
     visit(parcel.payload_numbers);
+    visit(parcel.surveys);
 }
 template <typename Parcel, typename Visit>
 void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
@@ -51,6 +52,7 @@ void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.receipts);
     visit(parcel.outbox_reports);
     visit(parcel.payload_numbers);
+    visit(parcel.survey_answers);
 }
 
 }  // namespace quorate::cluster

@@ -26,6 +26,7 @@
 #include "cluster/stream/copy_link.h"
 #include "cluster/stream/flat_run.h"
 #include "cluster/stream/stream.h"
+#include "cluster/stream/survey_items.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
@@ -314,6 +315,15 @@ struct RetainedCursor {
 // It names one shard at a time, in ascending order, so that the position means the same to any
 // later connection; the worker sends a last Replay without messages when there is nothing more.
 struct RetainedQuery {
+    // All but the first need Feature::RetainedSurvey. The last two are for durable sessions, end at
+    // the session's shard and read nothing.
+    enum class Kind : uint8_t {
+        Page,
+        SmallPage,   // the rest of the shard if that is small, else an empty page with `next` at
+                     // `at`
+        RouteCheck,  // an empty page with `next` at `at`; `full` until the filter's route is made
+        End,         // no shard from `at` on has a match: the replay is over
+    };
     struct Durable {
         ShardId shard;
         SessionId session;
@@ -329,6 +339,7 @@ struct RetainedQuery {
     bool whole_worker = false;
     uint32_t room = 0;  // messages; of a durable session 0 until its shard's leader has said
     std::optional<Durable> durable;
+    Kind kind = Kind::Page;
 };
 struct RetainedPage {
     uint64_t token = 0;
@@ -346,6 +357,14 @@ struct RetainedPage {
 struct PassingPage {
     LoopId loop;
     RetainedPage page;
+};
+
+// A question of a survey on its way through the workers of a node. Each adds the shards that it
+// leads, and the last one answers.
+struct SurveyVisit {
+    PortRef asker;
+    SurveyQuestion question;
+    std::vector<ShardFinding> led;
 };
 
 // An answer and the group whose lane it belongs to.
@@ -520,6 +539,7 @@ struct LoopParcel {
     std::vector<uint64_t> shown;  // tokens of LoopPort::loop_route
     std::vector<Receipt> receipts;
     std::vector<OutboxReport> outbox_reports;
+    std::vector<SurveyAnswer> survey_answers;
     std::vector<PayloadNumber> payload_numbers;    // on links only: for deliveries.payloads
     std::vector<TransferNotice> transfer_notices;  // within the node only
 
@@ -549,6 +569,7 @@ struct WorkerParcel {
     std::vector<SharedAck> shared_acks;
     std::vector<SharedPresence> presence;
     std::vector<RetainedQuery> retained;
+    std::vector<SurveyQuestion> surveys;  // for the worker of shard 0
     std::vector<HandOver> hand_overs;
     std::vector<HandOverDone> done;
     TakenBatch taken;                  // of publishes that this worker sent to the loop
@@ -567,6 +588,7 @@ struct WorkerParcel {
     std::vector<SharedBytes> live_payloads;
     std::vector<NodeRouteOp> node_routes;
     std::vector<PassingPage> pages;
+    std::vector<SurveyVisit> survey_visits;
     // Of this worker's own groups: their tables of this term, or up to this entry, are shown.
     std::vector<std::pair<GroupId, Term>> tables_shown;
     std::optional<LogIndex> wildcards_shown;

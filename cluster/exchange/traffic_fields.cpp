@@ -243,7 +243,8 @@ void write_field(RecordWriter& out, const RetainedQuery& query) {
     out.u64(query.token);
     out.text(query.filter);
     write_cursor(out, query.at);
-    write_flag(out, query.whole_worker);
+    out.u8(static_cast<uint8_t>(static_cast<unsigned>(query.kind) << 1U |
+                                (query.whole_worker ? 1U : 0U)));
     out.u32(query.room);
     write_flag(out, query.durable.has_value());
     if (!query.durable) return;
@@ -262,9 +263,16 @@ void read_field(RecordReader& in, RetainedQuery& query) {
     query.token = in.u64();
     query.filter = in.text();
     query.at = read_cursor(in);
-    query.whole_worker = read_flag(in);
+    const uint8_t flags = in.u8();
+    query.whole_worker = (flags & 1U) != 0;
+    query.kind = static_cast<RetainedQuery::Kind>(flags >> 1U);
     query.room = in.u32();
-    if (!read_flag(in)) return;
+    const bool of_durable = read_flag(in);
+    if (query.kind > RetainedQuery::Kind::End || (query.whole_worker && flags != 1) ||
+        (query.kind > RetainedQuery::Kind::SmallPage && (!of_durable || query.room != 0))) {
+        in.fail();
+    }
+    if (!of_durable) return;
     RetainedQuery::Durable durable;
     durable.shard = in.id<ShardId>();
     durable.session = in.id<SessionId>();

@@ -18,6 +18,9 @@ void WitnessWriter::add_for_publishes(WorkerParcel& parcel) {
     for (const GroupPublish& publish : parcel.groups) {
         if (publish.ticket != 0) shards_.push_back(publish.group.shard);
     }
+    for (const RetainedQuery& query : parcel.retained) {
+        if (query.room != 0) shards_.push_back(query.at.shard);
+    }
     std::sort(shards_.begin(), shards_.end());
     shards_.erase(std::unique(shards_.begin(), shards_.end()), shards_.end());
     for (const ShardId shard : shards_)

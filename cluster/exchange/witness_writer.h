@@ -22,7 +22,7 @@ class WitnessWriter {
     WitnessWriter(NodeId self, const TermTable& terms, const Peers& peers)
         : self_(self), terms_(terms), peers_(peers) {}
 
-    // For the shards whose leaders acknowledge something in the parcel.
+    // For the shards whose leaders acknowledge something in the parcel, or read a page for it.
     void add_for_publishes(WorkerParcel& parcel);
     void asked(const PortRef& owner, const WitnessQuery& query);
     // Answers what that worker has asked.

@@ -32,6 +32,8 @@ class LoopSink {
 
     // Answers LoopPort::retained: the messages, but for durable sessions, and where to go on.
     virtual void on_retained(const RetainedPage& page) = 0;
+    // Answers the calls of LoopPort::survey of one turn.
+    virtual void on_surveyed(const SurveyResult& /*result*/) {}
     // Publishes of other threads of this node, to be matched against this loop's subscriptions.
     // Each with a ticket is to be answered by LoopPort::taken(batch.from, ...). False when a turn
     // has no time for all of them: the rest comes first when LoopPort::receive is called again.
@@ -134,6 +136,13 @@ class LoopPort {
     virtual void shared_ack(const SharedAck& ack) = 0;
     // Asks for one page of a scan; answered by on_retained.
     virtual void retained(const RetainedQuery& query) = 0;
+    // Whether survey() and every RetainedQuery::Kind may be used. Once true it stays true.
+    [[nodiscard]] virtual bool has_surveys() const { return false; }
+    // Asks all nodes which shards have no retained match of the filter, whose route must be made.
+    // Returns its place in the result, which always comes. Nothing: ask again after that result.
+    [[nodiscard]] virtual std::optional<uint32_t> survey(std::string_view /*filter*/) {
+        return std::nullopt;
+    }
 
     // The first shard from `from` on that has retained messages. What is retained later than a
     // subscription was made reaches it live.

@@ -19,6 +19,7 @@ NodeLoopPort::NodeLoopPort(const Context& context, LoopSink& sink)
       in_streams_({context.credit.publishes_max, context.credit.bytes_max}),
       pauses_(others_.leaders),
       shared_(context.layout.shards, static_cast<SharedFilter::Outcome>(SharedAck::Kind::Settled)),
+      survey_(context.layout.shards),
       places_(context.layout.shards) {}
 
 void NodeLoopPort::misused() {
@@ -361,7 +362,11 @@ void NodeLoopPort::receive() {
         give_answers(parcel);
         for (const TransferNotice& notice : parcel.transfer_notices)
             on_notice(parcel.from, notice);
+        for (const SurveyAnswer& answer : parcel.survey_answers)
+            survey_.answered(parcel.from.local() ? others_.self : node_of(parcel.from.node),
+                             answer);
     }
+    if (survey_.over(now)) sink_.on_surveyed(survey_.take_result());
     if (!act) give_up_held();
     look_after_streams();
     const auto place_of = [this](ShardId shard) { return places_[shard.value()]; };
@@ -397,8 +402,21 @@ void NodeLoopPort::send_routes() {
                               });
 }
 
+void NodeLoopPort::send_survey() {
+    std::vector<Incarnation> starts{context_.incarnation};
+    std::set<NodeId> nodes{others_.self};
+    for (const auto& [node, peer] : others_.peers.all()) {
+        if (peer.running != Incarnation() && nodes.insert(node).second)
+            starts.push_back(peer.running);
+    }
+    const SurveyQuestion question = survey_.ask(std::move(nodes), others_.clock.now());
+    for (const Incarnation start : starts)
+        outbound_.shard_on(start, ShardId()).surveys.push_back(question);
+}
+
 void NodeLoopPort::flush() {
     send_routes();
+    if (survey_.wants_to_ask()) send_survey();
     const bool waited = std::exchange(streams_wait_, !may_act());
     if (waited && !streams_wait_) begin_waiting_streams();
     if (!streams_wait_) send_streams();

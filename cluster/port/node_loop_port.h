@@ -21,6 +21,7 @@
 #include "cluster/port/port_base.h"
 #include "cluster/stream/credit.h"
 #include "cluster/stream/publish_stream.h"
+#include "cluster/stream/retained_survey.h"
 #include "cluster/stream/shared_filter.h"
 
 namespace quorate::cluster {
@@ -44,6 +45,8 @@ class NodeLoopPort final : public PortBase {
     bool awaits_gone(uint64_t publisher) const override;
     bool leaders_addressed(std::vector<bool>& shards) const override;
     void shared_ack(const SharedAck& ack) override;
+    bool has_surveys() const override { return has(Feature::RetainedSurvey); }
+    std::optional<uint32_t> survey(std::string_view filter) override { return survey_.add(filter); }
     void receive() override;
     void flush() override;
 
@@ -79,6 +82,7 @@ class NodeLoopPort final : public PortBase {
     // Receipt requests and acknowledgements of notices, which follow the turn's publishes.
     void send_markers();
     void send_routes();
+    void send_survey();
     // Both leases are valid now. To be asked after the bytes were read.
     [[nodiscard]] bool may_act() const { return others_.leases.valid(); }
     // What a parcel has for clients; waits in held_ until this node may act.
@@ -99,6 +103,7 @@ class NodeLoopPort final : public PortBase {
     std::vector<Receipt> receipts_;  // requests of this turn
     std::vector<std::pair<Incarnation, TransferAck>> transfer_acks_;
     SharedFilter shared_;
+    RetainedSurvey survey_;
     std::deque<Waiting> held_;                            // the first may be given in part
     std::optional<std::chrono::nanoseconds> idle_since_;  // this node may not act since then
     bool streams_wait_ = false;                           // since the last flush

@@ -501,6 +501,11 @@ Result<std::optional<std::string>> ShardState::retained_scan(
         [&visit](const mqtt::MessageView& message) { return visit({message}); });
 }
 
+bool ShardState::retained_at_most(std::string_view filter, std::string_view cursor, uint64_t bytes,
+                                  uint32_t steps) const {
+    return impl_->retained_.at_most(filter, cursor, bytes, steps);
+}
+
 std::pair<std::string_view, uint32_t> ShardState::retained_from(std::string_view from,
                                                                 ClusterTime leader_now) const {
     return impl_->retained_.first_from(from, impl_->message_time(leader_now));

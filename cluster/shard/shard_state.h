@@ -397,6 +397,8 @@ class ShardState {
     // How many retained messages the session's queue would take of a Replay: none before there is
     // room for a page worth its reading.
     [[nodiscard]] uint32_t replay_room(SessionId session) const;
+    // Whether a change of this shard's route for the filter is wanted and not yet made.
+    [[nodiscard]] bool route_pending(std::string_view filter) const;
     // Views live until the next apply().
     [[nodiscard]] std::vector<SubscriptionView> subscriptions(SessionId session) const;
     // Durable sessions with a non-shared match that are connected, or for which QoS 0 is kept, in
@@ -436,6 +438,9 @@ class ShardState {
     Result<std::optional<std::string>> retained_scan(
         std::string_view filter, std::string_view cursor, uint32_t steps, ClusterTime leader_now,
         const std::function<bool(const RetainedView&)>& visit) const;
+    // See RetainedTable::at_most.
+    [[nodiscard]] bool retained_at_most(std::string_view filter, std::string_view cursor,
+                                        uint64_t bytes, uint32_t steps) const;
     // The first retained topic that is not before `from` (empty: none) and its stored size, without
     // a read of the store. It may be an expired one, when many in a row wait to be purged.
     [[nodiscard]] std::pair<std::string_view, uint32_t> retained_from(std::string_view from,

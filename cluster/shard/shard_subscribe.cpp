@@ -267,6 +267,11 @@ uint32_t ShardState::replay_room(SessionId id) const {
     return queue.messages() == 0 || room >= worth ? room : 0;
 }
 
+bool ShardState::route_pending(std::string_view filter) const {
+    const OwedRoute route = impl_->subscriptions_.route({std::string(filter), SessionId()});
+    return route.wait_for() != RouteSerial() && !mutated(RuleMutant::SurveyBeforeRoute);
+}
+
 void ShardState::Impl::on(const Replay& body) {
     Session* session = sessions_.find(body.session);
     const PendingReplay* owed = nullptr;

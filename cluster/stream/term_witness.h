@@ -7,6 +7,9 @@
 // Pure. Thread: any. Errors: none. Spec: R-1; Raft §6.4 (read-only queries).
 #pragma once
 
+#include <algorithm>
+#include <span>
+
 #include "cluster/mutants.h"
 #include "cluster/raft/configuration.h"
 #include "proto/base/ids.h"
@@ -21,12 +24,24 @@ struct TermWitness {
 
 // Requires: `leader` leads now, has committed an entry of its term, and `configuration` is the
 // newest in its log, committed or not.
+[[nodiscard]] inline bool confirm_together(std::span<const TermWitness> witnesses,
+                                           const TermWitness& leader,
+                                           const raft::Configuration& configuration) {
+    const auto in_term = [&leader](const TermWitness& witness) {
+        return witness.term == leader.term || mutated(RuleMutant::WitnessOfAnyTerm);
+    };
+    if (mutated(RuleMutant::WitnessWithoutQuorum)) return std::ranges::any_of(witnesses, in_term);
+    return configuration.quorum([&](ReplicaId voter) {
+        return voter == leader.replica ||
+               std::ranges::any_of(witnesses, [&](const TermWitness& witness) {
+                   return witness.replica == voter && in_term(witness);
+               });
+    });
+}
+
 [[nodiscard]] inline bool confirms(const TermWitness& witness, const TermWitness& leader,
                                    const raft::Configuration& configuration) {
-    if (witness.term != leader.term && !mutated(RuleMutant::WitnessOfAnyTerm)) return false;
-    if (mutated(RuleMutant::WitnessWithoutQuorum)) return true;
-    return configuration.quorum(
-        [&](ReplicaId voter) { return voter == leader.replica || voter == witness.replica; });
+    return confirm_together({&witness, 1}, leader, configuration);
 }
 
 }  // namespace quorate::cluster

@@ -1,5 +1,8 @@
 #include "cluster/topics/retained_table.h"
 
+#include <algorithm>
+
+#include "cluster/mutants.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
@@ -25,6 +28,40 @@ std::string_view literal_prefix(std::string_view filter) {
     // "a/#" also matches "a" (MQTT 5 §4.7.1.2).
     if (filter[wildcard] == '#' && head.ends_with('/')) head.remove_suffix(1);
     return head;
+}
+
+std::string_view level_at(std::string_view name, std::size_t begin) {
+    return name.substr(begin, std::min(name.find('/', begin), name.size()) - begin);
+}
+
+// Above every topic that begins with `head`, which is empty or ends with a separator.
+std::string above_levels(std::string_view head) {
+    if (head.empty()) return "\xFF";  // not in UTF-8
+    std::string key(head);
+    ++key.back();
+    return key;
+}
+
+// No topic from `topic`, which does not match, up to the returned key does. Empty: nothing is
+// known.
+std::string next_candidate(std::string_view filter, std::string_view topic) {
+    for (std::size_t in_filter = 0, in_topic = 0; in_topic <= topic.size();) {
+        const std::string_view head = topic.substr(0, in_topic);
+        if (in_filter > filter.size()) return above_levels(head);
+        const std::string_view wanted = level_at(filter, in_filter);
+        const std::string_view found = level_at(topic, in_topic);
+        if (wanted == "#") break;
+        if (wanted != "+" && wanted != found) {
+            std::string key = std::string(head).append(wanted);
+            if (topic < key) return key;
+            // "a-b" lies between "a" and "a/b".
+            key.push_back('/');
+            return topic < key ? key : above_levels(head);
+        }
+        in_filter += wanted.size() + 1;
+        in_topic += found.size() + 1;
+    }
+    return {};
 }
 
 }  // namespace
@@ -145,22 +182,52 @@ Result<bool> RetainedTable::get(std::string_view topic, ClusterTime now,
     return true;
 }
 
+RetainedTable::Topics::const_iterator RetainedTable::first(std::string_view prefix,
+                                                           std::string_view cursor) const {
+    return cursor.empty() || cursor < prefix ? topics_.lower_bound(prefix)
+                                             : topics_.upper_bound(cursor);
+}
+
+RetainedTable::Topics::const_iterator RetainedTable::skip(Topics::const_iterator at,
+                                                          std::string_view filter) const {
+    const std::string key = next_candidate(filter, at->first);
+    ++at;
+    return at == topics_.end() || at->first >= key ? at : topics_.lower_bound(key);
+}
+
+bool RetainedTable::at_most(std::string_view filter, std::string_view cursor, uint64_t bytes,
+                            uint32_t steps) const {
+    const std::string_view prefix = literal_prefix(filter);
+    for (auto at = first(prefix, cursor); at != topics_.end() && at->first.starts_with(prefix);) {
+        if (steps-- == 0) return mutated(RuleMutant::SurveyCutIsNone);
+        if (!mqtt::filter_matches(filter, at->first)) {
+            at = skip(at, filter);
+            continue;
+        }
+        if (at->second.bytes > bytes) return false;
+        bytes -= at->second.bytes;
+        ++at;
+    }
+    return true;
+}
+
 Result<std::optional<std::string>> RetainedTable::scan(std::string_view filter,
                                                        std::string_view cursor, uint32_t steps,
                                                        ClusterTime now,
                                                        const storage::StateStore& store,
                                                        const Visit& visit) const {
     const std::string_view prefix = literal_prefix(filter);
-    auto at = cursor.empty() || cursor < prefix ? topics_.lower_bound(prefix)
-                                                : topics_.upper_bound(cursor);
     std::optional<std::string> last;
-    for (; at != topics_.end() && at->first.starts_with(prefix); ++at) {
+    for (auto at = first(prefix, cursor); at != topics_.end() && at->first.starts_with(prefix);) {
         if (steps-- == 0) return last.has_value() ? last : std::optional(std::string(cursor));
         last = at->first;
-        if (expired(at->second.expires_at, now) || !mqtt::filter_matches(filter, at->first)) {
+        if (!mqtt::filter_matches(filter, at->first)) {
+            at = skip(at, filter);
             continue;
         }
-        const Result<bool> more = read(at, now, store, visit);
+        const auto found = at++;
+        if (expired(found->second.expires_at, now)) continue;
+        const Result<bool> more = read(found, now, store, visit);
         if (!more.ok()) return more.error();
         if (!*more) return last;
     }

@@ -67,6 +67,10 @@ class RetainedTable {
                                             uint32_t steps, ClusterTime now,
                                             const storage::StateStore& store,
                                             const Visit& visit) const;
+    // Whether a look at `steps` topics of the index proves that the matches after `cursor` have at
+    // most so many bytes. Expired messages count until they are purged.
+    [[nodiscard]] bool at_most(std::string_view filter, std::string_view cursor, uint64_t bytes,
+                               uint32_t steps) const;
     // See ShardState::retained_from.
     [[nodiscard]] std::pair<std::string_view, uint32_t> first_from(std::string_view from,
                                                                    ClusterTime now) const;
@@ -86,6 +90,11 @@ class RetainedTable {
     };
     using Topics = std::map<std::string, Retained, std::less<>>;
 
+    [[nodiscard]] Topics::const_iterator first(std::string_view prefix,
+                                               std::string_view cursor) const;
+    // The next topic that may match, after one that does not.
+    [[nodiscard]] Topics::const_iterator skip(Topics::const_iterator at,
+                                              std::string_view filter) const;
     void add(const mqtt::MessageView& view, const Retained& retained);
     void forget(Topics::iterator at);
     void count(const Retained& retained, int difference);

@@ -9,7 +9,7 @@ quorate_library(quorate_worker
             leader/wildcards_runner.cpp publish/copy_desk.cpp publish/live_relay.cpp
             publish/node_routes.cpp publish/owner.cpp publish/sequencer.cpp publish/stream_desk.cpp
             publish/transfer_drain.cpp leadership_rounds.cpp retained_replayer.cpp
-            services/body_cache.cpp services/lane_pacer.cpp
+            services/body_cache.cpp services/lane_pacer.cpp survey_responder.cpp
             services/worker_lanes.cpp standalone_worker.cpp worker_mode.cpp worker_nodes.cpp
             worker_router.cpp
     DEPS quorate_exchange quorate_meta quorate_steward

@@ -79,6 +79,9 @@ bool LeadershipRounds::confirm_answers() {
 void LeadershipRounds::read_retained(const RetainedQuery& query) {
     ShardRunner* runner = runners_.leading_shard(query.at.shard);
     if (runner == nullptr) return;  // asked again when it is known who leads
+    // The witness was read after the query was made. Without the leases, a write that is still to
+    // be committed could miss the subscriber's route.
+    if (witnessed(query.at.shard) && mode_.leases_valid()) return replayer_.scan_retained(query);
     const bool begun = runner->confirm([this, query](bool confirmed) {
         if (confirmed && runners_.leading_shard(query.at.shard) != nullptr)
             replayer_.scan_retained(query);

@@ -16,13 +16,25 @@ constexpr uint32_t kRetainedPage = 256;
 // Of large pages on their way into queues. Behind more, a page would be answered after its loop has
 // given it up, and would be written again and again.
 constexpr uint64_t kPacedBytesMax = uint64_t{32} << 20U;
+// What RetainedQuery::Kind::SmallPage may cost.
+constexpr uint64_t kSmallPageBytes = uint64_t{4} << 10U;
+constexpr uint32_t kSmallPageSteps = 64;
 
 }  // namespace
 
 // At the worker of the session's shard: nothing is read before there is room for it.
 void RetainedReplayer::make_room(RetainedQuery query) {
-    if (runners_.leading_shard(query.durable->shard) == nullptr) return;  // it is asked for again
-    query.room = runners_.shard_runner(query.durable->shard)->replay_room(query.durable->session);
+    const ShardRunner* runner = runners_.leading_shard(query.durable->shard);
+    if (runner == nullptr) return;  // it is asked for again
+    if (query.kind == RetainedQuery::Kind::RouteCheck)
+        return send_back(query, runner->state().route_pending(query.durable->filter));
+    if (query.kind == RetainedQuery::Kind::End) {
+        RetainedPage last;
+        last.token = query.token;
+        last.worker = services_.id();
+        return replay(query, std::move(last));
+    }
+    query.room = runner->replay_room(query.durable->session);
     if (query.room == 0) return ask_later(query);
     const GroupId group = group_of(query.at.shard);
     if (!services_.outbound().elsewhere(group) &&
@@ -31,12 +43,12 @@ void RetainedReplayer::make_room(RetainedQuery query) {
     services_.outbound().leader(group).retained.push_back(std::move(query));
 }
 
-void RetainedReplayer::ask_later(const RetainedQuery& query) {
+void RetainedReplayer::send_back(const RetainedQuery& query, bool full) {
     RetainedPage page;
     page.token = query.token;
     page.worker = services_.id();
     page.next = query.at;
-    page.full = true;
+    page.full = full;
     services_.outbound().pages(query.from).push_back(std::move(page));
 }
 
@@ -80,6 +92,12 @@ bool RetainedReplayer::cut_page(const RetainedQuery& query, RetainedPage& page) 
 }
 
 void RetainedReplayer::read_page(const RetainedQuery& query) {
+    if (query.kind == RetainedQuery::Kind::SmallPage &&
+        !runners_.shard_runner(query.at.shard)
+             ->state()
+             .retained_at_most(query.filter, query.at.after, kSmallPageBytes, kSmallPageSteps)) {
+        return send_back(query, false);
+    }
     const auto is_same_large_page = [&query](const auto& each) {
         return each.second.paced_bytes != 0 && each.second.filter == query.filter;
     };
@@ -117,7 +135,10 @@ void RetainedReplayer::read_page(const RetainedQuery& query) {
 void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
     LanePacer::Command paced;
     paced.group = group_of(query.durable->shard);
-    paced.owner = query.at.shard;
+    // This worker leads the shard that it speaks for.
+    const ShardId owner =
+        query.kind == RetainedQuery::Kind::End ? query.durable->shard : query.at.shard;
+    paced.owner = owner;
     Outbound& outbound = services_.outbound();
     for (SharedBytes& flat : page.messages) {
         // The pages of many new subscribers may wait here, with the same message.
@@ -132,8 +153,7 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
     const uint64_t id = next_replay_++;
     paced.token = lane_token(LaneUser::Replay, id);
     paced.send = [&lanes = services_.lanes(), token = paced.token, asked = *query.durable,
-                  fence = host_.page_fence(query.at.shard), messages = page.messages,
-                  next = page.next] {
+                  fence = host_.page_fence(owner), messages = page.messages, next = page.next] {
         Replay command;
         command.session = asked.session;
         command.filter = asked.filter;

@@ -86,7 +86,9 @@ class RetainedReplayer {
     // the query waits.
     [[nodiscard]] bool cut_page(const RetainedQuery& query, RetainedPage& page);
     void make_room(RetainedQuery query);
-    void ask_later(const RetainedQuery& query);
+    // Answers with an empty page that goes on where the query began.
+    void send_back(const RetainedQuery& query, bool full);
+    void ask_later(const RetainedQuery& query) { send_back(query, true); }
     void replay(const RetainedQuery& query, RetainedPage&& page);
 
     ReplayHost& host_;

@@ -152,6 +152,7 @@ void WorkerNodes::receive(const WorkerParcel& parcel) {
         }
     }
     rounds_.end_parcel();
+    surveys_.receive(parcel);
     for (const NodeCopy& each : parcel.copies)
         copies_.arrived(parcel.from, parcel.from.node, each.copy);
     for (const NodeCopyAnswer& answer : parcel.copy_answers)

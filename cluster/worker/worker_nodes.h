@@ -25,6 +25,7 @@
 #include "cluster/worker/publish/part_chooser.h"
 #include "cluster/worker/publish/stream_desk.h"
 #include "cluster/worker/publish/transfer_drain.h"
+#include "cluster/worker/survey_responder.h"
 #include "cluster/worker/worker_mode.h"
 #include "proto/base/ids.h"
 
@@ -161,6 +162,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
 
     const OtherNodes& others_;
     LeadershipRounds rounds_;
+    SurveyResponder surveys_{services_, runners_, others_};
     StreamDesk streams_;
     CopyDesk copies_;
     LiveRelay relay_;

@@ -448,6 +448,10 @@
            "Bytes of retained messages with their topics.") \
     METRIC(RetainedLookups, Counter, None, "quorate_retained_lookups_total", NoLabel, \
            "Scans of the retained messages for a new subscription.") \
+    METRIC(RetainedPages, Counter, None, "quorate_retained_pages_total", NoLabel, \
+           "Pages of retained messages requested from shards for new subscriptions.") \
+    METRIC(RetainedSurveys, Counter, None, "quorate_retained_surveys_total", NoLabel, \
+           "Requests to all nodes for the shards that hold retained matches of new filters.") \
     METRIC(RoutingFanout, Histogram, Items, "quorate_routing_fanout", NoLabel, \
            "Destinations per PUBLISH (subscriptions, event loops, shards, groups, nodes), " \
            "sampled.") \
