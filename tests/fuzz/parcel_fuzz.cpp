@@ -14,6 +14,7 @@
 #include "cluster/exchange/ingress.h"
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/exchange/parcel_codec.h"
+#include "cluster/stream/retained_survey.h"
 #include "proto/base/assert.h"
 
 namespace {
@@ -50,6 +51,13 @@ void check_arrived(const WorkerParcel& parcel) {
         check_message(each.message);
     for (const HandOver& each : parcel.hand_overs)
         check_message(each.message);
+    for (const SurveyQuestion& question : parcel.surveys) {
+        RecordReader in(question.filters.text());
+        for (std::size_t place = 0; !in.rest().empty(); ++place) {
+            ASSERT(!in.text().empty() && place < SurveyQuestion::kFiltersMax,
+                   "each filter has a place in the answer");
+        }
+    }
     for (const PassingPage& each : parcel.pages) {
         for (const SharedBytes& flat : each.page.messages)
             check_message(flat);
@@ -61,6 +69,13 @@ void check_arrived(const LoopParcel& parcel) {
     parcel.deliveries.for_each([](const DeliveryView&) {});
     for (const SharedDelivery& each : parcel.shared)
         check_message(each.message);
+    for (SurveyAnswer answer : parcel.survey_answers) {
+        RetainedSurvey survey(8);
+        (void)survey.add("#");
+        answer.token = survey.ask({node_of(kSender)}, {}).token;
+        survey.answered(node_of(kSender), answer);
+        ASSERT(survey.over({}) && survey.take_result().at(0).size() == 8, "an answer is usable");
+    }
 }
 
 void check_ingress(const ParcelAddress& address, std::string_view bytes, bool valid) {

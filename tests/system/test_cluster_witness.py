@@ -32,7 +32,7 @@ class Witnesses(CtlCase):
             self.assertEqual(self.payloads([reader.message()]), [str(number)])
         rounds = self.rounds() - before
         leases = LEASE_ROUNDS_A_SECOND * (time.monotonic() - began)
-        # Each subscription reads retained messages under a round.
+        # A subscription may read its retained messages under a round.
         self.assertLess(rounds, leases + len(topics) + MESSAGES / 8)
 
 

@@ -21,7 +21,7 @@ quorate_executable(quorate-sim-scale SOURCES scale/main.cpp DEPS quorate_scale_s
 quorate_test(whole_simulation_test SOURCES whole_simulation_test.cpp
              DEPS quorate_whole_sim fmt::fmt)
 quorate_test(service_test SOURCES service/bystander.cpp service/partitions_test.cpp service/service_test.cpp
-                                  scale/scale_test.cpp
+                                  scale/retained_search_test.cpp scale/scale_test.cpp
              DEPS quorate_scale_sim fmt::fmt)
 quorate_test(adoption_test
              SOURCES service/adoption_test.cpp service/bystander.cpp service/claimant.cpp

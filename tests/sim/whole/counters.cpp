@@ -24,6 +24,7 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "messages by wildcard filters",
     "messages published at another node",
     "retained messages read",
+    "surveys of retained messages",
     "wills delivered",
     "wills cancelled by a new connection",
     "DISCONNECT answered by the end of the connection",

@@ -28,6 +28,7 @@ enum class Count : uint8_t {
     WildcardDelivered,
     FromOtherNode,
     RetainedRead,
+    RetainedSurveys,
     Wills,
     WillsVoid,
     GoodByes,

@@ -45,6 +45,8 @@ class FakePort final : public cluster::LoopPort {
     bool unanswered = false;   // what publishers that are gone had sent
     bool away = false;         // this node may have rules of before
     bool hold_routes = false;  // loop_route is not answered
+    bool surveys = false;
+    bool survey_open = false;
     std::set<std::string> full_groups;
     std::optional<bool> addressed;  // all leaders in this turn, or only other nodes
 
@@ -54,6 +56,7 @@ class FakePort final : public cluster::LoopPort {
     std::vector<cluster::TakenBatch::Taken> taken_by_us;
     std::vector<cluster::SharedAck> shared_acks;
     std::vector<cluster::RetainedQuery> queries;
+    std::vector<std::string> surveyed;  // filters
     std::set<ShardId> shards_with_retained;
     std::vector<uint64_t> gone;          // publishers
     std::vector<uint64_t> routes_asked;  // tokens of loop_route
@@ -109,6 +112,12 @@ class FakePort final : public cluster::LoopPort {
     void want(const cluster::Want& want) override { wants.push_back(want); }
     void shared_ack(const cluster::SharedAck& ack) override { shared_acks.push_back(ack); }
     void retained(const cluster::RetainedQuery& query) override { queries.push_back(query); }
+    bool has_surveys() const override { return surveys; }
+    std::optional<uint32_t> survey(std::string_view filter) override {
+        if (survey_open) return std::nullopt;
+        surveyed.emplace_back(filter);
+        return static_cast<uint32_t>(surveyed.size() - 1);
+    }
     std::optional<ShardId> next_retained(ShardId from) override {
         const auto found = shards_with_retained.lower_bound(from);
         if (found == shards_with_retained.end()) return std::nullopt;
@@ -118,7 +127,7 @@ class FakePort final : public cluster::LoopPort {
     bool match(std::string_view topic, cluster::Destinations& out) override;
     uint64_t table_version() override { return version; }
     void receive() override;
-    void flush() override {}
+    void flush() override { survey_open = !surveyed.empty(); }
     uint16_t workers() const override { return 1; }
     WorkerId worker_of(ShardId) const override { return WorkerId(0); }
     LoopId loop() const override { return loop_; }

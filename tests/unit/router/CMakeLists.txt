@@ -4,7 +4,7 @@ quorate_test(router_test
             session_feed_test.cpp shared_flights_test.cpp shared_leader_test.cpp shared_nodes_test.cpp shared_remote_test.cpp traffic_test.cpp
             sequencer_test.cpp transfer_drain_test.cpp
             session_memory_test.cpp lane_pacer_test.cpp shared_payloads_test.cpp
-            user_tally_test.cpp witness_test.cpp
+            survey_test.cpp user_tally_test.cpp witness_test.cpp
             fewer_commands_test.cpp promotion_test.cpp
     DEPS quorate_runtime quorate_shard_testing)
 add_subdirectory(nodes)

@@ -24,6 +24,7 @@ inline constexpr ShardLayout kLayout{8, 0};
 class Sink final : public LoopSink {
   public:
     void on_retained(const RetainedPage& page) override { pages.push_back(page.token); }
+    void on_surveyed(const SurveyResult& result) override { surveyed = result; }
     bool on_publishes(PublishBatch& batch) override {
         batch.for_each([this](Ticket, uint8_t, const mqtt::MessageView& message) {
             publishes.emplace_back(message.payload);
@@ -44,6 +45,7 @@ class Sink final : public LoopSink {
     void end_memory_sessions() override { ++memory_ends; }
 
     std::vector<uint64_t> pages;
+    SurveyResult surveyed;
     std::vector<uint64_t> tickets;
     std::vector<uint64_t> answers;
     std::vector<uint64_t> shared;

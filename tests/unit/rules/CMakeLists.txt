@@ -16,7 +16,7 @@ target_compile_definitions(quorate_rules_mutants PUBLIC QUORATE_MUTANTS=1)
 set(QUORATE_TEST_LEVEL 1)
 quorate_test(rules_test
     SOURCES ../shard/harness.cpp flow_rules_test.cpp holds_test.cpp lease_rules_test.cpp network.cpp owner_node.cpp publish_rules_test.cpp
-            route_rules_test.cpp selector_rules_test.cpp session_rules_test.cpp witness_rules_test.cpp
+            route_rules_test.cpp selector_rules_test.cpp session_rules_test.cpp survey_rules_test.cpp witness_rules_test.cpp
     DEPS quorate_rules_mutants)
 # Its schedules, and the simulations that link the library, run for minutes without optimization.
 target_compile_options(quorate_rules_mutants PRIVATE -O1)

@@ -72,6 +72,47 @@ TEST_CASE("A paged scan gives each matching topic once, whatever the pages",
     }
 }
 
+TEST_CASE("Skipping topics that cannot match loses none that does", "[G4]") {
+    Random random(12);
+    // Around the separator in byte order.
+    const std::vector<std::string> words = {"a", "a-", "a0", "b", "", "$a", "+", "+"};
+    const auto name = [&](std::size_t choices) {
+        std::string out = words[random.below(choices)];
+        for (uint64_t level = random.below(3); level > 0; --level)
+            out += "/" + words[random.below(choices)];
+        return out;
+    };
+    for (int round = 0; round < 50; ++round) {
+        Shard shard;
+        std::set<std::string> topics;
+        for (int i = 0; i < 40; ++i)
+            topics.insert(name(words.size() - 2));
+        topics.erase("");
+        for (const std::string& topic : topics)
+            REQUIRE(shard.put(topic, "x"));
+        for (int i = 0; i < 100; ++i) {
+            const std::string filter = name(words.size()) + (i % 2 == 0 ? "/#" : "");
+            if (filter.empty()) continue;
+            std::vector<std::string> expected;
+            for (const std::string& topic : topics) {
+                if (mqtt::filter_matches(filter, topic)) expected.push_back(topic);
+            }
+            INFO(filter);
+            REQUIRE(shard.scan(filter, 2) == expected);
+            REQUIRE(shard.table.at_most(filter, {}, 0, 100) == expected.empty());
+        }
+    }
+}
+
+TEST_CASE("A few steps rule out a device's filter among topics with the same beginning") {
+    Shard shard;
+    for (int device = 100; device < 200; ++device)
+        REQUIRE(shard.put("d/x/" + std::to_string(device) + "/s", "x"));
+    for (const char* filter : {"d/x/1/#", "d/x/1", "d/+/1/#", "+/+/2/s", "d/+"})
+        CHECK(shard.table.at_most(filter, {}, 0, 2));
+    CHECK_FALSE(shard.table.at_most("d/+/150/#", {}, 0, 2));
+}
+
 TEST_CASE("Expired messages are hidden at once and removed in bounded steps", "[G8]") {
     Shard shard;
     for (int i = 0; i < 5; ++i)

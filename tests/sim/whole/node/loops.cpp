@@ -18,6 +18,7 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     const Plan& plan = place_.stage.plan;
     options.limits.max_inflight_out = plan.limits.max_inflight;
     options.limits.adaptive_window = plan.backlog && plan.seed % 2 == 0;
+    if (plan.seed % 3 == 0) options.subscriptions.scans_max = 1;  // further reads are small pages
     if (plan.large) options.retained_bytes_max = options.limits.max_packet_size = 16U << 20U;
     if (plan.ordered && plan.mistake != Mistake::Unordered) options.ordered_topics = {"t/#", "r/#"};
     if (plan.mistake != Mistake::UnorderedQos0) options.ordered_topics.emplace_back("$order/#");
@@ -77,6 +78,8 @@ void Loops::turn(uint32_t loop) {
     loops_[loop]->loop.run_once({});
     const uint64_t timeouts = metrics_.value<Metric::PublishDropped>(DropReason::Timeout);
     if (std::exchange(timeouts_, timeouts) != timeouts) place_.stage.timed_out(place_.node);
+    const uint64_t surveys = metrics_.value(Metric::RetainedSurveys);
+    place_.stage.counts[Count::RetainedSurveys] += surveys - std::exchange(surveys_, surveys);
     place_.turned(loop);
 }
 

@@ -64,6 +64,7 @@ class Loops {
     broker::NodeStatus status_;
     std::vector<std::unique_ptr<One>> loops_;
     uint64_t timeouts_ = 0;
+    uint64_t surveys_ = 0;
     bool stopped_ = false;
 };
 

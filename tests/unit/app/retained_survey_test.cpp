@@ -1,0 +1,161 @@
+// Which shards a front-end reads for a new subscription when it can survey the nodes.
+#include <string>
+#include <vector>
+
+#include "tests/unit/app/front_end_rig.h"
+#include "tests/unit/catch.h"
+
+namespace quorate::broker::test {
+namespace {
+
+using QueryKind = cluster::RetainedQuery::Kind;
+
+class SurveyRig : public FrontEndRig {
+  public:
+    explicit SurveyRig(const FrontEndOptions& options = anonymous()) : FrontEndRig(options, true) {
+        port->surveys = true;
+    }
+
+    // Every filter that was asked about may have a match in these shards.
+    void finish_survey(const std::vector<uint32_t>& shards) {
+        REQUIRE(until([this] { return !port->surveyed.empty(); }));
+        std::vector<bool> skipped(port->layout().shards, true);
+        for (const uint32_t shard : shards)
+            skipped[shard] = false;
+        const cluster::SurveyResult result(std::exchange(port->surveyed, {}).size(), skipped);
+        arrive([&](cluster::LoopSink& sink) {
+            port->survey_open = false;
+            sink.on_surveyed(result);
+        });
+    }
+    // Answers the oldest query, and returns it.
+    cluster::RetainedQuery give_page(cluster::RetainedPage page = {}) {
+        REQUIRE(until([this] { return !port->queries.empty(); }));
+        cluster::RetainedQuery query = port->queries.front();
+        port->queries.erase(port->queries.begin());
+        page.token = query.token;
+        arrive([&](cluster::LoopSink& sink) { sink.on_retained(page); });
+        return query;
+    }
+    void publish_live(std::string_view topic) {
+        cluster::PublishBatch batch;
+        mqtt::MessageView message;
+        message.topic = topic;
+        message.payload = "x";
+        batch.add(0, 0, message);
+        arrive([&](cluster::LoopSink& sink) { sink.on_publishes(batch); });
+    }
+};
+
+cluster::RetainedPage page_before(uint32_t shard, bool full = false) {
+    cluster::RetainedPage page;
+    page.next = cluster::RetainedCursor{ShardId(shard), {}};
+    page.full = full;
+    return page;
+}
+
+TEST_CASE("A memory session reads only the shards that its survey leaves", "[R-4]") {
+    SurveyRig rig;
+    const auto client = rig.memory_client("c");
+    rig.begin_replay(*client, "r/#:1");
+    CHECK(rig.port->queries.empty());
+    rig.finish_survey({1, 2});
+    CHECK(rig.give_page().at.shard == ShardId(1));
+    CHECK(rig.give_page().at.shard == ShardId(2));
+    CHECK(rig.port->queries.empty());
+}
+
+TEST_CASE("Live messages wait for the survey, and for the leases after it", "[R-4][R-10]") {
+    SurveyRig rig;
+    const auto client = rig.memory_client("c");
+    rig.begin_replay(*client, "r/#:0");
+    rig.publish_live("r/live");
+    CHECK(client->receive_nothing_more().empty());
+    rig.port->away = true;
+    rig.finish_survey({});
+    CHECK(client->receive_nothing_more().empty());
+    rig.port->away = false;
+    rig.clock.skip(std::chrono::seconds(1));
+    CHECK(client->receive(1).size() == 1);
+    CHECK(rig.port->queries.empty());
+}
+
+TEST_CASE("A filter that is subscribed again while its survey is open gets the next one", "[R-4]") {
+    SurveyRig rig;
+    const auto client = rig.memory_client("c");
+    rig.begin_replay(*client, "r/#:1");
+    REQUIRE(rig.until([&] { return rig.port->survey_open; }));
+    rig.begin_replay(*client, "r/#:1");
+    rig.finish_survey({});
+    rig.finish_survey({3});
+    CHECK(rig.give_page().at.shard == ShardId(3));
+}
+
+TEST_CASE("A durable session's replay passes the shards that its survey rules out", "[R-4]") {
+    SurveyRig rig;
+    const auto client = rig.durable_client("c1");
+    client->send("SUBSCRIBE 9 r/#:1");
+    cluster::SubscribeResult made;
+    made.filters.resize(1);
+    made.filters[0].replay = {FrontEndRig::attached(true).epoch, CommandNumber(5)};
+    rig.answer(rig.command("subscribe").token, made);
+    if (GENERATE(false, true)) {
+        rig.finish_survey({});
+        CHECK(rig.give_page().kind == QueryKind::End);
+    } else {
+        rig.finish_survey({1, 3});
+        const cluster::RetainedQuery first = rig.give_page(page_before(3));
+        CHECK(first.at.shard == ShardId(1));
+        CHECK(first.durable->from.shard == ShardId(0));
+        CHECK(first.durable->then == ShardId(3));
+        const cluster::RetainedQuery last = rig.give_page();
+        CHECK(last.at.shard == ShardId(3));
+        CHECK_FALSE(last.durable->then);
+    }
+    CHECK(rig.port->queries.empty());
+}
+
+TEST_CASE("A resumed replay waits for its route, and goes on from its position", "[R-4][G4]") {
+    SurveyRig rig;
+    const auto client = rig.open();
+    client->send("CONNECT v5 id=c1 expiry=50");
+    cluster::AttachResult resumed = FrontEndRig::attached(true, 7, 3);
+    resumed.replays.push_back({"r/#", {{Epoch(2), CommandNumber(5)}, ShardId(2), "r/k"}});
+    rig.answer(rig.command("attach").token, resumed);
+    CHECK(rig.give_page(page_before(2, true)).kind == QueryKind::RouteCheck);
+    CHECK(rig.port->surveyed.empty());
+    rig.clock.skip(std::chrono::seconds(1));
+    CHECK(rig.give_page(page_before(2)).kind == QueryKind::RouteCheck);
+    rig.finish_survey({0, 2});
+    const cluster::RetainedQuery query = rig.give_page();
+    CHECK(query.kind == QueryKind::Page);
+    CHECK(query.at.shard == ShardId(2));
+    CHECK(query.at.after == "r/k");
+    CHECK_FALSE(query.durable->then);
+}
+
+TEST_CASE("Beyond mqtt.retained_scans only small pages are asked for, and 16 for each", "[R-9]") {
+    FrontEndOptions options = FrontEndRig::anonymous();
+    options.subscriptions.scans_max = 1;
+    SurveyRig rig(options);
+    std::vector<std::unique_ptr<FrontEndRig::Mqtt>> clients;
+    for (int number = 0; number < 18; ++number) {
+        clients.push_back(rig.memory_client("c" + std::to_string(number)));
+        rig.begin_replay(*clients.back(), "t:1");
+    }
+    std::vector<cluster::RetainedQuery>& queries = rig.port->queries;
+    CHECK(queries.size() == 17);
+    const cluster::RetainedQuery scan = queries.front();
+    CHECK(scan.kind == QueryKind::Page);
+    queries.erase(queries.begin());
+    for (int number = 0; number < 17; ++number)
+        CHECK(rig.give_page(page_before(scan.at.shard.value())).kind == QueryKind::SmallPage);
+    CHECK(queries.empty());
+    queries.push_back(scan);
+    (void)rig.give_page();
+    REQUIRE(queries.size() == 1);
+    CHECK(queries.front().kind == QueryKind::Page);
+}
+
+}  // namespace
+}  // namespace quorate::broker::test
