@@ -27,6 +27,7 @@ const std::map<std::string, Mode> kModes = {
 struct Typed {
     std::string mode;
     std::vector<std::string> hosts = {"127.0.0.1:1883"};
+    std::vector<std::string> subscriber_hosts;
     std::optional<unsigned> qos;
     std::optional<unsigned> version;
     std::optional<std::uint32_t> clients;
@@ -90,6 +91,9 @@ void declare_load(CLI::App& app, Typed& typed, Options& options) {
                                "sessions", "visits", "offline"}));
     app.add_option("--host", typed.hosts,
                    "Broker addresses, HOST:PORT[,HOST:PORT...] (default 127.0.0.1:1883)")
+        ->delimiter(',');
+    app.add_option("--sub-host", typed.subscriber_hosts,
+                   "Other addresses for the subscribers, such as the far side of a bridge")
         ->delimiter(',');
     app.add_option("--qos", typed.qos, "QoS of publishers and subscriptions")
         ->check(CLI::Range(0, 2));
@@ -175,12 +179,17 @@ void declare_rest(CLI::App& app, Typed& typed, Options& options) {
     app.add_flag("--json", options.json, "Print one JSON object instead of a table");
 }
 
-Failure fill_in(const Typed& typed, Options& options) {
-    for (const std::string& text : typed.hosts) {
-        Endpoint endpoint;
-        if (Failure failure = parse_endpoint(text, endpoint)) return failure;
-        options.hosts.push_back(endpoint);
+Failure parse_hosts(const std::vector<std::string>& texts, std::vector<Endpoint>& hosts) {
+    for (const std::string& text : texts) {
+        if (Failure failure = parse_endpoint(text, hosts.emplace_back())) return failure;
     }
+    return std::nullopt;
+}
+
+Failure fill_in(const Typed& typed, Options& options) {
+    if (Failure failure = parse_hosts(typed.hosts, options.hosts)) return failure;
+    if (Failure failure = parse_hosts(typed.subscriber_hosts, options.subscriber_hosts))
+        return failure;
     options.mode = kModes.at(typed.mode);
     const ModeDefaults defaults = defaults_of(options.mode);
     const unsigned version = typed.version.value_or(options.mode == Mode::shared ? 5 : 4);
@@ -257,7 +266,8 @@ const Endpoint& Options::publisher_host(std::uint32_t index) const {
 }
 
 const Endpoint& Options::subscriber_host(std::uint32_t index) const {
-    return hosts[(static_cast<std::size_t>(index) + 1) % hosts.size()];
+    const std::vector<Endpoint>& list = subscriber_hosts.empty() ? hosts : subscriber_hosts;
+    return list[(static_cast<std::size_t>(index) + 1) % list.size()];
 }
 
 std::variant<Options, int> parse_options(int argc, char** argv) {

@@ -33,6 +33,7 @@ enum class FilterKind : std::uint8_t { exact, wildcard };
 struct Options {
     Mode mode = Mode::pairs;
     std::vector<Endpoint> hosts;
+    std::vector<Endpoint> subscriber_hosts;  // empty: `hosts`
     Version version = Version::v311;
     std::uint8_t qos = 0;
     std::uint32_t payload_bytes = 64;

@@ -78,6 +78,10 @@ class Figures(Forged):
         self.assertEqual(self.waited(True, gap0=1.0, stranded=2.8), [])
         self.assertEqual(self.waited(True, gap0=1.0, stranded=3.3), ["stranded"])
 
+    def test_the_wait_for_a_busy_group_is_held_to_the_promise_for_a_hit_shard(self):
+        self.assertEqual(self.waited(True, gap0=1.0, group=2.8), [])
+        self.assertEqual(self.waited(True, gap0=1.0, group=3.3), ["group"])
+
     def test_a_strict_run_with_less_load_than_was_asked_for_is_unknown(self):
         self.forger.note("load", "begin", rate=2000)
         self.cut()

@@ -32,7 +32,7 @@ from lab.faults import AMONG, FAULTS, STRICT
 PLACE = os.environ.get("QUORATE_CHAOS_DIR") or os.path.join(
     ROOT, os.environ.get("QUORATE_BUILD_DIR", "build"), "chaos")
 ONE_SECONDS_MAX = 600
-COLUMNS = ("hit", "spared", "stranded", "back", "clients late")
+COLUMNS = ("hit", "spared", "stranded", "group", "back", "clients late")
 
 
 def play(name, seed, where, strict):

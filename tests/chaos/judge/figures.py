@@ -12,7 +12,7 @@ STRANDED_SECONDS_MAX = 8.0
 # Where something waits for a processor for more than this share of the time, the gaps are mostly
 # the machine's: three times as much is allowed.
 BUSY, BUSY_FACTOR = 0.6, 3.0
-PROBE, STRANDED = "gap", "stranded"
+PROBE, STRANDED, GROUP = "gap", "stranded", "group"
 
 
 def check_minority(run):
@@ -53,7 +53,7 @@ def gaps(run):
     """probe -> its longest time without an acknowledgement."""
     start, end = window(run)
     answers = {one.client.partition("@")[0]: [start, end] for one in run.of("connect")
-               if one.client.startswith((PROBE, STRANDED))}
+               if one.client.startswith((PROBE, STRANDED, GROUP))}
     for one in run.of("publish"):
         probe = one.client.partition("@")[0]
         if one.acknowledged and probe in answers and start < one.end < end:
@@ -72,14 +72,18 @@ def judge_gaps(run, strict=False):
     pressure, figures = details.get("pressure", 0.0), {}
     bounds = {"hit": HIT_SECONDS_MAX, "spared": SPARED_SECONDS_MAX, **details.get("bounds", {})}
     bounds.setdefault(STRANDED, max(bounds["hit"], STRANDED_SECONDS_MAX))
+    # A publish for a busy group may need any shard: first that of its topic, then a member's.
+    bounds[GROUP] = 2 * max(bounds["hit"], bounds["spared"])
     if strict:
         promised = details.get("promised", {})
         bounds.update(promised)
         bounds[STRANDED] = promised.get("hit", bounds[STRANDED])
+        bounds[GROUP] = promised.get("hit", bounds[GROUP])
     factor = BUSY_FACTOR if pressure > BUSY and not strict else 1.0
     problems = [] if found else ["gap: there was no probe"]
-    for kind, probes in (("hit", found.keys() & hit), ("spared", found.keys() - hit - {STRANDED}),
-                         (STRANDED, found.keys() & {STRANDED})):
+    for kind, probes in (("hit", found.keys() & hit),
+                         ("spared", found.keys() - hit - {STRANDED, GROUP}),
+                         (STRANDED, found.keys() & {STRANDED}), (GROUP, found.keys() & {GROUP})):
         if not probes:
             continue
         worst = max(sorted(probes), key=found.get)

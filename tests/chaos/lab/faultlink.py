@@ -1,7 +1,10 @@
 #!/usr/bin/python3
 """faultlink: a relay for TCP and UDP that makes a network bad on purpose.
 
-    faultlink.py tcp:LISTEN=TARGET udp:LISTEN=TARGET ...       (each HOST:PORT)
+    faultlink.py [--precise] tcp:LISTEN=TARGET udp:LISTEN=TARGET ...       (each HOST:PORT)
+
+Delays are rounded up to milliseconds. With --precise they are not, but only about 500 connections
+are possible.
 
 Each line on standard input is a command in JSON; the answer is the same line after "injected: ".
 `link` (the LISTEN of a relay) and `peer` (an address of who connects) choose where it holds,
@@ -201,8 +204,8 @@ class Datagrams:
 
 
 class Relay:
-    def __init__(self, commands):
-        self.poll, self.timers, self.serial = selectors.DefaultSelector(), [], itertools.count()
+    def __init__(self, commands, selector=selectors.DefaultSelector):
+        self.poll, self.timers, self.serial = selector(), [], itertools.count()
         self.faults, self.connections, self.rng = [], set(), random.Random(0)
         self.commands, self.rest = commands, b""
         self.poll.register(commands, selectors.EVENT_READ, self.on_command)
@@ -277,8 +280,10 @@ def endpoint(text):
 
 
 def main():
-    relay = Relay(sys.stdin.fileno())
-    for word in sys.argv[1:]:
+    precise = sys.argv[1:2] == ["--precise"]
+    relay = Relay(sys.stdin.fileno(),
+                  selectors.SelectSelector if precise else selectors.DefaultSelector)
+    for word in sys.argv[1 + precise:]:
         kind, where = word.split(":", 1)
         listen, target = where.split("=")
         if kind == "tcp":

@@ -76,7 +76,7 @@ class World:
             Subscriber(self, "memory", ["c/0", "c/5"], version=4, durable=False),
             Subscriber(self, "any", ["c/1/#", "c/2/#", "r/#"], durable=False),
             Subscriber(self, "wills", ["w/+"]), Subscriber(self, "fights", ["k/#"], version=4)]
-        self.subscribers += [Subscriber(self, f"member{n}", ["$share/g/c/+"]) for n in range(3)]
+        self.subscribers += [Subscriber(self, f"member{n}", ["$share/g/c/#"]) for n in range(3)]
         self.subscribers += [Subscriber(self, f"pool{n}", ["$share/m/c/4"], durable=False,
                                         nodes=home) for n, home in enumerate(homes)]
         self.build_probes(stable)
@@ -108,6 +108,8 @@ class World:
         topic = named_for(stranded["shard"], shards, "s/{}")
         self.subscribers.append(Stranded(self, "castaway", topic, stranded["node"]))
         self.add_probe("stranded", topic, stable)
+        # Only the durable group matches it, and the load keeps that busy enough to spread.
+        self.add_probe("group", "c/group/probe", stable)
 
     def add_probe(self, name, topic, stable):
         """Where no node is spared, each has one: NAME@NODE."""

@@ -15,7 +15,8 @@ quorate_library(quorate_whole_sim
     PRIVATE_DEPS quorate_sim_commit fmt::fmt)
 # mold also takes the real event loop out of its archive, and then finds each symbol twice.
 target_link_options(quorate_whole_sim INTERFACE -fuse-ld=bfd)
-quorate_library(quorate_scale_sim SOURCES scale/fleet.cpp scale/survey.cpp
+quorate_library(quorate_scale_sim
+                SOURCES scale/crowd.cpp scale/fleet.cpp scale/survey.cpp scale/targets.cpp
                 DEPS quorate_whole_sim PRIVATE_DEPS fmt::fmt)
 quorate_executable(quorate-sim-scale SOURCES scale/main.cpp DEPS quorate_scale_sim fmt::fmt)
 quorate_test(whole_simulation_test SOURCES whole_simulation_test.cpp

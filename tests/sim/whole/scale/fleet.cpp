@@ -1,11 +1,13 @@
 #include "tests/sim/whole/scale/fleet.h"
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "cluster/group/command_batch.h"
 #include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
 
@@ -13,16 +15,18 @@ namespace quorate::sim::whole {
 namespace {
 
 constexpr Micros kPatience_us = 180 * kSecond_us;
+constexpr Micros kPlacementPatience_us = 1800 * kSecond_us;
 constexpr Micros kLookEvery_us = kTick_us;
 // Longer than the pause between two waves of leader transfers.
 constexpr Micros kCalm_us = 12 * kSecond_us;
 
 // A local network and fast disks; one loop and one worker a node.
-Plan fleet_plan(uint32_t nodes, uint32_t shards) {
+Plan fleet_plan(uint32_t nodes, uint32_t shards, uint32_t zones) {
     ASSERT(nodes <= kNodesMax, "the stage has room for every node");
     Plan plan;
     plan.nodes = nodes;
     plan.shards = shards;
+    plan.zones = zones;
     plan.delay_spread_us = 100;
     plan.sync_spread_us = 400;
     plan.lazy_us = 50;
@@ -38,6 +42,26 @@ std::unique_ptr<Logger> error_logger() {
     auto logger = Logger::open(options);
     ASSERT(logger.ok(), "standard error is there");
     return std::move(logger).value();
+}
+
+// In the entries after the first index, up to the second.
+uint64_t commands_with(std::string_view text, const storage::LogStore& log, GroupId group,
+                       std::pair<LogIndex, LogIndex> entries) {
+    const auto [from, to] = entries;
+    if (from == to) return 0;
+    uint64_t count = 0;
+    const auto visit = [&](const storage::StoredEntry& entry) {
+        if (static_cast<raft::EntryKind>(entry.kind) != raft::EntryKind::Command) return true;
+        cluster::CommandReader commands(entry.data);
+        while (const auto command = commands.next()) {
+            if (command->find(text) != std::string_view::npos) ++count;
+        }
+        return true;
+    };
+    const Status read =
+        log.read(group, LogIndex(from.value() + 1), LogIndex(to.value() + 1), SIZE_MAX, visit);
+    ASSERT(read.ok(), "a fleet does not cut its logs");
+    return count;
 }
 
 }  // namespace
@@ -64,8 +88,8 @@ LinkRates LinkRates::per_operation(const LinkRates& idle, double rate) const {
     return out;
 }
 
-Fleet::Fleet(uint32_t nodes, uint32_t shards)
-    : stage_(fleet_plan(nodes, shards), nullptr),
+Fleet::Fleet(uint32_t nodes, uint32_t shards, uint32_t zones)
+    : stage_(fleet_plan(nodes, shards, zones), nullptr),
       logger_(error_logger()),
       links_(stage_),
       lines_(stage_, [this](uint32_t node) {
@@ -111,6 +135,21 @@ void Fleet::pass_until_calm() {
     });
 }
 
+void Fleet::pass_until_placed() {
+    const auto placement = [this] {
+        std::vector<raft::Configuration> all;
+        const cluster::MetaView view = sites_.front()->process()->meta();
+        for (const auto& [id, group] : view.state->groups())
+            all.push_back(group.configured);
+        return all;
+    };
+    for (std::vector<raft::Configuration> last; !stage_.broken() && last != placement();) {
+        last = placement();
+        if (stage_.now() > kPlacementPatience_us) stage_.violate("timed out: replicas that stay");
+        pass(kCalm_us);
+    }
+}
+
 LinkRates Fleet::measure(const Work& work) {
     const std::vector<LinkTraffic::OfNode> before = links_.traffic().nodes();
     const Micros began = stage_.now();
@@ -130,6 +169,47 @@ LinkRates Fleet::measure(const Work& work) {
         out.handled.push_back(handled);
     }
     return out;
+}
+
+std::vector<uint64_t> Fleet::count_commands(std::string_view text, const Work& work) {
+    using Replica = std::pair<uint32_t, GroupId>;
+    const auto applied = [this] {
+        std::map<Replica, LogIndex> all;
+        for (uint32_t node = 0; node < sites_.size(); ++node) {
+            for (uint32_t shard = 0; shard < stage_.plan.shards; ++shard) {
+                const GroupId id = cluster::group_of(ShardId(shard));
+                if (const cluster::Group* group = sites_[node]->process()->group(id))
+                    all[{node, id}] = group->applied();
+            }
+        }
+        return all;
+    };
+    std::map<Replica, LogIndex> before = applied();
+    work();
+    std::vector<uint64_t> counts(sites_.size());
+    for (const auto& [replica, index] : applied()) {
+        counts[replica.first] += commands_with(text, sites_[replica.first]->disk().log(),
+                                               replica.second, {before[replica], index});
+    }
+    return counts;
+}
+
+uint32_t Fleet::groups_that_need(uint32_t zone) const {
+    const auto survives = [&](ReplicaId voter) {
+        return stage_.plan.zone_of(cluster::node_of(voter).value() - 1) != zone;
+    };
+    const cluster::MetaView view = sites_.front()->process()->meta();
+    return static_cast<uint32_t>(std::ranges::count_if(view.state->groups(), [&](const auto& each) {
+        return !each.second.configured.quorum(survives);
+    }));
+}
+
+void Fleet::set_queue_rules(const std::shared_ptr<const broker::QueueRules>& rules) {
+    for (const auto& site : sites_) {
+        Loops& loops = *site->process()->loops();
+        for (uint32_t loop = 0; loop < loops.count(); ++loop)
+            loops.front_end(loop).context().options.queue_rules = rules;
+    }
 }
 
 std::vector<uint32_t> Fleet::leaders() const {

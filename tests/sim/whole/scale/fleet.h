@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string_view>
 #include <vector>
 
+#include "broker/queues/queue_rules.h"
 #include "proto/base/log.h"
 #include "tests/sim/whole/clients/lines.h"
 #include "tests/sim/whole/edge/links.h"
@@ -34,7 +36,11 @@ struct LinkRates {
 
 class Fleet {
   public:
-    Fleet(uint32_t nodes, uint32_t shards);
+    // A multiple of the heartbeat and lease periods.
+    static constexpr Micros kIdleSpan_us = 2 * kSecond_us;
+    static constexpr Micros kFallAsleep_us = 5 * kSecond_us;
+
+    Fleet(uint32_t nodes, uint32_t shards, uint32_t zones = 0);
     ~Fleet();
 
     void pass(Micros time);
@@ -42,12 +48,19 @@ class Fleet {
     Micros pass_until(const char* what, const std::function<bool()>& reached);
     // Until no leader has moved for so long that the shards sleep.
     void pass_until_calm();
+    // Until no replica moves any more.
+    void pass_until_placed();
     // Per second of the time that `work` lets pass.
     [[nodiscard]] LinkRates measure(const Work& work);
+    // By node: the commands that contain `text`, of those that its shards apply during `work`.
+    [[nodiscard]] std::vector<uint64_t> count_commands(std::string_view text, const Work& work);
+    // The Raft groups that have no quorum without this zone.
+    [[nodiscard]] uint32_t groups_that_need(uint32_t zone) const;
 
     // Whether every running node holds both leases and every shard has a leader.
     [[nodiscard]] bool serves() const;
     void kill_leader_of(GroupId group);
+    void set_queue_rules(const std::shared_ptr<const broker::QueueRules>& rules);
 
     [[nodiscard]] Stage& stage() { return stage_; }
     [[nodiscard]] Lines& lines() { return lines_; }

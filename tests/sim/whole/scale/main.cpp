@@ -1,8 +1,10 @@
-// quorate-sim-scale [NODES...]: prints the link traffic of simulated clusters of these sizes.
+// quorate-sim-scale [--targets] [NODES...]: prints the link traffic of simulated clusters of these
+// sizes, and judges the counts that have targets. With --targets it does only the latter.
 #include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -11,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "tests/sim/whole/scale/survey.h"
+#include "tests/sim/whole/scale/targets.h"
 
 namespace {
 
@@ -50,6 +53,38 @@ void print_latest(const SurveySize& size, const Survey& found) {
     (void)std::fflush(stdout);
 }
 
+bool completed(uint32_t nodes, const std::string& failure) {
+    if (!failure.empty()) fmt::print(stderr, "{} nodes: {}\n", nodes, failure);
+    return failure.empty();
+}
+
+bool print_survey(uint32_t nodes) {
+    const SurveySize size{.nodes = nodes, .shards = shards_for(nodes)};
+    const Survey found =
+        survey(size, [&size](const Survey& so_far) { print_latest(size, so_far); });
+    fmt::print("serves {} ms after the start, and {} ms after the leader of meta is killed\n\n",
+               found.start_us / 1000, found.failover_us / 1000);
+    return completed(nodes, found.failure);
+}
+
+// False: a target is missed.
+bool print_targets(uint32_t nodes) {
+    const ScaleOutCounts counts = count_scale_out({.nodes = nodes, .shards = shards_for(nodes)});
+    if (!completed(nodes, counts.failure)) return false;
+    fmt::print("{:<50}{:>9}{:>9}\n", fmt::format("{} nodes, per operation", nodes), "count",
+               "at most");
+    bool met = true;
+    for (const JudgedCount& count : judge(nodes, counts)) {
+        fmt::print("{:<50}{:>9.2f}", count.name, count.value);
+        if (count.most) fmt::print("{:>9.2f}  {}", *count.most, count.met() ? "met" : "MISSED");
+        fmt::print("\n");
+        met = met && count.met();
+    }
+    fmt::print("\n");
+    (void)std::fflush(stdout);
+    return met;
+}
+
 // Every client takes a socket pair.
 void raise_file_limit() {
     rlimit limit{};
@@ -62,11 +97,17 @@ void raise_file_limit() {
 
 int main(int argc, char** argv) {
     std::vector<uint32_t> sizes;
+    bool only_targets = false;
     for (const std::string_view word : std::vector<std::string_view>(argv + 1, argv + argc)) {
+        if (word == "--targets") {
+            only_targets = true;
+            continue;
+        }
         uint32_t nodes = 0;
         const char* end = word.data() + word.size();
         if (std::from_chars(word.data(), end, nodes).ptr != end || nodes < 3 || nodes > kNodesMax) {
-            fmt::print(stderr, "Usage: quorate-sim-scale [NODES...], each from 3 to {}\n",
+            fmt::print(stderr,
+                       "Usage: quorate-sim-scale [--targets] [NODES...], each from 3 to {}\n",
                        kNodesMax);
             return 2;
         }
@@ -74,15 +115,10 @@ int main(int argc, char** argv) {
     }
     if (sizes.empty()) sizes = {3, 9, 30, 100};
     raise_file_limit();
+    bool met = true;
     for (const uint32_t nodes : sizes) {
-        const SurveySize size{.nodes = nodes, .shards = shards_for(nodes)};
-        const Survey found =
-            survey(size, [&size](const Survey& so_far) { print_latest(size, so_far); });
-        fmt::print("serves {} ms after the start, and {} ms after the leader of meta is killed\n\n",
-                   found.start_us / 1000, found.failover_us / 1000);
-        if (found.failure.empty()) continue;
-        fmt::print(stderr, "{} nodes: {}\n", nodes, found.failure);
-        return 1;
+        if (!only_targets && !print_survey(nodes)) return 1;
+        met = print_targets(nodes) && met;
     }
-    return 0;
+    return met ? 0 : 1;
 }

@@ -1,5 +1,6 @@
 // How link traffic grows with the number of nodes.
 #include "tests/sim/whole/scale/survey.h"
+#include "tests/sim/whole/scale/targets.h"
 #include "tests/unit/catch.h"
 
 TEST_CASE("a larger cluster spreads its publishes, and its control traffic grows linearly") {
@@ -15,5 +16,19 @@ TEST_CASE("a larger cluster spreads its publishes, and its control traffic grows
         CHECK(large.loads[i].each.messages() <= 2.2 * small.loads[i].each.messages());
         if (!small.loads[i].name.ends_with("publish")) continue;
         CHECK(large.loads[i].each.mean_handled() < small.loads[i].each.mean_handled());
+    }
+}
+
+TEST_CASE("nine nodes share the work of a group, a connector and wildcard subscriptions") {
+    namespace whole = quorate::sim::whole;
+    const auto counts =
+        whole::count_scale_out({.nodes = 9, .shards = 64, .publishers = 100, .devices = 200});
+    REQUIRE(counts.failure.empty());
+    // Each message is applied by three replicas.
+    CHECK(counts.group_bodies >= 3.0 / 9);
+    CHECK(counts.sink_commands >= 0.999);
+    for (const whole::JudgedCount& count : whole::judge(9, counts)) {
+        INFO(count.name << ": " << count.value);
+        CHECK(count.met());
     }
 }

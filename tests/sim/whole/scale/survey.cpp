@@ -2,22 +2,18 @@
 
 #include <algorithm>
 #include <bit>
-#include <functional>
-#include <memory>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "cluster/group/group_ids.h"
-#include "tests/sim/whole/clients/guest.h"
+#include "tests/sim/whole/scale/crowd.h"
 
 namespace quorate::sim::whole {
 namespace {
 
 constexpr Micros kRound_us = kSecond_us / 2;  // in which every client acts once
 constexpr uint32_t kPublishRounds = 4;  // whole seconds: the period of the leaders' announcements
-constexpr Micros kFallAsleep_us = 5 * kSecond_us;
-constexpr Micros kIdleSpan_us = 2 * kSecond_us;  // a multiple of the heartbeat and lease periods
 constexpr uint32_t kDurable_s = 3600;
 // Subscriptions are measured one by one, so that they do not share log entries.
 constexpr uint32_t kSubscriptions = 5;
@@ -33,7 +29,7 @@ class Surveyor {
     [[nodiscard]] Survey run() {
         result_.start_us = fleet_.pass_until("the start", [this] { return fleet_.serves(); });
         fleet_.pass_until_calm();
-        result_.idle = fleet_.measure([this] { fleet_.pass(kIdleSpan_us); });
+        result_.idle = fleet_.measure([this] { fleet_.pass(Fleet::kIdleSpan_us); });
         if (progress_) progress_(result_);
         for (const auto step : {&Surveyor::durable, &Surveyor::clean, &Surveyor::fail_over}) {
             if (!fleet_.stage().broken()) (this->*step)();
@@ -43,7 +39,7 @@ class Surveyor {
     }
 
   private:
-    using Act = std::function<void(Guest& guest, uint32_t number)>;
+    using Act = Crowd::Act;
 
     void clean() {
         connect("clean", 0);
@@ -60,8 +56,8 @@ class Surveyor {
         publish("durable QoS 1 publish", [this](Guest& guest, uint32_t number) {
             guest.publish(partner("durable", number), "x", kDurable_s);
         });
-        guests_.front()->subscribe("all/#", mqtt::RetainHandling::DoNotSend);
-        settle("the collector's SUBACK");
+        guests_.front().subscribe("all/#", mqtt::RetainHandling::DoNotSend);
+        guests_.settle("the collector's SUBACK");
         publish("the same to one subscriber", [](Guest& guest, uint32_t number) {
             guest.publish(fmt::format("all/{}", number), "x", kDurable_s);
         });
@@ -71,24 +67,20 @@ class Surveyor {
     }
 
     void fail_over() {
-        guests_.clear();
+        guests_.vanish();
         fleet_.kill_leader_of(cluster::kMetaGroup);
         result_.failover_us = fleet_.pass_until("the failover", [this] { return fleet_.serves(); });
     }
 
     // Replaces the clients with new ones, each subscribed to a topic of its own.
     void connect(const char* kind, uint32_t expiry_s) {
-        for (const auto& guest : guests_)
-            guest->leave();
-        settle("DISCONNECT");
-        guests_.clear();
+        guests_.leave();
         for (uint32_t i = 0; i < size_.clients; ++i) {
             const std::string name = fmt::format("{}/{}", kind, i);
-            guests_.push_back(std::make_unique<Guest>(fleet_.stage(), fleet_.lines(), name));
-            guests_.back()->connect(static_cast<uint32_t>(random_.below(size_.nodes)), expiry_s);
-            guests_.back()->subscribe(name);
+            const auto node = static_cast<uint32_t>(random_.below(size_.nodes));
+            guests_.add(name, node, expiry_s).subscribe(name);
         }
-        settle("CONNACK and SUBACK");
+        guests_.settle("CONNACK and SUBACK");
     }
 
     [[nodiscard]] std::string partner(const char* kind, uint32_t number) const {
@@ -96,54 +88,34 @@ class Surveyor {
     }
 
     void publish(const char* name, const Act& act) {
-        const std::size_t owed = delivered() + std::size_t{size_.clients} * (1 + kPublishRounds);
-        play(size_.clients, kRound_us, act);  // wakes the shards
+        const std::size_t owed =
+            guests_.delivered() + std::size_t{size_.clients} * (1 + kPublishRounds);
+        guests_.play(size_.clients, kRound_us, act);  // wakes the shards
         record(name, size_.clients * kPublishRounds, kRound_us * kPublishRounds, act);
-        fleet_.pass_until(name, [this, owed] { return delivered() == owed; });
+        fleet_.pass_until(name, [this, owed] { return guests_.delivered() == owed; });
     }
 
     void subscribe(const char* name, const char* last_level, mqtt::RetainHandling handling) {
-        fleet_.pass(kFallAsleep_us);
-        record(name, kSubscriptions, kIdleSpan_us, [=](Guest& guest, uint32_t number) {
+        fleet_.pass(Fleet::kFallAsleep_us);
+        record(name, kSubscriptions, Fleet::kIdleSpan_us, [=](Guest& guest, uint32_t number) {
             guest.subscribe(fmt::format("device/{}/{}", number, last_level), handling);
         });
-        settle(name);
+        guests_.settle(name);
     }
 
     void record(const char* name, uint32_t acts, Micros span, const Act& act) {
-        const LinkRates rates = fleet_.measure([&] { play(acts, span, act); });
+        const LinkRates rates = fleet_.measure([&] { guests_.play(acts, span, act); });
         const double per_second =
             static_cast<double>(acts * kSecond_us) / static_cast<double>(span);
         result_.loads.push_back({name, rates.per_operation(result_.idle, per_second)});
         if (progress_) progress_(result_);
     }
 
-    // The clients take turns, at even intervals.
-    void play(uint32_t acts, Micros span, const Act& act) {
-        for (uint32_t i = 0; i < acts; ++i) {
-            act(*guests_[i % size_.clients], i % size_.clients);
-            fleet_.pass(span / acts);
-        }
-    }
-
-    void settle(const char* what) {
-        fleet_.pass_until(what, [this] {
-            return std::ranges::all_of(guests_, [](const auto& guest) { return guest->idle(); });
-        });
-    }
-
-    [[nodiscard]] std::size_t delivered() const {
-        std::size_t count = 0;
-        for (const auto& guest : guests_)
-            count += guest->heard().size();
-        return count;
-    }
-
     const SurveySize size_;
     const SurveyProgress progress_;
     Fleet fleet_;
     Random random_;
-    std::vector<std::unique_ptr<Guest>> guests_;
+    Crowd guests_{fleet_};
     Survey result_;
 };
 

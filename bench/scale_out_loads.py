@@ -1,0 +1,157 @@
+"""The loads of scale_out.py, and how each is measured on nodes with a CPU quota.
+
+A load that cannot be completed raises RuntimeError.
+"""
+
+import contextlib
+import json
+import math
+import subprocess
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from cluster_loads import Figures, Meter, growth, kernel_figures, report_figures
+from clusters import Quorate, running
+from connectors import Mosquitto
+from cpu_quota import PERIOD_US, CpuQuota
+from process_counters import Sample
+
+PARTITIONS = 8
+# Per delivered message, summed over the nodes.
+COUNTERS = {"grpc": "quorate_link_batches_sent_total",
+            "entries": "quorate_wal_batch_entries_sum",
+            "commands": "quorate_raft_commands_total",
+            "syncs": "quorate_raft_fsync_seconds_count"}
+
+
+@dataclass(frozen=True)
+class Load:
+    what: str
+    arguments: str  # of quorate-bench; {members} is two for each node
+    gain_min: float = 0  # of the rate, from three nodes to seven
+    sink: bool = False
+
+
+DEVICES = "--pubs {devices} --qos 1 --window 8"
+DURABLE = "--persistent --clean-publishers"
+LOADS = {
+    "pairs": Load("300 durable pairs, window 16",
+                  "pairs --clients {pairs} --qos 1 --window 16 --persistent", 1.7),
+    "group12": Load("600 devices, window 8, durable group of 12",
+                    f"shared {DEVICES} {DURABLE} --subs 12"),
+    "group": Load("the same, two members a node",
+                  f"shared {DEVICES} {DURABLE} --subs {{members}}", 1.4),
+    "clean": Load("the same with clean members", f"shared {DEVICES} --subs {{members}}", 1.4),
+    "sink": Load(f"the same into a bridge with {PARTITIONS} partitions",
+                 f"fanin {DEVICES} --e2e 8", 1.4, sink=True),
+}
+
+
+class LimitedCluster(Quorate):
+    """Each node runs in a CPU cgroup of its own, which has no limit until limit() is called."""
+
+    def __init__(self, binary: str, nodes: int, settings: Mapping[str, str], cores: float) -> None:
+        # What a node would choose if it started with the quota.
+        threads = {"node.loops": str(math.ceil(cores)), "node.workers": str(math.ceil(cores / 2))}
+        super().__init__(binary, nodes, {**threads, **settings})
+        self.quotas: list[CpuQuota] = []
+
+    def start(self) -> None:
+        for _ in range(self.nodes):
+            self.quotas.append(CpuQuota())
+        super().start()
+        for quota, pid in zip(self.quotas, self.pids()):
+            quota.add(pid)
+
+    def limit(self, cores: float | None) -> None:
+        for quota in self.quotas:
+            quota.limit(cores)
+
+    def stop(self) -> None:
+        super().stop()
+        while self.quotas:
+            self.quotas.pop().remove()
+
+
+class Reading:
+    """What the kernel has counted for each node at the time of construction."""
+
+    def __init__(self, cluster: LimitedCluster) -> None:
+        self.all = Sample(cluster.pids())
+        self.nodes = [Sample([pid]) for pid in cluster.pids()]
+        self.periods = [quota.periods() for quota in cluster.quotas]
+
+    def node_figures(self, earlier: "Reading", cores: float) -> Figures:
+        """The share of its quota that each node used, and of the periods that it was stopped in."""
+        figures = {}
+        for number, (before, after) in enumerate(zip(earlier.nodes, self.nodes)):
+            elapsed_us = (after.at - before.at) * 1e6
+            used_us = sum(used.cpu_us for used in after.since(before).values())
+            stops = self.periods[number].throttled - earlier.periods[number].throttled
+            figures[f"used.{number}"] = used_us / elapsed_us / cores
+            figures[f"throttled.{number}"] = min(1.0, stops * PERIOD_US / elapsed_us)
+        return figures
+
+
+@dataclass
+class QuotaMeter:
+    meter: Meter
+    ctl: str
+    cores: float
+
+    def measure(self, cluster: LimitedCluster, load: Load) -> Figures:
+        arguments = load.arguments.format(pairs=self.meter.scaled(300), members=2 * cluster.nodes,
+                                          devices=self.meter.scaled(600)).split()
+        if not load.sink:
+            return self.exchange(cluster, arguments)
+        with self.bridge(cluster) as far_side:
+            return self.exchange(cluster, [*arguments, "--sub-host", far_side])
+
+    def exchange(self, cluster: LimitedCluster, arguments: list[str]) -> Figures:
+        readings: list[Reading] = []
+        scrapes: list[Figures] = []
+
+        # Connecting, scraping and draining happen without the quota, because they would be slow.
+        def on_mark(mark: str) -> None:
+            if mark == "warming up":
+                cluster.limit(self.cores)
+            if mark == "measuring":
+                scrapes.append(cluster.scrape_all())
+            if mark in ("measuring", "measured"):
+                readings.append(Reading(cluster))
+            if mark == "measured":
+                scrapes.append(cluster.scrape_all())
+                cluster.limit(None)
+
+        meter = self.meter
+        arguments += ["--seconds", str(meter.seconds), "--warmup", str(meter.warmup)]
+        report = meter.run_bench(cluster, arguments, meter.warmup + meter.seconds, on_mark)
+        rate = report["delivered_per_s"]
+        if not rate:
+            raise RuntimeError("no message was delivered")
+        published = max(1.0, growth(*scrapes, "quorate_publish_received_total"))
+        return {**report_figures(report), **kernel_figures(readings[0].all, readings[1].all, rate),
+                **readings[1].node_figures(readings[0], self.cores),
+                **{name: growth(*scrapes, metric) / published for name, metric in COUNTERS.items()}}
+
+    @contextlib.contextmanager
+    def bridge(self, cluster: Quorate) -> Iterator[str]:
+        """Forwards the load's topics to a mosquitto without a quota, and yields its address."""
+        def connected() -> bool:
+            return sum(value for series, value in cluster.scrape_all().items()
+                       if series.startswith("quorate_connector_state{")
+                       and 'state="running"' in series) == PARTITIONS
+
+        with running(Mosquitto()) as far:
+            self.connector(cluster, "put", given=json.dumps({"connectors": {"out": {
+                "mqtt": {"url": f"tcp://{far.hosts()}"}, "partitions": PARTITIONS,
+                "out": [{"topic": "bench/#", "qos": 1}]}}}))
+            cluster.until(connected, "the bridge to connect")
+            yield far.hosts()
+
+    def connector(self, cluster: Quorate, *words: str, given: str = "") -> None:
+        done = subprocess.run(
+            [self.ctl, "--server", f"127.0.0.1:{cluster.admin[0]}", "connector", *words],
+            input=given, capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"quoratectl connector {words[0]}: {done.stderr.strip()}")
