@@ -48,6 +48,7 @@ struct TopicGroup {
     std::string name;  // "name/filter"
     uint32_t members = 0;
     uint64_t queued = 0;
+    bool is_part = false;  // of a spread group whose home is another shard
 };
 
 // Of its owner alone: where it sends the topic's messages, and what is retained.

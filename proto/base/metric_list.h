@@ -398,6 +398,12 @@
            "Subscriptions of all sessions.") \
     METRIC(SharedGroups, Gauge, None, "quorate_shared_groups", NoLabel, \
            "Shared subscription groups.") \
+    METRIC(SharedGroupsSpread, Gauge, None, "quorate_shared_groups_spread", NoLabel, \
+           "Shared groups that are spread over the shards of their members.") \
+    METRIC(SharedGroupParts, Gauge, None, "quorate_shared_group_parts", NoLabel, \
+           "Queues that spread groups have in other shards than their home.") \
+    METRIC(SharedQueued, Gauge, None, "quorate_shared_queued_messages", NoLabel, \
+           "Messages in the replicated queues of shared groups, including their parts.") \
     METRIC(WillsPending, Gauge, None, "quorate_wills_pending", NoLabel, \
            "Wills waiting for their Will Delay Interval to pass.") \
     METRIC(WillsPublished, Counter, None, "quorate_wills_published_total", NoLabel, \
