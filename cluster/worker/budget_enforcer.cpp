@@ -17,20 +17,6 @@ constexpr uint64_t kTrimStepsMax = 64;        // of one queue in a round
 // Caps are lifted when this part of both budgets has been free for so long.
 constexpr uint64_t kRoomParts = 10;
 constexpr std::chrono::milliseconds kLiftAfter{3'000};
-// What an offline queue keeps while other queues are larger.
-constexpr uint64_t kFloorMessages = 10'000;
-constexpr uint64_t kFloorBytes = uint64_t{64} << 20U;
-
-// `part` of `whole` as a share of `amount`, rounded down.
-uint64_t share_of(uint64_t amount, uint64_t part, uint64_t whole) {
-    if (part >= whole) return amount;
-    return static_cast<uint64_t>(static_cast<double>(amount) * static_cast<double>(part) /
-                                 static_cast<double>(whole));
-}
-
-uint64_t floor_of(uint64_t cost, uint64_t messages, uint64_t bytes) {
-    return std::min(share_of(cost, kFloorMessages, messages), share_of(cost, kFloorBytes, bytes));
-}
 
 }  // namespace
 
@@ -41,26 +27,26 @@ void BudgetEnforcer::for_each_queue(const ShardState& state, QueueBudget budget,
         const uint64_t cost = disk ? status.bytes : status.slots * QueueUsage::kIndexBytes;
         const bool offline = !status.connection || status.evicted;
         const bool first = offline && status.limits.policy != QueuePolicy::Reject;
-        const uint64_t floor = first ? floor_of(cost, status.messages, status.bytes) : cost;
-        visit({{cost, floor}, status.messages, &status, {}, 0});
+        const OfflineQueue queue{cost, status.messages, status.bytes};
+        visit(
+            {first ? queue.with_floor() : QueueCost{cost, cost}, status.messages, &status, {}, 0});
     });
     for (const std::string& name : state.groups()) {
         const ShardState::GroupQueue group = state.group_queue(name);
         const uint64_t entry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
         const uint64_t cost = disk ? group.bytes : group.messages * entry;
+        if (cost == 0) continue;
         // Only its leader knows whether a member is connected, so it ranks as an offline queue.
-        if (cost != 0)
-            visit({{cost, floor_of(cost, group.messages, group.bytes)},
-                   group.messages,
-                   nullptr,
-                   name,
-                   group.cap});
+        const OfflineQueue own{cost, group.messages, group.bytes};
+        Queue queue{own.with_floor(), group.messages, nullptr, name, group.cap};
+        if (group.role != GroupRole::Whole) queue.spread = own;
+        visit(queue);
     }
     state.for_each_dead_letter_queue([&](SessionId session, const DeadLetterCounts& kept) {
         const uint64_t entry = QueueUsage::kLetterIndexBytes + QueueUsage::kBodyIndexBytes;
         const uint64_t cost = disk ? kept.bytes : kept.messages * entry;
-        const uint64_t floor = floor_of(cost, kept.messages, kept.bytes);
-        visit({{cost, floor}, kept.messages, nullptr, {}, 0, session});
+        const OfflineQueue queue{cost, kept.messages, kept.bytes};
+        visit({queue.with_floor(), kept.messages, nullptr, {}, 0, session});
     });
 }
 
@@ -76,8 +62,10 @@ void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
     QueueCensus census;
     for (const ShardRunner* shard : shards_) {
         if (!shard->loaded()) continue;
-        for_each_queue(shard->state(), *budget,
-                       [&](const Queue& queue) { census.add(queue.cost); });
+        for_each_queue(shard->state(), *budget, [&](const Queue& queue) {
+            if (queue.spread) return census.add(queue.group, *queue.spread);
+            census.add(queue.cost);
+        });
     }
     const auto plan = budgets_.plan(services_.id().value(), *budget, census, now);
     if (!plan) return;
@@ -87,7 +75,8 @@ void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
             continue;
         uint64_t sent = 0;
         for_each_queue(shard->state(), *budget, [&](const Queue& queue) {
-            const uint64_t allowed = plan->allowed(queue.cost);
+            const uint64_t allowed = queue.spread ? plan->allowed(queue.group, queue.cost.cost)
+                                                  : plan->allowed(queue.cost);
             if (allowed >= queue.cost.cost || sent >= kRoundCommandsMax) return;
             sent += cut(*shard, queue, share_of(queue.messages, allowed, queue.cost.cost), *budget);
         });

@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -44,6 +45,7 @@ class BudgetEnforcer {
         std::string_view group;
         uint32_t group_cap = 0;
         SessionId dead_letters_of{};
+        std::optional<OfflineQueue> spread{};  // of the home or a part of a spread group
     };
 
     static void for_each_queue(const ShardState& state, QueueBudget budget,

@@ -72,6 +72,26 @@ TEST_CASE("Offline queues are cut first, the largest first, down to their floor"
     CHECK(all[3] <= 500'000);
 }
 
+TEST_CASE("A spread group ranks as one queue, so no smaller one is trimmed for it", "[G11]") {
+    const OfflineQueue part{5'000'000, 40'000, 400'000};
+    const QueueCost session = OfflineQueue{12'000'000, 300'000, 3'000'000}.with_floor();
+    QueueCensus census;
+    census.add(session);
+    for (int worker = 0; worker < 4; ++worker) {
+        QueueCensus own;
+        for (int shard = 0; shard < 4; ++shard)
+            own.add("large/t", part);
+        own.add("small/t", {1'000, 8, 80});
+        census.add(own);
+    }
+    CHECK(census.total() == 92'004'000);
+    const TrimPlan plan = census.plan(8'000'000);
+    CHECK(plan.allowed(session) == session.cost);
+    CHECK(plan.allowed("small/t", 1'000) == 1'000);
+    CHECK(plan.allowed("large/t", part.cost) <= 4'500'000);
+    CHECK(plan.allowed("large/t", part.cost) >= 4'000'000);
+}
+
 TEST_CASE("No worker trims before all have said how large their queues are", "[G11]") {
     QueueBudgets budgets({1'000'000, UINT64_MAX}, 2);
     budgets.change({}, {1'200'000, 0, 600'000, 0, 0});
