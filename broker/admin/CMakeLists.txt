@@ -11,7 +11,7 @@ quorate_library(quorate_admin
             clients/near_miss.cpp clients/node_survey.cpp clients/ranked_page.cpp
             services/client_service.cpp
             connector_views.cpp services/connector_service.cpp services/dead_letter_calls.cpp
-            services/change_wait.cpp services/shard_leaders.cpp
+            services/change_wait.cpp services/shard_leaders.cpp services/spread_queues.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp
             services/message_service.cpp tree/search.cpp

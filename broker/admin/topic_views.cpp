@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
+#include <map>
+#include <string>
 #include <string_view>
 
 #include <quorate/v1/inspect.pb.h>
@@ -62,6 +64,7 @@ void explain_topic(const NodeAsker& nodes, const cluster::ClusterSummary& cluste
                    v1::TopicExplainReply& reply) {
     v1::NodeQuestion question;
     question.set_topic(reply.topic());
+    std::map<std::string, v1::TopicGroup> in_parts;  // the sums, by group
     for (const NodeAnswer& answer : nodes.ask_all(question)) {
         v1::TopicPart part;
         if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) {
@@ -81,6 +84,16 @@ void explain_topic(const NodeAsker& nodes, const cluster::ClusterSummary& cluste
             added = each;
             added.set_node(answer.node.value());
         }
+        for (const v1::TopicGroup& each : part.group_parts()) {
+            v1::TopicGroup& sum = in_parts[each.name()];
+            sum.set_parts(sum.parts() + 1);
+            sum.set_queued(sum.queued() + each.queued());
+        }
+    }
+    for (v1::TopicGroup& group : *reply.mutable_groups()) {
+        const v1::TopicGroup& sum = in_parts[group.name()];
+        group.set_parts(sum.parts());
+        group.set_queued(group.queued() + sum.queued());
     }
     // Groups are led where their state is, which their routes do not say.
     for (v1::TopicRoute& route : *reply.mutable_routes()) {

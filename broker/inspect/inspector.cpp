@@ -69,7 +69,7 @@ void fill(const cluster::TopicLook& look, v1::TopicPart& out) {
     }
     out.set_subscribers_more(look.subscribers_more);
     for (const cluster::TopicGroup& each : look.groups) {
-        v1::TopicGroup& added = *out.add_groups();
+        v1::TopicGroup& added = each.is_part ? *out.add_group_parts() : *out.add_groups();
         added.set_name(each.name);
         added.set_members(each.members);
         added.set_queued(each.queued);

@@ -147,17 +147,35 @@ Status read(const ShardRunner& shard, const std::string& client_id, v1::Session&
     return {};
 }
 
+// The other shards that hold a part of a group whose home is here, also without members.
+void name_parts(const ShardRunner& shard, const std::string& group, v1::SharedQueue& out) {
+    for (uint32_t other = 0; other < shard.services().layout().shards; ++other) {
+        if (ShardId(other) != shard.shard() && shard.state().has_part(group, ShardId(other)))
+            out.add_part_queues()->set_shard(other);
+    }
+    out.set_parts(static_cast<uint32_t>(out.part_queues_size()));
+}
+
+struct GroupListRequest {
+    const v1::ListRequest& list;
+    bool parts = false;  // instead of the groups whose home is here
+};
+
 // A place is the name of the last group that was looked at.
-Status read(const ShardRunner& shard, const v1::ListRequest& request,
+Status read(const ShardRunner& shard, const GroupListRequest& request,
             v1::SharedQueueListReply& out) {
     const std::vector<std::string> names = shard.state().groups();  // sorted
-    Room room(request);
-    for (auto name = std::ranges::upper_bound(names, request.after()); name != names.end();
+    Room room(request.list);
+    for (auto name = std::ranges::upper_bound(names, request.list.after()); name != names.end();
          ++name) {
         const auto queue = shard.state().group_queue(*name);
+        if ((queue.role == cluster::GroupRole::Part) != request.parts) continue;
+        v1::SharedQueue row;
+        if (queue.role == cluster::GroupRole::Home) name_parts(shard, *name, row);
+        if (row.parts() == 0 && queue.messages < request.list.queued_min()) continue;
         const auto group = shard.state().group(*name);
-        if (!group || queue.messages < request.queued_min()) continue;
-        v1::SharedQueue& added = *out.add_groups();
+        if (!group) continue;
+        v1::SharedQueue& added = *out.add_groups() = std::move(row);
         added.set_group("$share/" + *name);
         added.set_shard(shard.shard().value());
         added.set_members(static_cast<uint32_t>(group->members.size()));
@@ -344,7 +362,11 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
         case v1::ShardQuestion::kEndAwaySession:
             return remove_away(look, question.end_away_session());
         case v1::ShardQuestion::kSharedQueues:
-            return look_at<v1::SharedQueueListReply>(look, question.shared_queues());
+            return look_at<v1::SharedQueueListReply>(look,
+                                                     GroupListRequest{question.shared_queues()});
+        case v1::ShardQuestion::kSharedParts:
+            return look_at<v1::SharedQueueListReply>(
+                look, GroupListRequest{question.shared_parts(), true});
         case v1::ShardQuestion::kQueue:
             return look_at<v1::QueueShowReply>(look, question.queue());
         case v1::ShardQuestion::kPeek:

@@ -87,6 +87,9 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     shard.set<Metric::Sessions>(SessionStateLabel::Offline, offline);
     shard.set<Metric::Subscriptions>(counts.shards.subscriptions);  // the loops add theirs
     shard.set<Metric::SharedGroups>(counts.shards.groups);
+    shard.set<Metric::SharedGroupsSpread>(counts.shards.spread_groups);
+    shard.set<Metric::SharedGroupParts>(counts.shards.group_parts);
+    shard.set<Metric::SharedQueued>(counts.shards.group_messages);
     shard.set<Metric::WillsPending>(counts.shards.wills_pending);
     shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
     shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <map>
+#include <optional>
+#include <set>
 
 #include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/shards.grpc.pb.h>
@@ -11,6 +14,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/shard_leaders.h"
+#include "broker/admin/services/spread_queues.h"
 #include "broker/admin/tree/topic_tree.h"
 #include "broker/admin/tree/topic_watch.h"
 #include "proto/base/hash.h"
@@ -38,7 +42,33 @@ struct List {
     std::vector<Part> parts;
     v1::ListRequest* (Question::*about)();
     int (Reply::*entries)() const;
+    std::function<void(Reply&)> complete{};  // a page that a part has answered
 };
+
+// Most shards have one page of parts, so each node is asked for all of its shards at first.
+SpreadQueues::Ask ask_for_parts(Leaders& leaders) {
+    return [&leaders, first = std::optional<std::map<ShardId, std::string>>()](
+               ShardId shard, const std::string& after) mutable -> Result<std::string> {
+        v1::NodeQuestion question;
+        if (!first) {
+            (void)question.mutable_first_pages()->mutable_shared_parts();
+            first = leaders.first_pages(question);
+        }
+        if (after.empty() && first->contains(shard)) return first->at(shard);
+        question.mutable_shard()->set_shard(shard.value());
+        question.mutable_shard()->mutable_shared_parts()->set_after(after);
+        return leaders.ask(question, true);
+    };
+}
+
+// A shard can be missed twice: for its own entries, and for the parts of another shard's group.
+void drop_repeated(google::protobuf::RepeatedPtrField<v1::MissingPart>& missing,
+                   std::set<std::string>& named) {
+    const auto repeated = [&](const v1::MissingPart& each) {
+        return !named.insert(each.part()).second;
+    };
+    missing.erase(std::remove_if(missing.begin(), missing.end(), repeated), missing.end());
+}
 
 class ShardService final : public v1::Shards::Service {
   public:
@@ -102,9 +132,14 @@ class ShardService final : public v1::Shards::Service {
                                  grpc::ServerWriter<v1::SharedQueueListReply>* writer) override {
         if (grpc::Status refused = may_list(*context, "listing shared queues"); !refused.ok())
             return refused;
-        return tell(
-            *context, *request, *writer,
-            {shards(), &Question::mutable_shared_queues, &v1::SharedQueueListReply::groups_size});
+        Leaders leaders(target_);
+        SpreadQueues spread(ask_for_parts(leaders));
+        const auto add_parts = [&](v1::SharedQueueListReply& page) {
+            spread.complete(page, request->queued_min());
+        };
+        return tell(*context, *request, *writer,
+                    {shards(), &Question::mutable_shared_queues,
+                     &v1::SharedQueueListReply::groups_size, add_parts});
     }
     grpc::Status QueueShow(grpc::ServerContext* context, const v1::ListRequest* request,
                            grpc::ServerWriter<v1::QueueShowReply>* writer) override {
@@ -327,6 +362,7 @@ class ShardService final : public v1::Shards::Service {
             (*(question.mutable_first_pages()->*list.about)() = request).clear_after();
             first = leaders.first_pages(question);
         }
+        std::set<std::string> named_missing;
         for (bool last = false; !last;) {
             v1::NodeQuestion question = of(part->shard);
             const bool in_shard = part->node == NodeId();
@@ -344,6 +380,7 @@ class ShardService final : public v1::Shards::Service {
                     read(in_shard ? leaders.ask(question, true) : leaders.ask(part->node, question),
                          page);
             }
+            if (status.ok() && list.complete) list.complete(page);
             if (!status.ok()) {
                 const bool lacks = status.error_code() == grpc::StatusCode::UNAVAILABLE;
                 if (!lacks || list.parts.size() == 1) return status;
@@ -351,6 +388,7 @@ class ShardService final : public v1::Shards::Service {
                 missing.set_part(part->name());
                 missing.set_why(status.error_message());
             }
+            drop_repeated(*page.mutable_missing(), named_missing);
             request.set_after(page.next());
             if (page.next().empty()) ++part;
             last = part == list.parts.end();
@@ -361,7 +399,7 @@ class ShardService final : public v1::Shards::Service {
                 last = last || entries >= request.limit();
                 if (!last) request.set_limit(request.limit() - entries);
             }
-            const bool says = last || entries > 0 || !status.ok();
+            const bool says = last || entries > 0 || !page.missing().empty();
             if (context.IsCancelled() || (says && !writer.Write(page))) return cancelled();
         }
         return grpc::Status::OK;

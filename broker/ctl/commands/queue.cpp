@@ -28,11 +28,12 @@ Answer<ExitCode> list_queues(AdminClient& client, const Request& request) {
     if (query.shared && (!query.client_id.empty() || !query.user.empty() || query.away))
         return Refusal{ExitCode::Usage, "--shared cannot be used with --client, --user or --away"};
     if (query.shared) {
-        return list_pages<v1::SharedQueueListReply>(
-            client, request, asked,
-            {"Shards.SharedQueueList",
-             {"group", "members", "queued", "queued_bytes", "queue_messages_max", "queue_bytes_max",
-              "queue_policy"}});
+        PagedList<v1::SharedQueueListReply> groups{
+            "Shards.SharedQueueList",
+            {"group", "members", "queued", "queued_bytes", "queue_messages_max", "queue_bytes_max",
+             "queue_policy"}};
+        if (request.output == OutputForm::Table) groups.columns.emplace_back("parts");
+        return list_pages(client, request, asked, groups);
     }
     PagedList<v1::SessionListReply> list{"Shards.SessionList",
                                          {"client_id", "user", "node", "queued", "queued_bytes"}};

@@ -44,9 +44,11 @@ Rows rows_of(const v1::TopicExplainReply& reply, const Output& form) {
             to_node ? "" : led(each.node(), form));
     }
     for (const v1::TopicGroup& each : reply.groups()) {
-        add("group", each.name(),
-            fmt::format("{} members, {} messages {}", each.members(), each.queued(),
-                        form.for_people() ? "queued" : "wait"));
+        std::string text = fmt::format("{} members, {} messages {}", each.members(), each.queued(),
+                                       form.for_people() ? "queued" : "wait");
+        if (form.for_people() && each.parts() > 0)
+            text += fmt::format(", spread over {} shards", each.parts() + 1);
+        add("group", each.name(), std::move(text));
     }
     for (const v1::TopicSubscriber& each : reply.subscribers()) {
         const std::string at = each.node() == 0 ? "away" : "on node " + form.node(each.node());

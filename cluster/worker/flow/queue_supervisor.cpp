@@ -171,6 +171,14 @@ void QueueSupervisor::note(const ShardState& state, const LimitAction& action, C
     entry->second.count = 0;
 }
 
+void QueueSupervisor::note_spread(ShardId home, std::string_view group, std::size_t members) const {
+    events_.info({"shared_group_spread", "busy shared group spread over the shards of its members"},
+                 {{"subscription", share_filter_of(group)},
+                  {"shard", home.value()},
+                  {"members", members},
+                  {"option", "shared.spread_rate"}});
+}
+
 void QueueSupervisor::write_log(const LimitKey& key, const Unlogged& event) {
     if (event.count == 0) return;
     log_.note(now_, {text_of(std::get<LimitAction::Kind>(key)), event.client,

@@ -32,7 +32,7 @@ class QueueSupervisor {
     static constexpr std::chrono::milliseconds kTick{250};
 
     QueueSupervisor(WorkerServices& services, const Log& log, std::chrono::milliseconds delay_max)
-        : services_(services), log_(log), delay_max_(delay_max) {}
+        : services_(services), events_(log), log_(log), delay_max_(delay_max) {}
 
     // Before the answers of `actions` are sent.
     void applied(const ShardState& state, Actions& actions, ClusterTime time);
@@ -42,6 +42,7 @@ class QueueSupervisor {
     // A hand-over of this publisher's QoS 2 was answered with a hold: its next PUBRECs get it.
     void pace_publisher(uint64_t publisher, uint16_t hold_ms, ClusterTime time);
     void note(const ShardState& state, const LimitAction& action, ClusterTime time);
+    void note_spread(ShardId home, std::string_view group, std::size_t members) const;
 
     void tick(const ShardState& state, ClusterTime time);
     [[nodiscard]] bool active() const;
@@ -78,6 +79,7 @@ class QueueSupervisor {
     void write_log(const LimitKey& key, const Unlogged& event);
 
     WorkerServices& services_;
+    Log events_;
     LimitLog log_;
     std::chrono::milliseconds delay_max_;
     std::chrono::milliseconds now_{0};

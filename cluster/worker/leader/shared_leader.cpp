@@ -129,6 +129,11 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     const auto view = state.group(group.name);
     std::vector<GroupMember> members;
     if (view) members = view->members;
+    // A new leader has no `queue_id` yet, and so does not log it again.
+    if (view && view->role == GroupRole::Home && group.spread.role() == GroupRole::Whole &&
+        group.queue_id == view->id && supervisor_ != nullptr) {
+        supervisor_->note_spread(shard_, group.name, members.size());
+    }
     // A group that has lost its last member and got a new one numbers its messages from 1 again.
     if (view && std::exchange(group.queue_id, view->id) != view->id) group.picked = {};
     // Connections of an earlier start of this node: their NodeDown is on its way.

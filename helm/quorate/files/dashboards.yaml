@@ -106,6 +106,20 @@
           about: "PUBLISH packets sent again after a reconnect."
           unit: "ops"
           query: 'sum by (pod) (rate(quorate_redeliveries_total{SELF}[$__rate_interval]))'
+    - title: Shared groups
+      panels:
+        - title: Backlog of shared groups
+          about: "Messages that no member has been given yet, including those in the parts of spread groups."
+          unit: "short"
+          query: 'sum by (pod) (quorate_shared_queued_messages{SELF})'
+        - title: Spread groups
+          about: "Groups that have exceeded shared.spread_rate, by the node that leads their home."
+          unit: "short"
+          query: 'sum by (pod) (quorate_shared_groups_spread{SELF})'
+        - title: Parts of spread groups
+          about: "Queues in other shards than a group's home. Nodes with more parts do more of the work."
+          unit: "short"
+          query: 'sum by (pod) (quorate_shared_group_parts{SELF})'
     - title: Pacing
       panels:
         - title: Pacing queues

@@ -36,7 +36,10 @@ function subscribersView({ topic, subscribers, subscribers_more: more, groups, m
     groups.length > 0 && table({
       columns: [{ title: "Shared subscription", cell: ({ name }) => literal(name) },
         { title: "Members", numeric: true, cell: ({ members }) => count(members) },
-        { title: "Queued", numeric: true, cell: ({ queued }) => count(queued) }],
+        { title: "Queued", numeric: true, cell: ({ queued }) => count(queued) },
+        ...(groups.some(({ parts }) => parts > 0)
+          ? [{ title: "Parts", numeric: true, optional: true,
+            cell: (/** @type {{ parts: number }} */ { parts }) => count(parts) }] : [])],
       rows: groups, key: ({ name }) => name, empty: "",
     })];
 }
