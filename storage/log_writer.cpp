@@ -72,6 +72,10 @@ class LogWriter::Impl {
         } else {
             wake_.wait(lock, ready);
         }
+        if (!waiting_.empty() && waiting_.front().gather.count() > 0) {
+            const auto gather = waiting_.front().gather;
+            wake_.wait_for(lock, gather, [this] { return stopping_; });
+        }
         waiting_.swap(taken);
         return !taken.empty() || !stopping_;
     }

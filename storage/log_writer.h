@@ -22,6 +22,8 @@ namespace quorate::storage {
 struct LogRequest {
     LogBatch batch;
     Task done;
+    // Requests of other workers are expected within this time. The writer waits for them.
+    std::chrono::microseconds gather{0};
 };
 
 // Where a worker hands its appends: the log writer, or a simulated disk.

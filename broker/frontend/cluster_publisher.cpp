@@ -23,6 +23,7 @@ PublishVerdict ClusterPublisher::in_stream(Client* from, const InboundPublish& p
         if (from != nullptr && loop_.port->transferring(topic)) OrderDesk::note_wait(*from);
         return {PublishVerdict::Kind::Busy, {}};
     }
+    loop_.note_passed_on(publish.message.qos);
     if (awaited) find(ticket)->awaited = 1;
     if (marks.in_turn || marks.retained) [[unlikely]] {
         if (awaited) count_in_order(*find(ticket), *from, marks, topic);

@@ -174,6 +174,7 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
             log_limit(*full);
     }
     const bool outbox = publish.message.qos == mqtt::QoS::ExactlyOnce && client.session.durable;
+    if (outbox) loop_.note_passed_on(mqtt::QoS::ExactlyOnce);
     const PublishVerdict verdict =
         outbox ? sessions_.publish_qos2(client, stamped) : publishes_->publish(client, stamped);
     if (verdict.kind == PublishVerdict::Kind::Busy) admission_.await_credit(client, bytes);
@@ -267,7 +268,7 @@ void FrontEnd::run_turn_tasks() {
 
 std::size_t FrontEnd::on_input(Client& client, ByteView bytes) {
     admission_.before_input();
-    if (event_loop_.options().linger.count() > 0) client.note_patient_input(bytes);
+    if (event_loop_.options().linger.period_max.count() > 0) client.note_patient_input(bytes);
     const std::size_t consumed = client.channel().on_bytes(loop_.now, bytes);
     admission_.after_input(client, bytes.size() - consumed);
     if (consumed == bytes.size()) OrderDesk::input_consumed(client);

@@ -78,6 +78,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
             loop_.port->publish_to_shard(shard.shard, message);
         }
     }
+    if (awaited > 0) loop_.note_passed_on(message.qos);
     const auto [receivers, code, hold_ms] = offer_local(plan, message);
     if (look_due(plan.local.size())) loop_.look_at_time();
     for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {
@@ -115,6 +116,7 @@ PublishVerdict LocalPublisher::by_owner(Client* from, const InboundPublish& publ
         close(ticket);
         return {PublishVerdict::Kind::Busy, {}};
     }
+    loop_.note_passed_on(message.qos);
     Waiting& waiting = *find(ticket);
     if (from != nullptr) count_in_order(waiting, *from, {true, message.retain}, message.topic);
     waiting.awaited = 1;

@@ -49,6 +49,8 @@ class LoopContext {
     void post(Task task) { tasks.push_reserved(std::move(task)); }
     // Makes the loop poll its sockets without waiting.
     void wakeup() { loop_.wakeup(); }
+    // A client's publish was passed to a worker or to another node.
+    void note_passed_on(mqtt::QoS qos) { loop_.note_publish(qos); }
     // Takes the mail of other threads.
     void receive() {
         mail_since_.reset();

@@ -14,6 +14,7 @@
 #include "broker/net/loop_pause.h"
 #include "broker/net/turn.h"
 #include "proto/base/assert.h"
+#include "proto/base/wake_batch.h"
 
 namespace quorate::broker {
 
@@ -46,8 +47,9 @@ uv_handle_t* as_handle(Handle* handle) {
 }  // namespace
 
 struct EventLoop::Impl final : InlineWork {
-    Impl(LoopId loop_id, const Clock& clock_in, EventLoopOptions options_in)
-        : id(loop_id), clock(clock_in), options(options_in), now(clock_in.now()) {
+    Impl(LoopId loop_id, const Clock& clock_in, EventLoopOptions options_in,
+         InputLinger::Publishes& noted)
+        : id(loop_id), clock(clock_in), options(options_in), publishes(noted), now(clock_in.now()) {
         last_turn.store(now.count(), std::memory_order_relaxed);
     }
 
@@ -93,8 +95,9 @@ struct EventLoop::Impl final : InlineWork {
         if (turn.take_with_mail()) run_borrowed();
     }
     void wake_thread() noexcept override {
-        if (options.linger.count() == 0 || !polled_by.load()->pause.offer(*this)) wake_owner();
+        if (!may_linger() || !polled_by.load()->pause.offer(*this)) wake_owner();
     }
+    [[nodiscard]] bool may_linger() const { return options.linger.period_max.count() > 0; }
     void linger_before_poll();
     // Before each call of libuv but uv_async_send.
     void check_own_thread() const {
@@ -120,6 +123,7 @@ struct EventLoop::Impl final : InlineWork {
     LoopId id;
     const Clock& clock;
     EventLoopOptions options;
+    InputLinger::Publishes& publishes;
     LoopHooks* hooks = nullptr;
     uv_loop_t loop{};
     uv_async_t wake{};
@@ -152,9 +156,10 @@ struct EventLoop::Impl final : InlineWork {
     GuestLoops* host = nullptr;
     std::unique_ptr<GuestLoops> guests;  // null: nobody's host
     Impl* host_loop = nullptr;
-    std::atomic<Impl*> polled_by{this};                   // the host while it is a guest
-    InputLinger linger{options.linger, options.cadence};  // also of its guests' sockets
+    std::atomic<Impl*> polled_by{this};  // the host while it is a guest
+    InputLinger linger{options.linger};  // also of its guests' sockets
     LoopPause pause;
+    WakeBatch wakes;  // of this loop and its guests, in the poll that follows a pause
     std::atomic<bool> stopping{false};
     std::atomic<int64_t> last_turn{0};
 };
@@ -181,6 +186,7 @@ void EventLoop::Impl::linger_before_poll() {
     if (left.count() <= 0) return;
     pause.wait(left);
     uv_update_time(&loop);
+    if (guests) wakes.open();
 }
 
 // Before the loop may sleep.
@@ -260,6 +266,9 @@ void EventLoop::Impl::on_check(uv_check_t* handle) noexcept {
     impl.begin_turn();
     impl.take_mail();
     if (impl.hooks != nullptr) impl.hooks->after_poll();
+    impl.wakes.close();
+    impl.polled_by.load(std::memory_order_relaxed)
+        ->linger.on_publishes(std::exchange(impl.publishes, {}));
     impl.settled = impl.connections->flush();  // else on_prepare takes what is left
 }
 
@@ -269,7 +278,7 @@ void EventLoop::Impl::on_tick(uv_timer_t* handle) noexcept {
     impl.connections->tick(impl.now);
     if (impl.hooks != nullptr) impl.hooks->on_tick(impl.now);
     impl.weigh();
-    if (impl.options.linger.count() > 0) {
+    if (impl.may_linger()) {
         const auto time_of_day = std::chrono::system_clock::now().time_since_epoch();
         impl.linger.tick(impl.now, time_of_day - impl.clock.now());
     }
@@ -333,7 +342,7 @@ void EventLoop::Impl::close() {
 }
 
 EventLoop::EventLoop(LoopId id, const Clock& clock, EventLoopOptions options)
-    : impl_(std::make_unique<Impl>(id, clock, options)) {
+    : impl_(std::make_unique<Impl>(id, clock, options, publishes_)) {
     impl_->open();
     impl_->connections = std::make_unique<ConnectionSet>(*this);
 }
@@ -549,7 +558,7 @@ PollHandle::PollHandle(EventLoop& loop, int fd, Target& target, bool is_socket) 
     auto impl = std::make_unique<Impl>();
     impl->loop = &loop.impl();
     impl->target = &target;
-    impl->lingers = is_socket && loop.options().linger.count() > 0;
+    impl->lingers = is_socket && loop.impl().may_linger();
     if (uv_poll_init(&loop.impl().loop, &impl->handle, fd) != 0) return;
     impl->handle.data = impl.get();
     impl_ = impl.release();

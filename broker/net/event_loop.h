@@ -9,9 +9,9 @@
 #include <optional>
 
 #include "broker/net/input_linger.h"
-#include "proto/base/cadence.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
+#include "proto/mqtt/types.h"
 
 namespace quorate::broker {
 
@@ -52,8 +52,7 @@ struct EventLoopOptions {
     std::chrono::milliseconds last_words_timeout{30'000};  // see ConnectionHandler::will_consume
     uint32_t handshakes_per_turn = 4;    // TLS handshake steps a turn: others wait for the next one
     uint32_t handshakes_open_max = 500;  // TLS listeners of this loop pause accepting above it
-    std::chrono::nanoseconds linger{0};  // see InputLinger
-    Cadence* cadence = nullptr;          // likewise; of one loop of the node
+    LingerOptions linger{};
 };
 
 // How busy a loop is. `busy` counts time outside the poll; the longest turn is how late a ready
@@ -113,6 +112,8 @@ class EventLoop {
 
     // For a socket that many peers share: one of them has sent something. See InputLinger.
     void note_input(InputLinger::Socket& peer);
+    // A client's publish was passed to a worker or to another node. See InputLinger.
+    void note_publish(mqtt::QoS qos) { ++publishes_[static_cast<std::size_t>(qos)]; }
 
     // Resets `longest_turn`.
     [[nodiscard]] LoopTimes take_times();
@@ -134,6 +135,7 @@ class EventLoop {
     [[nodiscard]] Impl& impl() { return *impl_; }
 
   private:
+    InputLinger::Publishes publishes_{};  // since the last poll
     std::unique_ptr<Impl> impl_;
 };
 

@@ -338,7 +338,10 @@ EventLoopOptions event_loop_options(const Config& config) {
                               131'072 + ChannelLimits::kPacedLookAheadBytes;
     options.write_stall_timeout = bounded(config.limits.slow_reader_timeout);
     options.handshakes_open_max = handshakes_open_max(config, loop_count(config));
-    if (config.cluster.clustered()) options.linger = config.cluster.linger;
+    options.linger.standalone = !config.cluster.clustered();
+    // A standalone node that does not sync each commit has too little to save.
+    if (config.cluster.clustered() || !config.storage.sync.interval)
+        options.linger.period_max = config.cluster.linger;
     return options;
 }
 

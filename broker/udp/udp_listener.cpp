@@ -37,7 +37,7 @@ UdpListener::UdpListener(EventLoop& event_loop, FrontEnd& owner, ListenerGroup& 
               {datagram_max, group.options().address.kind == TransportKind::Quic}),
       poll_(event_loop, socket_.descriptor(), *this, /*is_socket=*/false),
       timer_(event_loop, [this] { work_follows_ = true; }),
-      activity_(event_loop.options().linger.count() > 0 ? kActivitySlots : 0),
+      activity_(event_loop.options().linger.period_max.count() > 0 ? kActivitySlots : 0),
       siblings_{this},
       inbox_(kForwardedMax, [this] {
           has_forwarded_.store(true);

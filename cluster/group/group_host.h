@@ -29,7 +29,7 @@ struct GroupHostOptions {
     storage::StorageOptions storage;
     std::chrono::milliseconds sync_interval{0};  // 0: always; see LogWriterOptions
     std::chrono::nanoseconds linger{0};          // see GroupRunnerOptions
-    const Cadence* cadence = nullptr;            // likewise
+    Cadence* cadence = nullptr;                  // likewise
     uint32_t workers = 1;
     std::size_t mailbox_tasks_max = 65'536;
     // When the state is flushed and logs are cut: so much log, or so old, whichever comes first.

@@ -13,6 +13,8 @@ namespace {
 constexpr std::chrono::milliseconds kNarrowRound{10};
 // So long before their time is up, deferred commands join the log request of any other group.
 constexpr std::chrono::milliseconds kDeferredJoin{20};
+// In a cadence all workers propose at the same time, and so long apart they still share a sync.
+constexpr std::chrono::microseconds kGatherWorkers{50};
 // Of entries that all followers of shards apply in one turn. A node that returns has a backlog in
 // each of them, and `meta`, the leases and the shards that it leads must not wait for all of it.
 constexpr std::size_t kFollowerApplyBytes = std::size_t{128} << 10U;
@@ -170,9 +172,10 @@ bool GroupRunner::holds_proposals() {
     // What other leaders send is written as it comes, so on a slow disk there is always some under
     // way: what is led here must not wait for that.
     if (proposing_ >= storage::kLogRequestsInFlight) return true;
-    if (uncommitted_.empty()) return false;
+    if (!in_cadence_ && uncommitted_.empty()) return false;
     const bool over = context_.clock.now() >= linger_until_;
     if (in_cadence_ && !over) return true;
+    in_cadence_ = false;
     std::erase_if(uncommitted_, [&](const auto& proposed) {
         const Group* group = over ? nullptr : find(proposed.first);
         return group == nullptr || group->committed() >= proposed.second;
@@ -181,8 +184,8 @@ bool GroupRunner::holds_proposals() {
 }
 
 void GroupRunner::begin_linger() {
-    if (uncommitted_.empty()) return;
     const std::chrono::nanoseconds now = context_.clock.now();
+    if (options_.cadence != nullptr) options_.cadence->count_request();
     const auto next = options_.cadence == nullptr ? std::nullopt : options_.cadence->next(now);
     in_cadence_ = next.has_value();
     linger_until_ = next.value_or(now + options_.linger);
@@ -224,6 +227,7 @@ void GroupRunner::write_log(bool hold) {
     if (proposes) {
         ++proposing_;
         begin_linger();
+        if (in_cadence_ && options_.workers > 1) request.gather = kGatherWorkers;
     }
     request.done = options_.post_log_done;
     pace_.began(context_.clock.now());

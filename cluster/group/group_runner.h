@@ -59,7 +59,7 @@ struct GroupRunnerOptions {
     // New commands wait up to so long for the commit of the previous ones, and then share one.
     std::chrono::nanoseconds linger{0};
     // While it is set, they wait for its next time instead. Outlives the runner.
-    const Cadence* cadence = nullptr;
+    Cadence* cadence = nullptr;
 };
 
 // *Thread*: one at a time. *Owner*: a Worker or a simulation. Stores, sink and clock outlive it.

@@ -17,6 +17,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/inline_runner.h"
 #include "proto/base/mailbox.h"
+#include "proto/base/wake_batch.h"
 
 namespace quorate::cluster {
 namespace {
@@ -132,7 +133,8 @@ class Worker::Impl final : InlineWork {
             if (running_) return;
             light = !stopping_ && usual_turn_ <= kInlineTurnMax;
         }
-        if (!light || !InlineRunner::defer(*this)) alarm_->ring();
+        if (light && InlineRunner::defer(*this)) return;
+        if (!WakeBatch::defer(*this)) alarm_->ring();
     }
 
     void run() noexcept {

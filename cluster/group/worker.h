@@ -38,7 +38,7 @@ struct WorkerOptions {
     Metrics* metrics = nullptr;                    // null: none
     std::function<void(const Error&)> on_failure;  // see GroupRunnerOptions
     std::chrono::nanoseconds linger{0};            // likewise
-    const Cadence* cadence = nullptr;              // likewise
+    Cadence* cadence = nullptr;                    // likewise
     // Set, it has no thread: whoever is told, from any thread, sees to it that `turn` runs soon. It
     // is never started or stopped. Simulations have such workers.
     std::function<void()> awake;

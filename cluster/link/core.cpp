@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/base/assert.h"
+#include "proto/base/wake_batch.h"
 
 namespace quorate::link {
 
@@ -45,6 +46,10 @@ Offer LinkCore::gather(const Target& target, ByteView first, ByteView second) {
 }
 
 void LinkCore::flush() {
+    if (gathered_.load() && !WakeBatch::defer(deferred_flush_)) flush_now();
+}
+
+void LinkCore::flush_now() {
     const auto take = [](std::atomic<bool>& flag) { return flag.load() && flag.exchange(false); };
     if (!take(gathered_)) return;
     if (peers_wanted_.load()) return loop_.door().wake();

@@ -25,6 +25,7 @@
 #include "cluster/link/transport.h"
 #include "cluster/link/wire/handshake.h"
 #include "proto/base/environment.h"
+#include "proto/base/inline_runner.h"
 
 namespace quorate::link {
 
@@ -164,6 +165,14 @@ class LinkCore {
         std::array<IncomingStream*, kTrafficClasses> incoming{};
     };
 
+    struct DeferredFlush final : InlineWork {
+        explicit DeferredFlush(LinkCore& owner) : core(owner) {}
+        void run_inline() noexcept override { core.flush_now(); }
+        void wake_thread() noexcept override { core.flush_now(); }
+        LinkCore& core;
+    };
+
+    void flush_now();
     Peer* find(NodeId node) const;
     [[nodiscard]] std::unique_lock<std::shared_mutex> own_peers();
     [[nodiscard]] Known known(const Peer& peer, TrafficClass traffic) const;
@@ -197,6 +206,7 @@ class LinkCore {
     const Log log_;
     Transport& transport_;
     CompletionLoop& loop_;
+    DeferredFlush deferred_flush_{*this};  // for a thread with an open WakeBatch
     Random random_;
     Self self_;
     bool stopping_ = false;

@@ -1,14 +1,15 @@
-// The period in which a busy node's workers propose new entries, as set by its event loop.
+// The period in which a busy node's workers propose new entries, as set by its first event loop.
 //
 // Event loops read their sockets at multiples of the period (broker/net/input_linger.h). Workers
-// propose a little later, when what all nodes read at that moment has arrived.
+// propose a little later, when what was read at that moment has arrived.
 //
-// Thread: set() one; next() any. A reader may mix two settings, which only shifts one period.
+// Thread: set() one; the rest any. A reader may mix two settings, which only shifts one period.
 // Owner: the Cluster. Errors: none.
 #pragma once
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <optional>
 
 namespace quorate {
@@ -17,23 +18,31 @@ class Cadence {
   public:
     using Time = std::chrono::nanoseconds;
 
-    // Sockets are read when time + `offset` is a multiple of `period`. Zero: no cadence.
+    // Workers propose when time + `offset` is a multiple of `period`. Zero: no cadence.
     void set(Time period, Time offset) {
         period_.store(period, std::memory_order_relaxed);
         offset_.store(offset, std::memory_order_relaxed);
     }
+    // For another loop, whose clients cannot afford the wait.
+    void suspend(Time until) { suspended_until_.store(until, std::memory_order_relaxed); }
 
     // The next time to propose, at most one period after `now`.
     [[nodiscard]] std::optional<Time> next(Time now) const {
         const Time period = period_.load(std::memory_order_relaxed);
-        if (period == Time()) return std::nullopt;
-        const Time shifted = now + offset_.load(std::memory_order_relaxed) + period * 2 / 3;
-        return now + period - shifted % period;
+        if (period == Time() || now < suspended_until_.load(std::memory_order_relaxed))
+            return std::nullopt;
+        return now + period - (now + offset_.load(std::memory_order_relaxed)) % period;
     }
+
+    // Log requests with new entries, of all workers. They tell the loops that publishes cost syncs.
+    void count_request() { requests_.fetch_add(1, std::memory_order_relaxed); }
+    [[nodiscard]] uint64_t requests() const { return requests_.load(std::memory_order_relaxed); }
 
   private:
     std::atomic<Time> period_{Time()};
     std::atomic<Time> offset_{Time()};
+    std::atomic<Time> suspended_until_{Time()};
+    std::atomic<uint64_t> requests_{0};
 };
 
 }  // namespace quorate

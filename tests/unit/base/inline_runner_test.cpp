@@ -2,7 +2,9 @@
 
 #include <chrono>
 #include <functional>
+#include <vector>
 
+#include "proto/base/wake_batch.h"
 #include "tests/unit/catch.h"
 
 namespace quorate {
@@ -27,6 +29,25 @@ struct CountedWork final : InlineWork {
     int runs = 0;
     int wakes = 0;
 };
+
+TEST_CASE("a batch of wake-ups wakes each thread once, when it is closed") {
+    WakeBatch batch;
+    WakeBatch of_guest;
+    std::vector<CountedWork> work(WakeBatch::kWorkMax + 1);
+    CHECK_FALSE(WakeBatch::defer(work.front()));
+    batch.open();
+    for (std::size_t at = 0; at < 2 * WakeBatch::kWorkMax; ++at)
+        CHECK(WakeBatch::defer(work[at / 2]));
+    CHECK_FALSE(WakeBatch::defer(work.back()));
+    of_guest.close();
+    CHECK(work.front().wakes == 0);
+    batch.close();
+    CHECK_FALSE(WakeBatch::defer(work.front()));
+    batch.open();
+    batch.close();
+    for (const CountedWork& each : work)
+        CHECK(each.wakes == (&each == &work.back() ? 0 : 1));
+}
 
 TEST_CASE("a thread runs work inline only between open and run") {
     const SteppedClock clock;

@@ -224,7 +224,8 @@ TEST_CASE("with lingering, commands wait for the commit before them, and no long
 
 TEST_CASE("with a cadence, a worker proposes once per period") {
     constexpr std::chrono::milliseconds kPeriod{5};
-    TimedNodes nodes(kPeriod);
+    // A standalone node has a cadence, but does not linger otherwise.
+    TimedNodes nodes(GENERATE_COPY(kPeriod, std::chrono::milliseconds(0)));
     nodes.cadence.set(kPeriod, {});
     const int before = nodes.at(1).syncs;
     for (int i = 0; i < 500; ++i) {
@@ -235,6 +236,7 @@ TEST_CASE("with a cadence, a worker proposes once per period") {
           kPeriod + std::chrono::milliseconds(1));
     CHECK(nodes.at(1).syncs - before >= 10);
     CHECK(nodes.at(1).syncs - before <= 12);
+    CHECK(nodes.cadence.requests() >= 10);
 }
 
 }  // namespace

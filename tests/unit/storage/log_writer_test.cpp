@@ -3,6 +3,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
+#include <thread>
 #include <vector>
 
 #include "storage/memory_stores.h"
@@ -95,6 +96,22 @@ TEST_CASE("what gathers during a sync shares the next one, in order") {
     CHECK(store.requests == 101);
     REQUIRE(done.size() == 101);
     CHECK(std::is_sorted(done.begin(), done.end()));
+}
+
+TEST_CASE("requests that one announces share its sync, and a stop ends the wait for more") {
+    WatchedStore store;
+    LogWriter writer(store, {});
+    writer.start();
+    int completed = 0;
+    for (int i = 0; i < 100; ++i) {
+        LogRequest announcing = request([&] { ++completed; });
+        announcing.gather = std::chrono::hours(1);
+        writer.submit(std::move(announcing));
+        std::this_thread::yield();
+    }
+    writer.stop();
+    CHECK(store.writes == 1);
+    CHECK(completed == 100);
 }
 
 TEST_CASE("after a failed write nothing completes any more") {
