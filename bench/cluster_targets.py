@@ -9,7 +9,7 @@ from cluster_loads import BASIC, LOADS, Figures
 
 OWN = ("quorate", "quorate-alone")
 SIGNS = {"<=": operator.le, "<": operator.lt, ">=": operator.ge}
-SINGLE_NODE_RATIO_MAX = 1.05
+SLOWER_RATIO_MAX = 1.05
 REGRESSION_RATIO_MAX = 1.1
 RATE_SHARE_MIN = 0.9
 
@@ -83,6 +83,11 @@ class Verdict:
         return self.value is not None and bool(SIGNS[self.sign](self.value, self.limit))
 
 
+BASELINES = ("cdd5ea1", "46a31caa")
+QOS0_TARGETS = [Target("I", "e2e_p50_ms", 1), Target("I", "cpu_us", 1, "nats", "<")]
+# One node. The ratios are meant for commit 46a31caa, and cdd5ea1 costs about the same.
+FLEET_TARGETS = [target for load in ("B", "C") for target in (
+    Target(load, "cpu_us", 0.5, "baseline"), Target(load, "ack_p50_ms", 3))]
 # The ratios to the baseline are meant for commit cdd5ea1.
 CLUSTER_TARGETS = [
     *(Target(load, "cpu_us", limit, "baseline") for load, limit in {
@@ -91,7 +96,7 @@ CLUSTER_TARGETS = [
     *(Target(load, "ack_p50_ms", limit, "baseline")
       for load, limit in {"A": 0.75, "B": 0.7, "C": 0.4}.items()),
     Target("E", "rate", 1.5, "baseline", ">="),
-    Target("I", "cpu_us", 1, "nats", "<"),
+    *QOS0_TARGETS,
     Target("F7", "cpu_us", 1.4, over_load="F"),
 ]
 COMMON_TARGETS = [
@@ -112,22 +117,27 @@ PEER_TARGETS = [
 ]
 
 
-def single_node_targets() -> Iterator[Target]:
+def not_slower_except(targets: list[Target]) -> Iterator[Target]:
+    """`targets`, and for all other loads that they are hardly slower than the baseline."""
+    yield from targets
     for name, load in LOADS.items():
-        if name == "idle" or load.once:
+        if name == "idle" or load.once or any(target.load == name for target in targets):
             continue
-        yield Target(name, "cpu_us", SINGLE_NODE_RATIO_MAX, "baseline")
+        yield Target(name, "cpu_us", SLOWER_RATIO_MAX, "baseline")
         if not load.paced:
-            yield Target(name, "rate", round(1 / SINGLE_NODE_RATIO_MAX, 3), "baseline", ">=")
+            yield Target(name, "rate", round(1 / SLOWER_RATIO_MAX, 3), "baseline", ">=")
         else:
             latency = "e2e_p50_ms" if "--qos 0" in load.arguments else "ack_p50_ms"
-            yield Target(name, latency, SINGLE_NODE_RATIO_MAX, "baseline")
+            yield Target(name, latency, SLOWER_RATIO_MAX, "baseline")
 
 
-def judge(results: Results, nodes: int, with_baseline: bool) -> list[Verdict]:
+def judge(results: Results, nodes: int, with_baseline: bool,
+          baseline: str = BASELINES[0]) -> list[Verdict]:
     """The targets whose loads and brokers were asked for."""
     if nodes == 1:
-        targets = list(single_node_targets())
+        targets = list(not_slower_except(FLEET_TARGETS))
+    elif with_baseline and baseline == "46a31caa":
+        targets = list(not_slower_except(QOS0_TARGETS))
     elif with_baseline:
         targets = CLUSTER_TARGETS + [Target(load, "cpu_us", REGRESSION_RATIO_MAX, "baseline")
                                      for load in BASIC]

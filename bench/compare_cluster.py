@@ -21,7 +21,7 @@ import time
 
 import cluster_tables
 from cluster_loads import BASIC, LOADS, TABLE, Figures, Load, Meter
-from cluster_targets import Results, Verdict, judge
+from cluster_targets import BASELINES, Results, Verdict, judge
 from clusters import BIN, Cluster, Nats, Quorate, RabbitMq, running
 
 PEERS = {"nats": Nats, "rabbitmq": RabbitMq}
@@ -135,6 +135,8 @@ def make_parser() -> argparse.ArgumentParser:
     add("--quorate", default=os.path.join(BIN, "quorate"), type=absolute, metavar="BIN",
         help="the build to judge")
     add("--baseline", type=absolute, metavar="BIN", help="a build to compare with")
+    add("--baseline-commit", choices=BASELINES, default=BASELINES[0],
+        help="which build that is; it chooses the targets of a cluster (default %(default)s)")
     add("--bench", default=os.path.join(BIN, "quorate-bench"), type=absolute,
         metavar="BIN", help="the load generator")
     add("--nodes", type=int, default=3, help="nodes of each cluster (default 3)")
@@ -210,7 +212,7 @@ def main() -> int:
         comparison.say("interrupted; the results are incomplete")
         comparison.broken = True
     results = comparison.results
-    verdicts = judge(results, chosen.nodes, bool(chosen.baseline))
+    verdicts = judge(results, chosen.nodes, bool(chosen.baseline), chosen.baseline_commit)
     cluster_tables.print_figures(results, chosen.brokers)
     if chosen.by_thread:
         cluster_tables.print_threads(results, chosen.brokers)

@@ -61,6 +61,18 @@ class Runs(unittest.TestCase):
         self.assertGreater(figures["grpc"], 1)
         self.assertGreater(figures["switches"], 1)
 
+    def test_a_fleet_on_one_node_shares_syncs(self) -> None:
+        # 2,000 messages a second. A busy machine may fall below the rate at which a node waits.
+        for seconds in ("0.5", "3", "10"):
+            done, rows = compare("--only", "B", "--nodes", "1", "--scale", "0.4", "--warmup", "0.5",
+                                 "--seconds", seconds, "--set", "cluster.linger=20ms")
+            self.assertIn(done.returncode, (0, 1), done.stderr)
+            figures = rows["B", "quorate"]["runs"][0]
+            self.assertEqual([name for name in figures if "found" in name], [])
+            if figures.get("syncs", 1) < 0.2:
+                return
+        self.fail(f"too many syncs per message: {figures}")
+
     def test_a_build_that_does_not_start_is_reported_and_the_other_measured(self) -> None:
         done, rows = compare("--only", "idle", "--nodes", "1", "--baseline", BINARY,
                              "--set", "no.such_option=1")
@@ -75,8 +87,8 @@ class Runs(unittest.TestCase):
         self.assertIn("unknown load 'Z'", done.stderr)
 
 
-def missed(results: Results, nodes: int = 3) -> list[str]:
-    return [verdict.what for verdict in judge(results, nodes, True) if not verdict.met]
+def missed(results: Results, nodes: int = 3, baseline: str = "cdd5ea1") -> list[str]:
+    return [verdict.what for verdict in judge(results, nodes, True, baseline) if not verdict.met]
 
 
 class Judging(unittest.TestCase):
@@ -92,8 +104,24 @@ class Judging(unittest.TestCase):
                 ("F", "quorate"): [{"cpu_us": 104, "rate": rate}],
                 ("F", "baseline"): [{"cpu_us": 100, "rate": 100}]}), nodes=1), expected)
 
+    def test_a_fleet_on_one_node_trades_latency_for_cpu_time(self) -> None:
+        for cpu, ack, expected in ((50, 3, []), (51, 3, ["C: cpu_us over baseline"]),
+                                   (50, 3.1, ["C: ack_p50_ms"])):
+            self.assertEqual(missed(Results({
+                ("C", "quorate"): [{"cpu_us": cpu, "ack_p50_ms": ack}],
+                ("C", "baseline"): [{"cpu_us": 100, "ack_p50_ms": 1}]}), nodes=1), expected)
+
+    def test_against_46a31caa_qos_0_is_prompt_and_nothing_else_slower(self) -> None:
+        for latency, cpu, expected in ((1, 105, []), (1.1, 105, ["I: e2e_p50_ms"]),
+                                       (1, 106, ["F: cpu_us over baseline"])):
+            self.assertEqual(missed(Results({
+                ("I", "quorate"): [{"cpu_us": 120, "e2e_p50_ms": latency}],
+                ("I", "baseline"): [{"cpu_us": 100, "e2e_p50_ms": 2.3}],
+                ("F", "quorate"): [{"cpu_us": cpu, "rate": 100}],
+                ("F", "baseline"): [{"cpu_us": 100, "rate": 100}]}), baseline="46a31caa"), expected)
+
     def test_a_failed_peer_does_not_meet_a_target(self) -> None:
-        results = Results({("I", "quorate"): [{"cpu_us": 1}]})
+        results = Results({("I", "quorate"): [{"cpu_us": 1, "e2e_p50_ms": 1}]})
         self.assertEqual(missed(results), [])
         results.notes["I", "nats"] = "failed"
         self.assertEqual(missed(results), ["I: cpu_us over nats"])
