@@ -136,8 +136,9 @@ def parse_options() -> argparse.Namespace:
     add("--only", type=load_names, default=list(LOADS), metavar="LOAD,...")
     add("--nodes", type=int, nargs="+", default=[SMALL, LARGE], metavar="N")
     add("--runs", type=int, default=3)
-    add("--seconds", type=float, default=4, help="measured in each run (default 4)")
-    add("--warmup", type=float, default=4, help="seconds before that (default 4)")
+    add("--seconds", type=float, default=3, help="measured in each run (default 3)")
+    add("--warmup", type=float, default=1.5,
+        help="seconds before that (default 1.5); groups get more, in which they spread")
     add("--cores", type=float, default=0.2, help="the quota of each node (default 0.2)")
     add("--scale", type=float, default=1, help="multiplies the number of publishers")
     add("--by-thread", action="store_true", help="also print the CPU time of each kind of thread")

@@ -17,6 +17,9 @@ from cpu_quota import PERIOD_US, CpuQuota
 from process_counters import Sample
 
 PARTITIONS = 8
+SPREAD_SECONDS = 2.5
+# Longer than any delivery takes, so that the loop stays closed and no queue grows.
+STALL_SECONDS = 30
 # Per delivered message, summed over the nodes.
 COUNTERS = {"grpc": "quorate_link_batches_sent_total",
             "entries": "quorate_wal_batch_entries_sum",
@@ -30,6 +33,7 @@ class Load:
     arguments: str  # of quorate-bench; {members} is two for each node
     gain_min: float = 0  # of the rate, from three nodes to seven
     sink: bool = False
+    spreads: bool = False  # a busy group takes seconds to do so
 
 
 DEVICES = "--pubs {devices} --qos 1 --window 8"
@@ -38,10 +42,11 @@ LOADS = {
     "pairs": Load("300 durable pairs, window 16",
                   "pairs --clients {pairs} --qos 1 --window 16 --persistent", 1.7),
     "group12": Load("600 devices, window 8, durable group of 12",
-                    f"shared {DEVICES} {DURABLE} --subs 12"),
+                    f"shared {DEVICES} {DURABLE} --subs 12", spreads=True),
     "group": Load("the same, two members a node",
-                  f"shared {DEVICES} {DURABLE} --subs {{members}}", 1.4),
-    "clean": Load("the same with clean members", f"shared {DEVICES} --subs {{members}}", 1.4),
+                  f"shared {DEVICES} {DURABLE} --subs {{members}}", 1.4, spreads=True),
+    "clean": Load("the same with clean members",
+                  f"shared {DEVICES} --subs {{members}}", 1.4, spreads=True),
     "sink": Load(f"the same into a bridge with {PARTITIONS} partitions",
                  f"fanin {DEVICES} --e2e 8", 1.4, sink=True),
 }
@@ -102,12 +107,13 @@ class QuotaMeter:
     def measure(self, cluster: LimitedCluster, load: Load) -> Figures:
         arguments = load.arguments.format(pairs=self.meter.scaled(300), members=2 * cluster.nodes,
                                           devices=self.meter.scaled(600)).split()
+        warmup = self.meter.warmup + (SPREAD_SECONDS if load.spreads else 0)
         if not load.sink:
-            return self.exchange(cluster, arguments)
+            return self.exchange(cluster, arguments, warmup)
         with self.bridge(cluster) as far_side:
-            return self.exchange(cluster, [*arguments, "--sub-host", far_side])
+            return self.exchange(cluster, [*arguments, "--sub-host", far_side], warmup)
 
-    def exchange(self, cluster: LimitedCluster, arguments: list[str]) -> Figures:
+    def exchange(self, cluster: LimitedCluster, arguments: list[str], warmup: float) -> Figures:
         readings: list[Reading] = []
         scrapes: list[Figures] = []
 
@@ -124,8 +130,9 @@ class QuotaMeter:
                 cluster.limit(None)
 
         meter = self.meter
-        arguments += ["--seconds", str(meter.seconds), "--warmup", str(meter.warmup)]
-        report = meter.run_bench(cluster, arguments, meter.warmup + meter.seconds, on_mark)
+        arguments += ["--seconds", str(meter.seconds), "--warmup", str(warmup),
+                      "--stall", str(STALL_SECONDS)]
+        report = meter.run_bench(cluster, arguments, warmup + meter.seconds, on_mark)
         rate = report["delivered_per_s"]
         if not rate:
             raise RuntimeError("no message was delivered")

@@ -10,7 +10,6 @@ namespace {
 
 constexpr Nanos kTurnMax = std::chrono::milliseconds(50);
 constexpr Nanos kStallLook = std::chrono::milliseconds(100);
-constexpr std::uint32_t kStallLooksMax = 5;
 // After everything has arrived: the time in which a repeated message would still show up.
 constexpr Nanos kLinger = std::chrono::milliseconds(200);
 constexpr std::uint32_t kNoLimit = UINT32_MAX;
@@ -356,7 +355,7 @@ void Exchange::look_for_stalls(Nanos now) {
             publisher.stalled_looks = 0;
             continue;
         }
-        if (++publisher.stalled_looks < kStallLooksMax) continue;
+        if (++publisher.stalled_looks * kStallLook < options_.stall) continue;
         publisher.stalled_looks = 0;
         ++stalls_;
         publisher.receipts.give_up(publisher.next());

@@ -41,6 +41,7 @@ struct Typed {
     double hold = 2;
     double timeout = 10;
     double drain = 2;
+    double stall = 0.5;
     std::string filter_kind = "exact";
 };
 
@@ -117,6 +118,9 @@ void declare_load(CLI::App& app, Typed& typed, Options& options) {
                    "Maximum messages per publisher that have not reached every subscriber; 0 means "
                    "no limit")
         ->check(CLI::Range(0U, kWindowMax));
+    app.add_option("--stall", typed.stall,
+                   "Seconds after which a publisher stops waiting for --e2e (default 0.5)")
+        ->check(CLI::Range(0.1, 3600.0));
     app.add_option("--rate", options.rate_per_s, "Total messages per second; 0 means no limit");
     app.add_option("--gather", typed.gather,
                    "Pause between reads in microseconds, to batch packets; ignored with --rate "
@@ -238,6 +242,7 @@ Failure fill_in(const Typed& typed, Options& options) {
     options.hold = from_seconds(typed.hold);
     options.timeout = from_seconds(typed.timeout);
     options.drain = from_seconds(typed.drain);
+    options.stall = from_seconds(typed.stall);
     if (options.topic_prefix.empty()) options.topic_prefix = "bench";
     options.run_id = std::random_device{}();
     return std::nullopt;

@@ -48,6 +48,7 @@ struct Options {
     Nanos hold{0};
     Nanos timeout{0};
     Nanos drain{0};            // draining ends when nothing has arrived for so long
+    Nanos stall{0};            // a publisher waits so long for `end_to_end`, then goes on
     Nanos gather{0};           // pause between turns of a run without --rate
     std::uint32_t window = 0;  // unacknowledged messages of a publisher (QoS 0: as `end_to_end`)
     std::uint32_t end_to_end = 0;  // not yet received by everybody, of a publisher; 0: no limit
