@@ -56,12 +56,13 @@ def cells(runs: Sequence[Figures]) -> list[str]:
     return [f"{median(runs, 'rate'):,.0f} ({rates[0]:,.0f}–{rates[-1]:,.0f})",
             f"{median(runs, 'cpu_us'):.1f}", f"{median(runs, 'ack_p50_ms'):.0f}",
             *(f"{median(runs, name):.2f}" for name in ("grpc", "entries", "commands", "syncs")),
-            *shares]
+            *shares, f"{median(runs, 'probe_us'):.0f}"]
 
 
 def print_results(results: Results, by_thread: bool) -> None:
     print_table(["Load", "Build", "Nodes", "Messages/s", "CPU, µs", "PUBACK p50, ms", "gRPC",
-                 "Entries", "Commands", "Syncs", "Quota used, %", "Periods throttled, %"],
+                 "Entries", "Commands", "Syncs", "Quota used, %", "Periods throttled, %",
+                 "Probe, µs"],
                 ([load, build, str(nodes), *cells(runs)]
                  for (load, build, nodes), runs in sorted(results.items())))
     if by_thread:

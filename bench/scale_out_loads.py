@@ -15,6 +15,7 @@ from clusters import Quorate, running
 from connectors import Mosquitto
 from cpu_quota import PERIOD_US, CpuQuota
 from process_counters import Sample
+from speed_probe import SpeedProbe
 
 PARTITIONS = 8
 SPREAD_SECONDS = 2.5
@@ -116,16 +117,19 @@ class QuotaMeter:
     def exchange(self, cluster: LimitedCluster, arguments: list[str], warmup: float) -> Figures:
         readings: list[Reading] = []
         scrapes: list[Figures] = []
+        probes: list[SpeedProbe] = []
 
-        # Connecting, scraping and draining happen without the quota, because they would be slow.
+        # Clients connect and leave without the quota, because that would be slow.
         def on_mark(mark: str) -> None:
             if mark == "warming up":
                 cluster.limit(self.cores)
             if mark == "measuring":
                 scrapes.append(cluster.scrape_all())
-            if mark in ("measuring", "measured"):
                 readings.append(Reading(cluster))
+                probes.append(SpeedProbe())
             if mark == "measured":
+                probes[0].stop()
+                readings.append(Reading(cluster))
                 scrapes.append(cluster.scrape_all())
                 cluster.limit(None)
 
@@ -139,7 +143,8 @@ class QuotaMeter:
         published = max(1.0, growth(*scrapes, "quorate_publish_received_total"))
         return {**report_figures(report), **kernel_figures(readings[0].all, readings[1].all, rate),
                 **readings[1].node_figures(readings[0], self.cores),
-                **{name: growth(*scrapes, metric) / published for name, metric in COUNTERS.items()}}
+                **{name: growth(*scrapes, metric) / published for name, metric in COUNTERS.items()},
+                "probe_us": probes[0].stop()}
 
     @contextlib.contextmanager
     def bridge(self, cluster: Quorate) -> Iterator[str]:
