@@ -70,6 +70,7 @@ class Source:
     large: int  # bytes of a few messages; 0 for none
     will: bool
     size: int = 0  # bytes of the other messages
+    spreads: bool = False  # before its burst, it publishes until the flow's group is spread
 
 
 @dataclasses.dataclass(frozen=True)
@@ -180,6 +181,22 @@ def draw_back_end(dice, flow, nodes, homes):
     return groups, [draw_source(dice, f"{flow}p0", flow, nodes, JOBS)]
 
 
+def draw_spread_group(dice, nodes, homes):
+    """A group that is busy enough to spread, with members of any habit."""
+    kind = dice.choice(("shared-durable", "shared-clean", "shared-mixed"))
+    qos, readers = dice.randint(1, 2), []
+    for number in range(dice.randint(3, 5)):
+        durable = kind == "shared-durable" or (kind == "shared-mixed" and number % 2 == 0)
+        reader = draw_reader(dice, f"spreadr{number}", kind, durable, qos, homes, flood=False)
+        # A group of clean members needs one that stays, and a narrow window would take minutes.
+        habit = "slow" if number == 1 and not durable else reader.habit
+        readers.append(dataclasses.replace(reader, habit=habit, window=max(reader.window, 10)))
+    busy = dataclasses.replace(draw_source(dice, "spreadp0", "spread", nodes, JOBS), burst=1500,
+                               surge=400, spreads=True)
+    return [Subscription("spread", "spread", kind, tuple(readers))], [
+        busy, draw_source(dice, "spreadp1", "spread", nodes, 600)]
+
+
 def draw_events(dice, nodes, victims):
     table = STANDALONE_EVENTS if nodes == 1 else CLUSTER_EVENTS
     kinds = [dice.weighted(table) for _ in range(dice.randint(1, 2))]
@@ -244,6 +261,8 @@ def draw(seed, nodes=None):
                        flood and number == 0) for number in range(dice.randint(3, 4))]
     if dice.chance(0.2) and not flood:
         flows[1:] = [draw_back_end(Dice(f"{seed} back end"), "f1", nodes, homes)]
+    if nodes > 1 and (spread_dice := Dice(f"{seed} spreading")).chance(0.5):
+        flows.append(draw_spread_group(spread_dice, nodes, homes))
     for drawn in flows:
         subscriptions += drawn[0]
         sources += drawn[1]

@@ -63,6 +63,10 @@ def killed_publisher(plan):
         for _, sources in groups(plan, "durable") for each in sources)
 
 
+def spread_group(plan):
+    return any(each.spreads for each in plan.sources)
+
+
 def filled_volume(plan):
     return any(each.kind == "fill" for each in plan.events)
 
@@ -73,7 +77,7 @@ def limited_memory(plan):
 
 SITUATIONS = {each.__name__: each for each in (
     drained_group, restarted_group, killed_group, open_message, flooded_group, killed_publisher,
-    filled_volume, limited_memory)}
+    spread_group, filled_volume, limited_memory)}
 
 
 def fixed_seeds():
@@ -98,6 +102,11 @@ class Plans(unittest.TestCase):
         self.assertEqual(set().union(*names), set(SITUATIONS))
         self.assertEqual({each.kind for plan in drawn for each in plan.subscriptions},
                          {*plans.RECEIVERS, "hoard", "fleet"})
+
+    def test_about_half_of_the_clusters_have_a_spread_group_and_no_single_node(self):
+        for nodes, expected in ((1, range(1)), (3, range(80, 121)), (5, range(80, 121))):
+            self.assertIn(sum(spread_group(plans.draw(seed, nodes)) for seed in range(200)),
+                          expected)
 
     def test_a_seed_fixes_its_plan(self):
         self.assertEqual(plans.draw(7), plans.draw(7, nodes=3))

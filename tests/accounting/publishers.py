@@ -18,7 +18,7 @@ class Publisher(MqttActor):
 
     def __init__(self, spec, site):
         super().__init__(spec, site)
-        self.goal, self.trickled, self.made, self.attempts = spec.burst, 0, 0, 0
+        self.goal = self.trickled = self.made = self.attempts = 0
         self.trickling = self.finishing = False
         self.pace = Pace(TRICKLE_SECONDS)
         self.open = {}  # messages by packet identifier, in the order sent

@@ -8,6 +8,8 @@ from checker import Checker
 from deployment import Site
 from events import EVENTS
 from history import History
+from lib.nodes import CTL
+from lib.shared_group import listed_queue, queued_in_parts
 from lib.wait import DEADLINE, wait_until, wait_until_still
 from plan import Dice
 from publishers import Publisher
@@ -15,6 +17,8 @@ from receivers import Stage, readers_of
 
 PHASE_DEADLINE = 300  # ends a phase in which messages flow for ever
 LULL_SECONDS = 0.4
+SPREAD_RATE = 1000  # messages a second, twice shared.spread_rate
+SPREAD_DEADLINE = 60
 
 
 class Trial:
@@ -28,6 +32,7 @@ class Trial:
         self.readers = [reader for each in plan.subscriptions
                         for reader in readers_of(each, self.site, self.stage)]
         self.publishers = [Publisher(each, self.site) for each in plan.sources]
+        self.in_parts = None  # messages in the parts of the spread group, before the events
 
     def run(self):
         """The findings."""
@@ -64,11 +69,30 @@ class Trial:
         for each in self.readers:
             each.start()
         self.await_readers()
-        self.note("burst")
         for each in self.publishers:
             each.start()
+        spreading = next((each for each in self.publishers if each.spec.spreads), None)
+        if spreading:
+            self.spread_group(spreading)
+        self.note("burst")
+        for each in self.publishers:
+            each.goal += each.spec.burst
         self.await_publishers(Publisher.idle)
+        if spreading:
+            self.in_parts = sum(queued_in_parts(self.queue_of(spreading.spec.flow)))
         bystanders.visit(self.site, "before", self.plan.bystanders)
+
+    def queue_of(self, flow):
+        return listed_queue(CTL, self.site[0], f"$share/{flow}/{flow}/#")
+
+    def spread_group(self, publisher):
+        self.note("spread")
+        began = time.monotonic()
+
+        def spread():
+            publisher.goal = int(SPREAD_RATE * (time.monotonic() - began))
+            return self.queue_of(publisher.spec.flow)["parts"]
+        wait_until(spread, "the group is spread", SPREAD_DEADLINE)
 
     def disturb(self):
         dice = Dice(f"{self.plan.seed} details")

@@ -24,6 +24,7 @@ SPREAD_SECONDS, STILL_SECONDS = 60, 1.5
 # Of load before the fault, and after it: leaders go back to a node when it has been fit for 5 s.
 BEFORE_SECONDS, AFTER_SECONDS = 3.0, 6.0
 DRAIN_SECONDS = 100
+SHARED_GROUPS = 2  # of the load
 
 
 class Pressure:
@@ -208,6 +209,12 @@ class Scene:
         self.changes = self.leader_changes()
         self.survey()
 
+    def await_spread_groups(self):
+        """So that the fault meets their parts."""
+        def spread():
+            return sum(node.metric("quorate_shared_groups_spread") for node in self.members)
+        wait_until(lambda: spread() >= SHARED_GROUPS, "the groups are spread", SPREAD_SECONDS)
+
     # the run
 
     def play(self):
@@ -218,6 +225,7 @@ class Scene:
             load = Load(self.plan(), self.where)
             load.expect("ready", READY_SECONDS)
             self.hold(BEFORE_SECONDS)
+            self.await_spread_groups()
             self.survey()
             pressure = Pressure()
             self.fault.inject(self)

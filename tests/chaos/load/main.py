@@ -7,7 +7,6 @@ the publishes a second. Says "ready" when every client is up and subscribed, end
 "drain" and says "done" when all that was owed has come or ever will.
 """
 
-import ctypes
 import gc
 import json
 import os
@@ -18,6 +17,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.dirname(HERE), os.path.join(HERE, "..", "..", "system")]
 # pylint: disable=wrong-import-position
+from lib.shards import named_for
 from load.actors import Probe, Publisher, Reader, Stranded, Subscriber
 from load.history import History
 from load.loop import Loop
@@ -29,21 +29,6 @@ DRAIN_SECONDS_MAX = 60.0
 TOPICS = 8
 READS_AT_DRAIN = 2
 PULSE_SECONDS = 0.02
-
-
-def shard_of(text, shards):
-    """The shard of a topic or client id, as proto/base/hash.h has it."""
-    library = ctypes.CDLL("libxxhash.so.0")
-    library.XXH3_64bits.restype = ctypes.c_uint64
-    library.XXH3_64bits.argtypes = [ctypes.c_char_p, ctypes.c_size_t]
-    data = text.encode()
-    return library.XXH3_64bits(data, len(data)) % shards
-
-
-def named_for(shard, shards, pattern):
-    """The first name of the pattern that the shard owns."""
-    return next(name for name in (pattern.format(n) for n in range(10000))
-                if shard_of(name, shards) == shard)
 
 
 class World:
