@@ -198,8 +198,8 @@ class Suites:
         yield previous
         yield Job(f"upgrade/from-{PREVIOUS_RELEASE}",
                   (PYTHON, "tests/upgrade/run.py", f"{BUILD}/previous/{PREVIOUS_RELEASE}/build/bin",
-                   f"{BUILD}/bin"), Kind.EXCLUSIVE, from_exit_code, configuration=RELEASE,
-                  targets=("quorate", "quoratectl"), after=(previous.name,))
+                   f"{BUILD}/bin", "--backlog", "100000"), Kind.EXCLUSIVE, from_exit_code,
+                  configuration=RELEASE, targets=("quorate", "quoratectl"), after=(previous.name,))
 
     def asan(self) -> Iterator[Job]:
         return self._sanitized(ASAN)

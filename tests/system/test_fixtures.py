@@ -9,6 +9,7 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
+from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL
 
@@ -114,6 +115,15 @@ class OneNodeOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, OneNode):
 
 class BackupOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, Backup):
     release = "level11"
+
+
+class OneNodeOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, OneNode):
+    release = "level12"
+    spread = False
+
+
+class BackupOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, Backup):
+    release = "level12"
 
 
 if __name__ == "__main__":

@@ -2,7 +2,8 @@
 """Upgrades a cluster of three nodes, one node at a time, under load.
 
 Checks that no acknowledged message is lost or reordered and that no QoS 2 message is repeated,
-also for subscribers that stay connected while the feature level rises.
+also for subscribers that stay connected while the feature level rises. A shared group keeps its
+backlog throughout, and spreads only when the last node is upgraded.
 Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 
@@ -18,10 +19,13 @@ import upgrade_load as load  # noqa: E402
 from lib.feature_level import level_of_build, level_of_cluster  # noqa: E402
 from lib.fixture_state import ask  # noqa: E402
 from lib.nodes import Node, Nodes  # noqa: E402
+from lib.shared_group import Group, queued_in_parts  # noqa: E402
 from lib.wait import NotInTime, let_pass, wait_until, wait_until_still  # noqa: E402
 from lib.workload import Publisher, Subscriber  # noqa: E402
 
 DEADLINE = 90.0
+SPREAD_LEVEL = 12
+SPREAD_SECONDS = 3  # a busy group spreads after two
 
 
 class Upgrade:
@@ -49,22 +53,26 @@ class Upgrade:
         self.offline = Subscriber(service, "offline", [self.rare.topic])
         self.late = [load.LateSubscriber(service, "roaming", "load/#", self.publishers, True)]
         self.subscribers: list[Subscriber] = []
+        self.workers = Group(self.nodes, "workers", ctl=self.ctl)
 
     def say(self, text: str) -> None:
         acknowledged = sum(len(each.acknowledged) for each in self.publishers)
         print(f"{time.monotonic() - self.began:6.1f} s, {acknowledged} acknowledged: {text}",
               flush=True)
 
-    def run(self, seconds: float) -> list[str]:
+    def run(self, seconds: float, backlog: int) -> list[str]:
         """Returns the problems that it found."""
         level = level_of_build(self.ctl, self.binary)
         self.nodes.start()
+        self.build_backlog(backlog)
         self.start_load()
         self.say(f"the old build runs at level {level_of_cluster(self.ctl, self.nodes[0])}")
         self.keep_load(seconds)
         for node in self.nodes[:-1]:
             self.replace(node)
             self.keep_load(seconds)
+        if level_of_cluster(self.ctl, self.nodes[0]) < SPREAD_LEVEL:
+            self.check_group_stays_whole()
         # The level rises when the last node starts. These two are connected to another node.
         staying = [load.LateSubscriber(self.nodes[0], name, "load/#", self.publishers, clean)
                    for name, clean in (("staying-durable", False), ("staying-clean", True))]
@@ -74,6 +82,7 @@ class Upgrade:
         wait_until(lambda: all(level_of_cluster(self.ctl, node) == level for node in self.nodes),
                    f"the cluster has feature level {level}", DEADLINE)
         self.say(f"the new build runs at level {level}")
+        self.spread_and_deliver_backlog()
         self.keep_load(seconds)
         for subscriber in self.durable + self.group:
             subscriber.interrupt = True
@@ -82,6 +91,33 @@ class Upgrade:
         self.finish_load()
         return (self.delivery_problems() + self.retained_problems() + self.replica_problems() +
                 [f"{each.client_id} lost its connection" for each in staying if each.reconnects])
+
+    def build_backlog(self, count: int) -> None:
+        self.workers.leave(self.workers.join(4))
+        self.workers.publish(count // 20, publishers=2, qos=2)
+        self.workers.publish(count * 9 // 20, publishers=2, window=500)
+        self.say(f"a group has a backlog of {len(self.workers.missing())}")
+
+    def check_group_stays_whole(self) -> None:
+        feeder = self.workers.feed()
+        let_pass(SPREAD_SECONDS)
+        self.workers.finish(feeder)
+        if self.workers.queue()["parts"]:
+            raise AssertionError("a group has spread beside an old node")
+
+    def spread_and_deliver_backlog(self) -> None:
+        feeder = self.workers.feed(window=500)
+        self.workers.await_parts()
+        self.workers.finish(feeder)
+        self.workers.publish(1000)
+        queue = self.workers.queue()
+        if not all(queued_in_parts(queue)):
+            raise AssertionError(f"some parts got no message: {queue}")
+        self.say(f"the group has spread, with a backlog of {queue['queued']}")
+        for member in self.workers.members:
+            member.away = False
+        self.workers.await_delivery()
+        self.say("the group's members have the whole backlog")
 
     def start_subscribers(self, subscribers: list[Subscriber]) -> None:
         self.subscribers += subscribers
@@ -180,6 +216,7 @@ class Upgrade:
     def stop(self) -> None:
         for worker in self.publishers + self.subscribers:
             worker.stop()
+        self.workers.stop()
         self.nodes.stop()
 
 
@@ -190,6 +227,8 @@ def main() -> int:
                         default=ROOT / "build" / "bin",
                         help="folder with the new quorate and quoratectl (default: build/bin)")
     parser.add_argument("--seconds", type=float, default=4, help="load between two steps (4)")
+    parser.add_argument("--backlog", type=int, default=5000, metavar="MESSAGES",
+                        help="of a shared group whose members are away (5000)")
     parser.add_argument("--old-level", type=int, default=0, metavar="LEVEL",
                         help="cluster.feature_level of the old nodes, so that the level also "
                              "rises between two equal builds")
@@ -199,7 +238,7 @@ def main() -> int:
             parser.error(f"{program} does not exist")
     upgrade = Upgrade(chosen.old.resolve(), chosen.new.resolve(), chosen.old_level)
     try:
-        problems = upgrade.run(chosen.seconds)
+        problems = upgrade.run(chosen.seconds, chosen.backlog)
     except AssertionError as failure:
         problems = [str(failure)]
     finally:

@@ -23,9 +23,10 @@ def queued(part: str) -> list[tuple[str, str, int]]:
     return [(f"{part}/connector/{n % 6}", f"connector {n}", n % 3) for n in range(MESSAGES)]
 
 
-def put(ctl: str, node: Broker, part: str, url: str, topics: str = "") -> None:
-    definition = {"from": [topics or f"{part}/connector/#"], "partitions": 2, "qos0": "persist",
-                  "queue": {"bytes": "1MiB", "full": "reject"},
+def put(ctl: str, node: Broker, part: str, url: str, topics: str = "",
+        partitions: int = 2) -> None:
+    definition = {"from": [topics or f"{part}/connector/#"], "partitions": partitions,
+                  "qos0": "persist", "queue": {"bytes": f"{partitions // 2}MiB", "full": "reject"},
                   "http": {"url": url, "fields": {name: f"${{{name}}}" for name in FIELDS}}}
     with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
         json.dump({"connectors": {part: definition}}, file)
