@@ -95,6 +95,7 @@ enum class RuleMutant : uint8_t {
     PartRefusalIgnored,    // an owner acknowledges what a part has not taken
     StalledPartsRefuse,    // the backlog goes to the home while all members are away
     PartOnlyForwards,      // a part does not commit the messages of clean members
+    Qos0MemberInPart,      // a part serves clean members of QoS 0
     PartKeepsLeaver,       // a part does not check its own shard's subscriptions
     PartTakesOldMember,    // a part takes a member whose subscription has changed since
     PartEndsWithMembers,   // a part without members drops its backlog

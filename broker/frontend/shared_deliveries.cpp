@@ -33,7 +33,8 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     const bool there = found != nullptr && found->channel().state() == Channel::State::Connected;
     // G3: its UNSUBSCRIBE may have overtaken the message.
     const auto* member = there ? membership(*found, delivery.group_hash) : nullptr;
-    if (member == nullptr) {
+    // The part of a spread group hears of a lower QoS after its SUBACK.
+    if (member == nullptr || (delivery.shard != member->shard && delivery.qos > member->qos)) {
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::Unsent, {}});
         return;

@@ -195,10 +195,9 @@ bool SharedDispatcher::hears(const Destination& member, Term term) {
     return true;
 }
 
-void SharedDispatcher::assign_parts(const ShardLayout& layout) {
-    for (Member& each : members_) {
-        if (!each.part) each.part = part_of(each.member.member, layout);
-    }
+void SharedDispatcher::assign_parts(ShardId home, const ShardLayout& layout) {
+    for (Member& each : members_)
+        each.part = part_of(each.member, home, layout);
 }
 
 SharedDispatcher::PartStatus SharedDispatcher::status_of(ShardId part) const {

@@ -90,7 +90,7 @@ class SharedDispatcher {
 
     // Of a spread group.
     // After set_members().
-    void assign_parts(const ShardLayout& layout);
+    void assign_parts(ShardId home, const ShardLayout& layout);
     struct PartStatus {
         bool any = false;
         bool any_connected = false;

@@ -287,7 +287,7 @@ struct GroupPick {
     std::string_view group;
     MessageNumber number;  // in the group's queue
     Destination member;    // Session or Connection
-    bool retain = false;   // the message's flag; set in spread groups only
+    bool retain = false;   // the message's flag; true needs Feature::SpreadGroups
 };
 
 // A page of retained messages for a session that has subscribed. Taken from the first on, as many

@@ -396,6 +396,10 @@ uint32_t ShardState::Impl::node_down_groups(Incarnation incarnation, uint32_t bu
     for (const std::string& name : groups_.with_node(incarnation, budget)) {
         --budget;
         SharedGroup* group = groups_.find(name);
+        for (const GroupMember& member : group->members) {
+            const Incarnation node = member.member.node;
+            if (!member.durable() && node >= first && node <= incarnation) owe_part(*group, member);
+        }
         groups_.remove_node(*group, incarnation);
         group_changed(*group);
     }

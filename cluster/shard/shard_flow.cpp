@@ -46,7 +46,8 @@ QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
     const auto messages = static_cast<uint32_t>(
         std::min<uint64_t>(members * options_.queue_messages_max, kQueueMessagesMax));
     const uint64_t bytes = members * options_.queue_bytes_max;
-    if (limits.policy == QueuePolicy::Pace) return {messages, bytes, limits.policy};
+    if (limits.policy == QueuePolicy::Pace || group.is_part())
+        return {messages, bytes, limits.policy};
     return {std::max(messages, limits.messages_max), std::max(bytes, limits.bytes_max),
             limits.policy};
 }

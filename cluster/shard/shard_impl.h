@@ -345,8 +345,8 @@ class ShardState::Impl {
         Session* session = nullptr;
         Subscription subscription;
     };
-    // Its members have changed. The next three do nothing for a group that is not spread.
-    void owe_part(const SharedGroup& group, ShardId shard);
+    // The next three act only at the home of a spread group. The member has come, left or changed.
+    void owe_part(const SharedGroup& group, const GroupMember& member);
     void list_parts(SharedGroup& group);
     void end_parts(const SharedGroup& group);
     [[nodiscard]] bool is_current(const std::string& filter, const GroupMember& member) const;

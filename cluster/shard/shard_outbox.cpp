@@ -199,7 +199,7 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
                                expiry_of(view->message_expiry_s), static_cast<uint8_t>(view->qos)};
     const bool picked = body.member && group->find(*body.member) != nullptr;
     const auto local = picked ? local_member(*group, *body.member) : std::nullopt;
-    if (local && has_window(*local->session)) {
+    if (local && has_window(*local->session) && group->messages.empty()) {
         result.delivered = true;
         queue_picked(*local, message, view->retain);
     } else if (picked && !local && outbox_.takes_pick(*body.member, bytes)) {

@@ -2,7 +2,6 @@
 // serves its members without the outbox.
 #include <algorithm>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "cluster/mutants.h"
@@ -17,18 +16,17 @@ void ShardState::Impl::on(const SpreadGroup& body) {
     SharedGroup* group = groups_.find(body.group);
     if (group == nullptr || group->is_part()) return answer(AnswerCode::NotFound);
     groups_.spread(*group, subscriptions_.last_serial().next());
-    std::set<ShardId> shards;
     for (const GroupMember& member : group->members)
-        shards.insert(part_of(member.member, identity_.layout));
-    for (const ShardId shard : shards)
-        owe_part(*group, shard);
+        owe_part(*group, member);
     list_parts(*group);
     actions_->group_messages.push_back(group->name);
     answer(AnswerCode::Applied);
 }
 
-void ShardState::Impl::owe_part(const SharedGroup& group, ShardId shard) {
-    if (!group.is_spread() || shard == identity_.shard) return;
+void ShardState::Impl::owe_part(const SharedGroup& group, const GroupMember& member) {
+    if (!group.is_spread() || group.is_part()) return;
+    const ShardId shard = part_of(member, identity_.shard, identity_.layout);
+    if (shard == identity_.shard) return;
     subscriptions_.renew_shared(RouteKey::of_part(share_filter_of(group.name), shard), *batch_);
     actions_->routes_wanted = true;
 }
@@ -45,7 +43,7 @@ void ShardState::Impl::list_parts(SharedGroup& group) {
     if (!group.is_spread() || group.is_part()) return;
     std::map<ShardId, uint32_t> members;
     for (const GroupMember& member : group.members)
-        ++members[part_of(member.member, identity_.layout)];
+        ++members[part_of(member, identity_.shard, identity_.layout)];
     std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
     GroupParts parts(members);
     if (parts == group.parts) return;
@@ -70,7 +68,8 @@ SetPart ShardState::Impl::wanted_part(const RouteKey& key, const OwedRoute& owed
     if (!owed.present || group == nullptr) return part;
     part.id = group->id;
     for (const GroupMember& member : group->members) {
-        if (part_of(member.member, identity_.layout) == key.part()) part.members.push_back(member);
+        if (part_of(member, identity_.shard, identity_.layout) == key.part())
+            part.members.push_back(member);
     }
     return part;
 }

@@ -404,8 +404,11 @@ void ShardState::Impl::change_member(const Route& body) {
     if (known || !body.remove) {
         SharedGroup& group = groups_.get(name);
         const GroupMember member{body.destination, body.best_qos, body.serial, body.window};
+        const GroupMember* present = group.find(body.destination);
+        const auto before = present != nullptr ? std::optional(*present) : std::nullopt;
         if (groups_.change_member(group, member, body.remove)) {
-            owe_part(group, part_of(body.destination, identity_.layout));
+            if (before) owe_part(group, *before);
+            if (!body.remove) owe_part(group, member);
             group_changed(group);
         }
     }

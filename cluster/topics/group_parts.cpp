@@ -4,6 +4,7 @@
 #include <array>
 #include <string>
 
+#include "cluster/mutants.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
 
@@ -26,12 +27,14 @@ PartLoad load_of(mqtt::ReasonCode code) {
                                      : static_cast<PartLoad>(found - kLoadCodes.begin());
 }
 
-// A connection has no state in any shard that a group could use, so any even choice will do.
-ShardId part_of(const Destination& member, const ShardLayout& layout) {
-    if (member.kind == DestinationKind::Session) return member.shard;
+// A connection has no state in any shard that a group could use, so any even choice will do. But a
+// part hears late that it has left, and one of QoS 0 could not return what it was sent meanwhile.
+ShardId part_of(const GroupMember& member, ShardId home, const ShardLayout& layout) {
+    if (member.durable()) return member.member.shard;
+    if (member.qos == mqtt::QoS::AtMostOnce && !mutated(RuleMutant::Qos0MemberInPart)) return home;
     std::string bytes;
     RecordWriter out(bytes);
-    write_connection(out, member.connection);
+    write_connection(out, member.member.connection);
     return shard_of(bytes, layout.shards);
 }
 

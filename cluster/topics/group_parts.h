@@ -28,7 +28,7 @@ enum class PartLoad : uint8_t {
 [[nodiscard]] PartLoad load_of(mqtt::ReasonCode code);
 
 // The shard of the part that serves a member.
-[[nodiscard]] ShardId part_of(const Destination& member, const ShardLayout& layout);
+[[nodiscard]] ShardId part_of(const GroupMember& member, ShardId home, const ShardLayout& layout);
 
 class GroupParts {
   public:

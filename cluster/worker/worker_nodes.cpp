@@ -301,25 +301,28 @@ void WorkerNodes::to_group(const GroupRoute& group, Ticket ticket, const SharedB
 }
 
 // The next owner may choose another part, so only the home recognizes what comes again.
-void WorkerNodes::choose_part(GroupPublish& publish) {
+bool WorkerNodes::choose_part(GroupPublish& publish) {
     const auto strategy = services_.context().part_strategy;
-    if (!strategy || *strategy == SharedStrategy::Sticky) return;
+    if (!strategy || *strategy == SharedStrategy::Sticky) return true;
     const auto message = mqtt::decode_message(publish.message.text());
     ASSERT(message.has_value(), "a message of this process is well formed");
     const bool once = publish.source || message->qos == mqtt::QoS::ExactlyOnce;
-    if (once && !mutated(RuleMutant::ExactlyOnceInParts)) return;
+    if (once && !mutated(RuleMutant::ExactlyOnceInParts)) return true;
     const uint64_t topic = *strategy == SharedStrategy::HashTopic ? hash64(message->topic) : 0;
-    const auto choice =
-        parts_.choose(publish.group, hash_of(*strategy, {message->publisher, topic}), now());
-    if (!choice || choice->shard.value() >= services_.layout().shards) return;
-    if (publish.ticket != 0 && !may_enqueue(choice->shard)) return;
+    const auto hash = hash_of(*strategy, {message->publisher, topic});
+    const auto choice = parts_.choose(publish.group, hash, now());
+    if (!choice || choice->shard.value() >= services_.layout().shards) return true;
+    // By way of the home it would overtake those of its hash that wait.
+    if (publish.ticket != 0 && !may_enqueue(choice->shard)) return !hash;
     publish.group.shard = choice->shard;
     publish.for_part = choice->tolerated;
     if (publish.ticket != 0) parts_.sent(publish.group.group, choice->shard, now());
+    return true;
 }
 
 void WorkerNodes::send_to_group(GroupPublish publish, uint32_t refusals) {
-    if (!publish.group.parts.empty() && refusals < kPartRefusalsMax) choose_part(publish);
+    if (!publish.group.parts.empty() && refusals < kPartRefusalsMax && !choose_part(publish))
+        return owner_.on_taken({publish.ticket, 0, mqtt::ReasonCode::QuotaExceeded});
     if (publish.ticket == 0) return relay_.to_group(publish);
     const GroupPublish& sent = keep(publish, refusals);
     Unanswered& sum = of_groups_[publish.group.shard];

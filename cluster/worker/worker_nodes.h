@@ -155,7 +155,8 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     const GroupPublish& keep(const GroupPublish& publish, uint32_t refusals = 0);
     // To the group's home, or to one of its parts.
     void send_to_group(GroupPublish publish, uint32_t refusals);
-    void choose_part(GroupPublish& publish);
+    // False: the message is to be refused.
+    [[nodiscard]] bool choose_part(GroupPublish& publish);
     void follow_leaders();
     void follow_peers();
     void announce();

@@ -56,6 +56,10 @@ class HomeReports {
         return mutated(RuleMutant::HomeGetsNoRoom) ? 0 : static_cast<uint32_t>(member.earned / 2);
     }
 
+    // The home was told less than the member's room. A backlog can end without any pick, by expiry
+    // for one, so it is told again.
+    void repeat(SessionId session) { withheld_.insert(session); }
+
     [[nodiscard]] bool waits() const { return !withheld_.empty(); }
     // Members whose last change the home has not been told.
     [[nodiscard]] std::set<SessionId> take_withheld() { return std::exchange(withheld_, {}); }

@@ -675,6 +675,7 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
             if (!home_room) home_room = home_reports_.report(id, sample, group_->time().value());
             if (!*home_room) continue;
             if (here.messages > 0) presence.room = **home_room;
+            if (presence.room < room) home_reports_.repeat(id);
         }
         services_.outbound()
             .leader(group_of(presence.shard))

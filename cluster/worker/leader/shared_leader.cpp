@@ -749,20 +749,20 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
     if (group.outbox_full || group.dispatcher.members() == 0) return {};
     if (group.dispatcher.bounded() && !group.dispatcher.any_takes()) return {};
     uint32_t read = 0;
-    const Status status =
-        state.read_group(group.name, group.picked.next(), kPickPage, leader_now,
-                         [&](MessageNumber number, const mqtt::MessageView& message) {
-                             if (!group.picking.contains(number)) {
-                                 group.more = group.picking.size() >= kPicksMax;
-                                 if (group.more) return false;
-                                 const auto member = pick_member(group, message, leader_now);
-                                 if (!member) return false;
-                                 propose_pick(group, number, *member, message.retain);
-                             }
-                             group.picked = number;
-                             ++read;
-                             return true;
-                         });
+    const Status status = state.read_group(
+        group.name, group.picked.next(), kPickPage, leader_now,
+        [&](MessageNumber number, const mqtt::MessageView& message) {
+            if (!group.picking.contains(number)) {
+                group.more = group.picking.size() >= kPicksMax;
+                if (group.more) return false;
+                const auto member = pick_member(group, message, leader_now);
+                if (!member) return false;
+                propose_pick(group, number, *member, message.retain && state.limits().level12);
+            }
+            group.picked = number;
+            ++read;
+            return true;
+        });
     if (status.ok() && read == kPickPage) look_at(group);
     return status;
 }
@@ -774,9 +774,7 @@ void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupM
     const uint64_t token = next_pick_++;
     picks_[token] = {&group, number, member.member};
     group.picking.insert(number);
-    propose_(GroupPick{group.name, number, member.member,
-                       retain && group.spread.role() != GroupRole::Whole},
-             token);
+    propose_(GroupPick{group.name, number, member.member, retain}, token);
 }
 
 void SharedLeader::on_pick(uint64_t token, AnswerCode code, bool delivered) {

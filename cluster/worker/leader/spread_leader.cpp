@@ -10,7 +10,7 @@ namespace quorate::cluster {
 void SpreadLeader::load(const ShardState::GroupView* view) {
     role_ = view != nullptr ? view->role : GroupRole::Whole;
     parts_ = view != nullptr ? view->parts : GroupParts();
-    if (role_ != GroupRole::Whole) dispatcher_.assign_parts(services_.layout());
+    if (role_ != GroupRole::Whole) dispatcher_.assign_parts(home(), services_.layout());
 }
 
 // The home finds the part for a hash as owners do, so that QoS 2 meets the same member.
