@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/base/assert.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
 
@@ -26,16 +27,26 @@ bool is_certain(const Client& client, mqtt::QoS qos) {
 }  // namespace
 
 LiveHolds::Hold* LiveHolds::find(const Client& client) {
-    return client.replay.holds ? &holds_.at(client.key()) : nullptr;
+    return client.replay.holds ? holds_[client.slot()].get() : nullptr;
+}
+
+void LiveHolds::open(Client& client) {
+    if (holds_.size() <= client.slot()) holds_.resize(std::size_t{client.slot()} + 1);
+    std::unique_ptr<Hold>& place = holds_[client.slot()];
+    ASSERT(place == nullptr, "a hold ends before its client's slot is used again");
+    place = std::make_unique<Hold>();
+    place->client = client.key();
+    place->began = loop_.now;
+    client.replay.holds = true;
+    ++count_;
 }
 
 uint64_t LiveHolds::begin(Client& client, std::string_view filter) {
     if (!client.session.attached) return 0;
     if (client.session.durable && !loop_.port->has(cluster::Feature::RetainedFirst)) return 0;
-    Hold& of = holds_[client.key()];
-    if (!client.replay.holds) of.began = loop_.now;
+    if (!client.replay.holds) open(client);
+    Hold& of = *find(client);
     if (of.pushed == of.popped) of.progress_at = loop_.now;
-    client.replay.holds = true;
     of.replays.emplace_hint(of.replays.end(), next_ticket_, Replay{std::string(filter), of.pushed});
     return next_ticket_++;
 }
@@ -60,7 +71,8 @@ void LiveHolds::drop(Client& client) {
         loop_.channels.counters.queued_messages -= of->queue->size();
     }
     client.replay.holds = false;
-    holds_.erase(client.key());
+    holds_[client.slot()].reset();
+    --count_;
 }
 
 // Half of each limit, because flow control begins there and sees only the channel's queue.
@@ -223,10 +235,11 @@ void LiveHolds::abandon(Client& client, Hold& of, std::string_view option) {
 }
 
 void LiveHolds::sweep() {
-    if (holds_.empty() || !loop_.port->may_accept()) return;
-    for (auto at = holds_.begin(); at != holds_.end();) {
-        auto& [key, of] = *at++;
-        Client& client = *loop_.find(key);
+    if (count_ == 0 || !loop_.port->may_accept()) return;
+    for (std::size_t slot = 0; count_ > 0 && slot < holds_.size(); ++slot) {
+        if (holds_[slot] == nullptr) continue;
+        Hold& of = *holds_[slot];
+        Client& client = *loop_.find(of.client);
         // The budget is kept by evicting from channels, so others would pay for what waits here.
         if (loop_.channels.queue_pressure && of.queue && of.queue->bytes() > kBytesUnderPressure) {
             abandon(client, of, "limits.queue_memory_bytes");

@@ -57,6 +57,7 @@ class LiveHolds {
         uint64_t payload = 0;  // hash64
     };
     struct Hold {
+        ClientKey client;
         std::map<uint64_t, Replay> replays;  // by ticket, so the oldest is first
         std::vector<uint64_t> ended;         // but their messages may not be written yet
         std::unique_ptr<PendingQueue> queue;
@@ -74,6 +75,7 @@ class LiveHolds {
     };
 
     [[nodiscard]] Hold* find(const Client& client);
+    void open(Client& client);
     [[nodiscard]] bool hold(Client& client, const Offer& offer, bool retained);
     // The option that leaves no room for the message; empty: it fits.
     [[nodiscard]] std::string_view exceeded(const Client& client, const Hold& of,
@@ -86,7 +88,8 @@ class LiveHolds {
 
     LoopContext& loop_;
     AccessDesk& access_;
-    std::map<ClientKey, Hold> holds_;
+    std::vector<std::unique_ptr<Hold>> holds_;  // by slot; null: none
+    std::size_t count_ = 0;                     // of those that exist
     uint64_t next_ticket_ = 1;
 };
 

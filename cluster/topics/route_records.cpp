@@ -10,19 +10,19 @@ namespace {
 
 constexpr uint8_t kVersion = 1;
 
-std::string route_key(std::string_view filter, const Destination& destination) {
+StateKey route_key(std::string_view filter, const Destination& destination) {
     std::string encoded;
     RecordWriter writer(encoded);
     destination.write(writer);
     StateKey key(Family::Route);
     key.sized_text(filter).last_text(encoded);
-    return std::string(key.view());
+    return key;
 }
 
 }  // namespace
 
 void put_route(storage::StateBatch& batch, std::string_view filter, const RouteEntry& entry) {
-    batch.put_with(route_key(filter, entry.destination), [&](RecordWriter& out) {
+    batch.put_with(route_key(filter, entry.destination).view(), [&](RecordWriter& out) {
         out.u8(kVersion);
         out.text(filter);
         entry.write(out);
@@ -31,7 +31,7 @@ void put_route(storage::StateBatch& batch, std::string_view filter, const RouteE
 
 void remove_route(storage::StateBatch& batch, std::string_view filter,
                   const Destination& destination) {
-    batch.remove(route_key(filter, destination));
+    batch.remove(route_key(filter, destination).view());
 }
 
 Status load_route(std::string_view key, std::string_view value, RouteTable& table) {

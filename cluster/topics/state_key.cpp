@@ -14,6 +14,10 @@ void StateKey::byte(uint8_t value) {
 }
 
 StateKey& StateKey::last_text(std::string_view text) {
+    if (long_.empty() && text.size() <= kShort - size_) {
+        size_ += text.copy(&short_[0] + size_, text.size());
+        return *this;
+    }
     if (long_.empty()) long_.assign(short_, size_);
     long_.append(text);
     return *this;

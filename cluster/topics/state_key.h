@@ -42,7 +42,7 @@ enum class Family : uint8_t {
     Meta = 40,           // -> the cluster; 1, node; 2, group; 3, user
 };
 
-// Builds a key in place; short ones (numbers) need no allocation.
+// Builds a key in place; one with a topic of usual length needs no allocation.
 class StateKey {
   public:
     explicit StateKey(Family family) { byte(static_cast<uint8_t>(family)); }
@@ -67,7 +67,7 @@ class StateKey {
     }
 
   private:
-    static constexpr std::size_t kShort = 40;
+    static constexpr std::size_t kShort = 96;
 
     void byte(uint8_t value);
     StateKey& number(uint64_t value, unsigned bytes) {

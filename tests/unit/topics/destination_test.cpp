@@ -69,5 +69,13 @@ TEST_CASE("Keys sort by their numbers and may be of any length") {
     CHECK(after.view().size() == 1 + 4 + 2 + 8);
 }
 
+TEST_CASE("A key has the same bytes wherever it outgrows its own buffer") {
+    for (std::size_t size = 0; size < 200; ++size) {
+        const std::string text(size, 'x');
+        const StateKey key = StateKey(Family::Route).last_text(text).u16(0x6162).last_text("end");
+        CHECK(key.view() == static_cast<char>(Family::Route) + text + "abend");
+    }
+}
+
 }  // namespace
 }  // namespace quorate::cluster
