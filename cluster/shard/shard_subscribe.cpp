@@ -160,8 +160,14 @@ void ShardState::Impl::set_replay(Session& session, std::string_view filter,
         replays.erase(found);
         return;
     }
-    if (found != replays.end() && found->second == *replay) return;
-    batch_->put_with(key.view(), [&](RecordWriter& out) { write_replay(out, *replay); });
+    const auto write = [&](RecordWriter& out) { write_replay(out, *replay); };
+    if (found == replays.end()) {
+        batch_->put_new_with(key.view(), write);  // most end before the buffer is written back
+    } else if (found->second == *replay) {
+        return;
+    } else {
+        batch_->put_with(key.view(), write);
+    }
     replays.insert_or_assign(filter, std::move(*replay));
 }
 

@@ -2,7 +2,9 @@
 #include <string>
 #include <vector>
 
+#include "cluster/topics/state_key.h"
 #include "cluster/worker/leader/downtime_meter.h"
+#include "storage/memtable/pending_changes.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/shard/harness.h"
 
@@ -109,6 +111,23 @@ TEST_CASE("Live messages follow the retained ones, and replace their own values"
         scene.pass(60'000);
         CHECK(scene.harness.state().usage().index == 0);
     }
+}
+
+TEST_CASE("A replay that ends in the write-back buffer leaves no tombstone") {
+    AccountingScene scene;
+    storage::PendingChanges buffer;
+    scene.harness.on_batch = [&buffer](const storage::StateBatch& batch) {
+        batch.for_each([&buffer](const storage::StateChange& change) { buffer.apply(change); });
+    };
+    const auto has_replay = [&buffer] {
+        return buffer.overlaps(StateKey(Family::Replay).view(), family_end(Family::Replay));
+    };
+    scene.connect();
+    scene.subscribe();
+    scene.subscribe();
+    CHECK(has_replay());
+    scene.replay("a1", "b1");
+    CHECK(!has_replay());
 }
 
 TEST_CASE("A queue that rejects keeps what it accepted during a replay", "[G1][G11]") {
