@@ -121,6 +121,7 @@ Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch)
 }
 
 void ShardRunner::note_route_changes(std::string_view command, std::size_t first) {
+    if (!leading()) return;  // a new leader reads all routes and groups
     for (std::size_t at = first; at < actions_.answers.size(); ++at) {
         if (!std::holds_alternative<RouteResult>(actions_.answers[at].result)) continue;
         const auto decoded = decode_command(command);
@@ -128,8 +129,7 @@ void ShardRunner::note_route_changes(std::string_view command, std::size_t first
         const auto* route = std::get_if<Route>(&decoded->body);
         if (route == nullptr) continue;
         if (const auto group = shared_group_of(route->filter)) {
-            // Only a leader forgets a group again, and a new one reads them all.
-            if (leading()) shared_.touch(*group);
+            shared_.touch(*group);
         } else {
             changed_filters_.emplace_back(route->filter);
         }

@@ -6,7 +6,7 @@
 namespace quorate::cluster {
 
 void NodeRoutes::ask(const NodeRouteOp& op, Time now) {
-    auto found = filters_.find(op.filter);
+    const auto found = op.add ? filters_.try_emplace(op.filter).first : filters_.find(op.filter);
     const uint64_t bit = uint64_t{1} << op.loop.value();
     const Shown waiter{op.loop, op.token};
     if (!op.add) {
@@ -19,7 +19,6 @@ void NodeRoutes::ask(const NodeRouteOp& op, Time now) {
         unwanted_.emplace(now, found->first);
         return;
     }
-    if (found == filters_.end()) found = filters_.try_emplace(op.filter).first;
     Filter& filter = found->second;
     filter.loops |= bit;
     if (filter.unwanted_since) unwanted_.erase({*filter.unwanted_since, found->first});
