@@ -60,8 +60,13 @@ class Client(asyncio.Protocol):
 
     async def subscribe(self, topic_filter: str, options: int) -> None:
         """`options` is the QoS, with or without NO_RETAINED."""
+        await self.subscribe_all([topic_filter], options)
+
+    async def subscribe_all(self, filters: list[str], options: int) -> None:
+        """In one packet."""
         number = self.next_id()
-        body = struct.pack(">Hx", number) + text(topic_filter) + bytes([options])
+        body = struct.pack(">Hx", number) + b"".join(
+            text(topic_filter) + bytes([options]) for topic_filter in filters)
         await self.request(number, packet(SUBSCRIBE, body, 2), "SUBSCRIBE")
 
     async def publish(self, message: Message, qos: int, retain: bool = False) -> None:
@@ -148,7 +153,8 @@ class Client(asyncio.Protocol):
             self.session_present = bool(body[0] & 1)
             self.answer(0, body[1])
         elif kind == SUBACK:
-            self.answer(number, body[-1])
+            size, properties = variable_integer(body, 2)
+            self.answer(number, max(body[properties + size:]))
         elif kind == PUBREC and code < 0x80:
             self.transport.write(packet(PUBREL, body[:2], 2))
         elif kind == PUBREL:

@@ -256,6 +256,23 @@ class Quorate(Cluster):
         self.until(balanced, "the leaders to be balanced", seconds)
 
 
+class Mosquitto(Cluster):
+    """One process that keeps everything in memory."""
+
+    def __init__(self) -> None:
+        super().__init__(1)
+
+    def start(self) -> None:
+        program = shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto")
+        if not program:
+            raise RuntimeError("mosquitto is not installed")
+        config = Path(self.home, "mosquitto.conf")
+        config.write_text(f"listener {self.mqtt[0]} 127.0.0.1\nallow_anonymous true\n"
+                          "log_dest none\n", encoding="ascii")
+        self.launch(0, [program, "-c", str(config)])
+        self.until(lambda: answers(self.mqtt[0]), "mosquitto to listen", PEER_SECONDS)
+
+
 class Nats(Cluster):
     """JetStream with a copy on each of three nodes. It does not sync before it acknowledges."""
 
