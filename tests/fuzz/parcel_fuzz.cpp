@@ -47,8 +47,11 @@ void check_message(const SharedBytes& flat) {
 void check_arrived(const WorkerParcel& parcel) {
     ASSERT(parcel.owned.count == 0 && parcel.group_batch.count == 0, "publishes pass the gate");
     parcel.for_each_live([](Ticket, const mqtt::MessageView&, const SharedBytes*) {});
-    for (const GroupPublish& each : parcel.groups)
+    for (const GroupPublish& each : parcel.groups) {
         check_message(each.message);
+        ASSERT(!each.for_part || (*each.for_part < PartLoad::Closed && !each.source),
+               "a closed part takes nothing, and none takes what may come again");
+    }
     for (const HandOver& each : parcel.hand_overs)
         check_message(each.message);
     for (const SurveyQuestion& question : parcel.surveys) {

@@ -27,6 +27,9 @@ namespace {
 using namespace quorate;           // NOLINT: a program of one file
 using namespace quorate::cluster;  // NOLINT
 
+// Of the first byte's upper five bits: the commands of spread groups are among the plausible ones.
+constexpr uint8_t kSpreadChoice = 20;
+
 ShardState::Identity identity() {
     ShardState::Identity out;
     out.layout.shards = 4;
@@ -84,11 +87,11 @@ void run_commands(RecordReader& in) {
     check_restart(state, store);
 }
 
-void run_plausible(RecordReader& in) {
+void run_plausible(RecordReader& in, bool spread) {
     storage::MemoryStateStore store;
     ShardState state(identity(), options());
     ASSERT(state.load(store).ok(), "an empty store");
-    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; });
+    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; }, spread);
     uint64_t now = 1;
     while (!in.rest().empty()) {
         now += in.u8() * 10U;
@@ -110,11 +113,11 @@ void damage(RecordReader& in, std::string& command) {
     }
 }
 
-void run_damaged(RecordReader& in) {
+void run_damaged(RecordReader& in, bool spread) {
     storage::MemoryStateStore store;
     ShardState state(identity(), options());
     ASSERT(state.load(store).ok(), "an empty store");
-    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; });
+    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; }, spread);
     uint64_t now = 1;
     while (!in.rest().empty()) {
         now += in.u8() * 10U;
@@ -165,7 +168,19 @@ const storage::MemoryStateStore& sound() {
             partition,
             Subscribe{SessionId(2), Epoch(1), {{"u", mqtt::QoS::AtLeastOnce}}},
             Route{"u", Destination::to_shard(ShardId(1)), mqtt::QoS::AtLeastOnce, false,
-                  RouteSerial(2), 0, Selector::of_partition(1, 3)}};
+                  RouteSerial(2), 0, Selector::of_partition(1, 3)},
+            Route{"$share/g/t", Destination::to_session(ShardId(2), SessionId(1)),
+                  mqtt::QoS::AtLeastOnce, false, RouteSerial(1)},
+            SpreadGroup{"g/t"},
+            SetPart{"h/t", 7, {{Destination::to_connection({}), mqtt::QoS::AtLeastOnce, {}, 5}}},
+            Route{"t",
+                  Destination::to_group(ShardId(1), "h/t"),
+                  mqtt::QoS::AtLeastOnce,
+                  false,
+                  RouteSerial(3),
+                  0,
+                  {},
+                  GroupParts({{ShardId(0), 1}, {ShardId(2), 3}})}};
         for (const CommandBody& body : bodies) {
             ++header.number;
             std::string command;
@@ -255,6 +270,7 @@ void run_meta(RecordReader& in) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
     RecordReader in({reinterpret_cast<const char*>(data), size});
     const uint8_t choice = in.u8();
+    const bool spread = choice / 8 == kSpreadChoice;
     switch (choice % 4) {
         case 0:
             run_commands(in);
@@ -263,11 +279,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
             run_record(in);
             break;
         case 2:
-            run_plausible(in);
+            run_plausible(in, spread);
             break;
         default:
             if (choice % 8 == 3) {
-                run_damaged(in);
+                run_damaged(in, spread);
             } else {
                 run_meta(in);
             }

@@ -78,6 +78,14 @@ void draw_features(Plan& plan) {
     plan.paced = is_paced(plan.seed);
 }
 
+// With one shard a group would have no part but its home.
+void draw_spreading(Plan& plan) {
+    Random random = named_random(plan.seed, "spreading");
+    if (!random.chance(2, 3)) return;
+    plan.limits.spread_period_ms = plan.backlog ? 1 : one_of(random, {1U, 1'000U, 4'000U});
+    if (plan.shards == 1) plan.shards = 3;
+}
+
 // They need the feature level, and the memory gate would take small items in fragments for large.
 void make_room_for_large(Plan& plan) {
     plan.old_level_until_us = 0;
@@ -126,11 +134,11 @@ std::string describe_backlog(const Plan& plan) {
     return fmt::format(
         "backlog run of seed {}: {} nodes, {} workers, {} loops, {} shards, delay {}+{} us, sync "
         "{}+{} us, queue {} bytes, max inflight {}, outbox of {} with a window of {}, strategy {}, "
-        "handover on disconnect {}",
+        "handover on disconnect {}, spread period {} ms",
         plan.seed, plan.founders(), plan.workers, plan.loops, plan.shards, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.queue_bytes,
         limits.max_inflight, limits.outbox_entries, limits.outbox_window,
-        static_cast<int>(limits.strategy), limits.handover_on_disconnect);
+        static_cast<int>(limits.strategy), limits.handover_on_disconnect, limits.spread_period_ms);
 }
 
 }  // namespace
@@ -176,6 +184,7 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     draw_faults(plan, random);
     draw_features(plan);
     if (mistake != Mistake::None) make_room_for_mistake(plan);
+    if (mistake == Mistake::None && plan.members != Members::None) draw_spreading(plan);
     if (plan.large) make_room_for_large(plan);
     if (mistake == Mistake::None && seed % 4 == 1) draw_changes(plan);
     return plan;
@@ -203,6 +212,7 @@ Plan draw_backlog_plan(uint64_t seed) {
                                                Strategy::HashTopic, Strategy::Sticky});
     }
     plan.limits.handover_on_disconnect = random.chance(1, 4);
+    draw_spreading(plan);
     return plan;
 }
 
@@ -215,14 +225,15 @@ std::string describe(const Plan& plan) {
         "members {}, rules {}, wills {}, takeovers {}, window {}, "
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
-        "{} up to {}, break every {} us, MQTT 3 {}, large messages {}, {} zones",
+        "{} up to {}, break every {} us, MQTT 3 {}, large messages {}, {} zones, spread period {} "
+        "ms",
         plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
         plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
         plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
         plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3, plan.large,
-        plan.zones);
+        plan.zones, plan.limits.spread_period_ms);
 }
 
 }  // namespace quorate::sim::whole

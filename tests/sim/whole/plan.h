@@ -77,6 +77,7 @@ struct NodeLimits {
     uint32_t outbox_entries = kOutboxEntries;
     cluster::SharedStrategy strategy = cluster::SharedStrategy::RoundRobin;
     bool handover_on_disconnect = false;
+    uint32_t spread_period_ms = 0;  // one message a second spreads a group; 0: as in the product
 
     [[nodiscard]] bool small_outbox() const { return outbox_entries < kOutboxEntries; }
 };

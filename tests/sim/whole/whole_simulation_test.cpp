@@ -77,6 +77,24 @@ TEST_CASE("six nodes in three zones deliver everything while a zone is lost", "[
     }
 }
 
+TEST_CASE("the parts of spread groups take, refuse and return messages, and lose none",
+          "[M14][R-13]") {
+    Counts counts;
+    const auto covered = [&counts] {
+        return counts[Count::PartTook] > 0 && counts[Count::PartRefused] > 0 &&
+               counts[Count::PartStalled] > 0 && counts[Count::PartAsked] > 0;
+    };
+    for (uint64_t seed = 1; seed <= 60 && !covered(); ++seed) {
+        const Plan plan = draw_backlog_plan(seed);
+        if (plan.limits.spread_period_ms == 0) continue;
+        const Outcome outcome = simulate(plan);
+        INFO(seed);
+        CHECK(outcome.violation == "");
+        counts.add(outcome.counts);
+    }
+    CHECK(covered());
+}
+
 TEST_CASE("a run of a whole cluster is the same each time") {
     for (const uint64_t seed : {2U, 7U, 14U}) {  // the last has large messages
         const Plan plan = draw_plan(seed, 10);

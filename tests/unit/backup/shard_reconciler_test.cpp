@@ -1,6 +1,7 @@
 // Shards that stopped at different moments, made to agree.
 #include "cluster/backup/shard_reconciler.h"
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -132,6 +133,61 @@ TEST_CASE("a shared group keeps its queue while its members become those that su
     CHECK(group->members[0].member == Destination::to_session(home, session));
     CHECK(group->queued == 1);
     CHECK(shards.wildcards.routes_of("jobs/#").size() == 1);
+}
+
+// A group of one member, whose part holds two messages.
+struct SalvagedPart {
+    static constexpr std::string_view kGroup = "g/jobs/#";
+
+    SalvagedPart() {
+        shards[part].apply(Subscribe{session, shards.epoch, {{filter, mqtt::QoS::AtLeastOnce}}});
+        shards[part].apply(SetPart{kGroup, 7, {member}});
+        for (int i = 0; i < 2; ++i)
+            shards[part].apply(EnqueueGroup{kGroup, flat_message("jobs/1"), std::nullopt});
+        REQUIRE(shards[part].state().group_queue(kGroup).messages == 2);
+    }
+    void check_dissolved() {
+        CHECK_FALSE(shards[part].state().group(kGroup));
+        CHECK(shards[part].state().outbox().size({OutboxTargetKind::Group, home, {}}) == 2);
+        const auto group = shards[home].state().group(kGroup);
+        REQUIRE(group);
+        REQUIRE(group->members.size() == 1);
+        CHECK(group->members[0].member == member.member);
+        CHECK(shards.wildcards.routes_of("jobs/#").at(0).parts.empty());
+    }
+
+    TwoShards shards;
+    const std::string filter = share_filter_of(kGroup);
+    const ShardId home = shard_of_group(kGroup, kTwoShards);
+    const ShardId part = other_than(home);
+    const SessionId session = shards.attach(part);
+    const GroupMember member{Destination::to_session(part, session), mqtt::QoS::AtLeastOnce,
+                             RouteSerial(1)};
+};
+
+TEST_CASE("the parts of a spread group return their backlog, and are made anew", "[R-13]") {
+    SalvagedPart scene;
+    OfflineShard& before = scene.shards[scene.home];
+    before.apply(Route{scene.filter, scene.member.member, scene.member.qos, false, RouteSerial(1)});
+    before.apply(EnqueueGroup{SalvagedPart::kGroup, flat_message("jobs/1"), std::nullopt});
+    before.apply(SpreadGroup{SalvagedPart::kGroup});
+    for (const WantedRoute& wanted : before.state().wanted_routes(RouteSerial(), 10))
+        before.apply(Made{{{scene.filter, wanted.member, wanted.route.serial}}});
+    REQUIRE(before.state().has_part(SalvagedPart::kGroup, scene.part));
+    scene.shards.reconcile();
+    scene.check_dissolved();
+    const ShardState& home = scene.shards[scene.home].state();
+    CHECK(home.group_queue(SalvagedPart::kGroup).messages == 1);
+    CHECK_FALSE(home.has_part(SalvagedPart::kGroup, scene.part));
+    CHECK(std::ranges::any_of(home.wanted_routes(RouteSerial(), 10), [&](const WantedRoute& each) {
+        return each.shard == scene.part && each.part && each.part->members.size() == 1;
+    }));
+}
+
+TEST_CASE("a part that its home does not know loses no message", "[R-13]") {
+    SalvagedPart scene;
+    scene.shards.reconcile();
+    scene.check_dissolved();
 }
 
 TEST_CASE("a shard that is behind gives out no outbox number that a receiver has seen", "[R-5]") {

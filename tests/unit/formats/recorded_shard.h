@@ -12,7 +12,9 @@ namespace quorate::cluster::formats {
 // Applies commands, and keeps their bytes.
 class RecordedShard {
   public:
-    RecordedShard() { REQUIRE(state.load(store).ok()); }
+    explicit RecordedShard(uint32_t shards = 1) : state({ShardId(0), {shards, 0}}, options()) {
+        REQUIRE(state.load(store).ok());
+    }
 
     static ShardOptions options() {
         ShardOptions made;
@@ -46,7 +48,7 @@ class RecordedShard {
     }
 
     storage::MemoryStateStore store;
-    ShardState state{{ShardId(0), {1, 0}}, options()};
+    ShardState state;
     GoldenLines lines;
     Actions actions;
 

@@ -5,6 +5,6 @@ quorate_test(router_test
             sequencer_test.cpp transfer_drain_test.cpp
             session_memory_test.cpp lane_pacer_test.cpp shared_payloads_test.cpp
             survey_test.cpp user_tally_test.cpp witness_test.cpp
-            fewer_commands_test.cpp promotion_test.cpp
+            fewer_commands_test.cpp promotion_test.cpp spread_parts_test.cpp
     DEPS quorate_runtime quorate_shard_testing)
 add_subdirectory(nodes)

@@ -20,3 +20,18 @@ quorate_test(rules_test
     DEPS quorate_rules_mutants)
 # Its schedules, and the simulations that link the library, run for minutes without optimization.
 target_compile_options(quorate_rules_mutants PRIVATE -O1)
+
+# R-13 needs whole workers. Only their sources with mutants are compiled again. These objects come
+# first on the linker's line, and so take the place of the product's.
+set(sources leader/part_balancer.cpp leader/shard_runner.cpp leader/shared_leader.cpp
+            leader/spread_leader.cpp publish/part_chooser.cpp worker_nodes.cpp)
+list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/cluster/worker/")
+quorate_library(quorate_spread_mutants SOURCES ${sources} DEPS quorate_worker)
+target_compile_definitions(quorate_spread_mutants PRIVATE QUORATE_MUTANTS=1)
+set(QUORATE_TEST_LEVEL 0)
+quorate_test(spread_rules_test
+    SOURCES network.cpp spread_cluster.cpp spread_rules_test.cpp
+            $<TARGET_OBJECTS:quorate_spread_mutants> $<TARGET_OBJECTS:quorate_rules_mutants>
+    DEPS quorate_worker)
+target_compile_definitions(spread_rules_test PRIVATE QUORATE_MUTANTS=1)
+target_link_options(spread_rules_test PRIVATE LINKER:--allow-multiple-definition)

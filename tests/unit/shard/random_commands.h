@@ -10,6 +10,7 @@
 #include <string_view>
 #include <variant>
 
+#include "cluster/sessions/subscription_index.h"
 #include "cluster/shard/command.h"
 #include "proto/mqtt/message.h"
 
@@ -18,11 +19,13 @@ namespace quorate::cluster::testing {
 class RandomCommands {
   public:
     // `below(n)` answers a number in [0, n): from a seeded generator or from a fuzzer's bytes.
-    explicit RandomCommands(std::function<uint64_t(uint64_t)> below) : below_(std::move(below)) {}
+    // `spread`: those of spread groups too, which need a layout of several shards.
+    explicit RandomCommands(std::function<uint64_t(uint64_t)> below, bool spread = false)
+        : below_(std::move(below)), spread_(spread) {}
 
     // The encoded next command.
     [[nodiscard]] std::string next() {
-        const CommandBody body = this->body();
+        const CommandBody body = spread_ && below_(4) == 0 ? of_spread_group() : this->body();
         CommandHeader header;
         const bool leader =
             std::holds_alternative<Tick>(body) || std::holds_alternative<NodeDown>(body) ||
@@ -226,6 +229,36 @@ class RandomCommands {
         return out;
     }
 
+    [[nodiscard]] CommandBody of_spread_group() {
+        const auto shard = [this] { return ShardId(static_cast<uint32_t>(below_(4))); };
+        switch (below_(8)) {
+            case 0:
+                return SpreadGroup{group()};
+            case 1:
+            case 2: {
+                SetPart out{group(), below_(3)};
+                for (uint64_t i = below_(4); i > 0; --i)
+                    out.members.push_back({member(), qos(), RouteSerial(1 + below_(8))});
+                return out;
+            }
+            case 3:
+                return ReturnBacklog{group(), static_cast<uint32_t>(below_(4))};
+            case 4:
+                return Made{{{filter(), RouteKey::of_part({}, shard()).member,
+                              RouteSerial(1 + below_(30))}}};
+            case 5: {
+                Route out{"t", Destination::to_group(shard(), "h/t"), qos(), false,
+                          RouteSerial(1 + below_(30))};
+                out.parts = GroupParts({{shard(), 1}, {shard(), 2}});
+                return out;
+            }
+            case 6:
+                return GroupPick{group(), MessageNumber(1 + below_(8)), member(), true};
+            default:
+                return EnqueueGroup{group(), message(), std::nullopt, false, member(), true, true};
+        }
+    }
+
     [[nodiscard]] CommandBody rare() {
         switch (below_(7)) {
             case 0: {
@@ -254,6 +287,7 @@ class RandomCommands {
     }
 
     std::function<uint64_t(uint64_t)> below_;
+    bool spread_;
     std::map<Lane, CommandNumber> numbers_;
     std::map<uint32_t, uint32_t> starts_;
     std::string message_;

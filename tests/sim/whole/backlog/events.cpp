@@ -189,7 +189,7 @@ uint64_t Events::stored_messages() const {
             const cluster::ShardRunner& runner = site->process()->shard(ShardId(shard));
             if (!runner.loaded()) continue;
             const cluster::ShardCounts counts = runner.state().counts();
-            sum += counts.queued_messages + counts.outbox;
+            sum += counts.queued_messages + counts.group_messages + counts.outbox;
         }
     }
     return sum;

@@ -157,6 +157,15 @@ void Workload::write_burst() {
     }
 }
 
+void Workload::write_one_to_each_group() {
+    for (uint32_t feed = 0; feed < feeds_; ++feed) {
+        Publication message;
+        message.topic = fmt::format("jobs/{}/1", feed);
+        message.qos = QoS::AtLeastOnce;
+        writers_.front().publish(std::move(message));
+    }
+}
+
 void Workload::move_readers() {
     for (std::size_t i = 0; i < readers_.size(); ++i) {
         Reader& reader = readers_[i];

@@ -29,6 +29,7 @@ class Workload {
     Workload(Stage& stage, Lines& lines);
 
     void write_burst();
+    void write_one_to_each_group();
     // Some of the readers that are to go away or to leave do so.
     void move_readers();
     void connect_devices();

@@ -31,6 +31,7 @@ class BacklogStory {
 
     void run() {
         if (!world_.until([this] { return workload_.readers_settled(); })) return;
+        if (!spread_groups()) return;
         for (uint64_t left = 1 + random_.below(3); left > 0; --left) {
             if (!play_round()) return;
         }
@@ -48,6 +49,16 @@ class BacklogStory {
     }
 
   private:
+    // Otherwise they spread in the middle of a burst, if the plan lets them.
+    [[nodiscard]] bool spread_groups() {
+        if (stage_.plan.limits.spread_period_ms == 0 || stage_.plan.seed % 4 == 0) return true;
+        for (int i = 0; i < 4; ++i) {
+            workload_.write_one_to_each_group();
+            if (!events_.pass(3 * kTick_us)) return false;
+        }
+        return true;
+    }
+
     [[nodiscard]] bool play_round() {
         workload_.connect_devices();
         workload_.move_readers();

@@ -1,6 +1,7 @@
 #include "tests/sim/whole/checkers/conservation.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -42,6 +43,7 @@ std::string compare(const ShardCounts& is, const ShardCounts& expected) {
         {"entries in the outbox", &ShardCounts::outbox},
         {"bytes in the outbox", &ShardCounts::outbox_bytes},
         {"shared groups", &ShardCounts::groups},
+        {"messages of shared groups", &ShardCounts::group_messages},
     };
     for (const auto& each : kCounts) {
         if (is.*each.count == expected.*each.count) continue;
@@ -63,6 +65,34 @@ std::string received_ids(const cluster::ShardState& state, const std::vector<Kno
     return "";
 }
 
+const cluster::ShardState* led_state(ShardId shard, const std::vector<Process*>& nodes) {
+    const auto leads = std::ranges::find_if(
+        nodes, [shard](Process* node) { return node->leads(cluster::group_of(shard)); });
+    return leads == nodes.end() ? nullptr : &(*leads)->shard(shard).state();
+}
+
+// A part exists only while its group is spread, and has the members that the home assigns to it.
+std::string in_part(ShardId shard, const Plan& plan, const std::vector<Process*>& nodes) {
+    const ShardId home = shard_of(kSharedGroup, plan.shards);
+    if (led_state(home, nodes) == nullptr) return "no leader at the group's home";
+    const auto group = led_state(home, nodes)->group(kSharedGroup);
+    const auto part = led_state(shard, nodes)->group(kSharedGroup);
+    if (!group || group->role != cluster::GroupRole::Home)
+        return part && shard != home ? "a part of a group that is not spread" : "";
+    std::set<cluster::Destination> assigned;
+    for (const cluster::GroupMember& each : group->members) {
+        if (cluster::part_of(each, home, {plan.shards, 0}) == shard) assigned.insert(each.member);
+    }
+    std::size_t listed = 0;
+    for (std::size_t i = 0; i < group->parts.size(); ++i)
+        listed += group->parts.at(i).shard == shard ? group->parts.at(i).members : 0;
+    if (listed != assigned.size()) return "a part that the group's route lists wrongly";
+    std::set<cluster::Destination> served;
+    for (std::size_t i = 0; part && i < part->members.size(); ++i)
+        served.insert(part->members[i].member);
+    return shard == home || served == assigned ? "" : "a part with other members than its home's";
+}
+
 std::string in_shard(ShardId shard, const std::vector<KnownSession>& known, const Plan& plan,
                      const std::vector<Process*>& nodes) {
     const GroupId group = cluster::group_of(shard);
@@ -75,6 +105,8 @@ std::string in_shard(ShardId shard, const std::vector<KnownSession>& known, cons
         return what;
     }
     if (auto what = received_ids(state, known); !what.empty()) return what;
+    if (!state.wanted_routes(RouteSerial(), 1).empty()) return "a route or part that is owed";
+    if (auto what = in_part(shard, plan, nodes); !what.empty()) return what;
     const LogIndex applied = (*leads)->group(group)->applied();
     for (Process* node : nodes) {
         const cluster::Group* copy = node->group(group);

@@ -114,6 +114,7 @@ void Process::make_threads() {
             messages, Random(random_.next())));
     }
     exchange_.set_workers([this](WorkerId worker, std::unique_ptr<cluster::WorkerParcel> parcel) {
+        part_watch_.see(exchange_.port_of(worker), *parcel);
         workers_[worker.value()]->worker().post_reserved(
             [router = routers_[worker.value()].get(), held = std::move(parcel)] {
                 router->receive(*held);
@@ -171,6 +172,10 @@ void Process::make_machines() {
     cluster::SharedLeaderOptions shared;
     shared.strategy = limits.strategy;
     shared.member_window = limits.max_inflight;
+    if (limits.spread_period_ms != 0) {
+        shared.spread_rate = 1;
+        shared.spread_period_ms = limits.spread_period_ms;
+    }
     for (uint32_t s = 0; s < layout_.shards; ++s) {
         const GroupId group = cluster::group_of(ShardId(s));
         shards_.push_back(std::make_unique<cluster::ShardRunner>(

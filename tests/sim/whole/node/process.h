@@ -44,6 +44,7 @@
 #include "tests/sim/whole/edge/links.h"
 #include "tests/sim/whole/edge/node_clock.h"
 #include "tests/sim/whole/node/loops.h"
+#include "tests/sim/whole/node/part_watch.h"
 #include "tests/sim/whole/node/questions.h"
 #include "tests/sim/whole/node/rights.h"
 #include "tests/sim/whole/node/worker_thread.h"
@@ -194,6 +195,7 @@ class Process final : public LinkEnds,
         {UINT64_MAX, cluster::QueueUsage::kIndexBytes * (1000 + 100 * world_.node)},
         world_.stage.plan.workers};
     std::vector<std::unique_ptr<WorkerThread>> workers_;
+    PartWatch part_watch_{world_.stage.counts, layout_};
     cluster::Exchange exchange_;
     bool directory_due_ = false;
     cluster::Directory directory_;
