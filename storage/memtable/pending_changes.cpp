@@ -46,12 +46,14 @@ void PendingChanges::change_key(const StateChange& change) {
             at, Record{search.head, key_and_value(change), key_size, removed, change.is_new});
         bytes_ += kNodeBytes + size;
         new_keys_ += change.is_new ? 1 : 0;
+        tombstones_ += removed ? 1 : 0;
         return;
     }
     if (removed && at->is_new) {
         erase(at);
         return;
     }
+    tombstones_ = tombstones_ + (removed ? 1 : 0) - (at->removed ? 1 : 0);
     at->removed = removed;
     if (at->bytes.size() == size) {
         change.value.copy(at->bytes.data() + at->key_size, change.value.size());
@@ -65,6 +67,8 @@ void PendingChanges::change_key(const StateChange& change) {
 PendingChanges::Records::iterator PendingChanges::erase(Records::iterator at) {
     bytes_ -= kNodeBytes + at->bytes.size();
     if (at->is_new) --new_keys_;
+    if (at->is_new) ++cancelled_;
+    if (at->removed) --tombstones_;
     return records_.erase(at);
 }
 
@@ -109,7 +113,7 @@ void PendingChanges::remove_range(std::string_view from, std::string_view to) {
 void PendingChanges::clear() {
     records_.clear();
     ranges_.clear();
-    new_keys_ = 0;
+    new_keys_ = tombstones_ = cancelled_ = 0;
     bytes_ = 0;
 }
 

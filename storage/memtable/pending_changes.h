@@ -43,6 +43,10 @@ class PendingChanges {
     [[nodiscard]] std::size_t size() const { return records_.size() + ranges_.size(); }
     // The keys among them that were put as new.
     [[nodiscard]] std::size_t new_keys() const { return new_keys_; }
+    // The keys among them that are to be removed.
+    [[nodiscard]] std::size_t tombstones() const { return tombstones_; }
+    // New keys that were removed again, since clear().
+    [[nodiscard]] std::size_t cancelled() const { return cancelled_; }
     // Of memory, with an estimate for the containers.
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
@@ -90,6 +94,8 @@ class PendingChanges {
     Records records_;                                         // newer than any range around them
     std::map<std::string, std::string, std::less<>> ranges_;  // from -> to; they do not touch
     std::size_t new_keys_ = 0;
+    std::size_t tombstones_ = 0;
+    std::size_t cancelled_ = 0;
     std::size_t bytes_ = 0;
 };
 

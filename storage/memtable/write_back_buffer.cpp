@@ -14,11 +14,19 @@ constexpr std::size_t kPartitionBytesMax = std::size_t{4} << 20;
 
 // New keys are messages, which mostly go soon. Other keys mostly stay, so holding many of them
 // would only cost memory. The limits differ, or an even load would fill all partitions at once.
+//
+// Messages that are written back need tombstones, which fill the partition again. So one whose
+// messages do go may hold more: enough for a few full windows.
 bool too_many_keys(const PendingChanges& changes, std::size_t partition) {
     constexpr std::size_t kKeysMin = 2048;
     constexpr std::size_t kOtherKeyWeight = 4;
+    constexpr std::size_t kFlowFactor = 3;
     const std::size_t limit = kKeysMin + partition * 797 % kKeysMin;
-    return changes.new_keys() + kOtherKeyWeight * (changes.size() - changes.new_keys()) > limit;
+    const std::size_t messages = changes.new_keys() + changes.tombstones();
+    const bool flows =
+        changes.new_keys() > 0 && changes.cancelled() + changes.tombstones() > limit / 8;
+    return messages + kOtherKeyWeight * (changes.size() - messages) >
+           limit * (flows ? kFlowFactor : 1);
 }
 
 bool one_group(std::string_view from, std::string_view to) {
