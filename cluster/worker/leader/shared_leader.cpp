@@ -290,7 +290,7 @@ uint16_t SharedLeader::hold_of(const GroupPublish& publish, const ShardState& st
     const bool is_short =
         sample.size.messages <= std::min(kShortMessages, sample.limit.messages / 4) &&
         sample.size.bytes <= sample.limit.bytes / 64;
-    if (is_short) return 0;
+    if (is_short && !sample.budget_pressure) return 0;
     const mqtt::MessageView message = view_of(publish.message);
     return supervisor_->pace_group(
         name, sample, clock_(), {message.publisher, message.topic.size() + message.payload.size()});
