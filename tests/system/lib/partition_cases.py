@@ -69,7 +69,10 @@ class Cases:
     class Running(Partitions):
         def test_each_message_goes_only_to_the_shard_of_its_partition(self) -> None:
             self.put({"wide": self.sink(partitions=64, qos0="persist")})
-            self.assertEqual([self.routes(f"p/{number}") for number in range(4)], [1] * 4)
+            wait_until(lambda: [self.routes(f"p/{number}") for number in range(4)] == [1] * 4,
+                       "each topic leads to one shard", MOVE_DEADLINE)
+            if self.count > 1:
+                self.nodes.await_balance()
             # QoS 2 of a durable session comes through the outbox.
             for turn, qos in enumerate((1, 2, 0)):
                 self.publish(range(turn * TOPICS, (turn + 1) * TOPICS), qos)
@@ -164,7 +167,7 @@ class Cases:
                              (CONFLICT, True), err)
             self.put({"old": self.sink(partitions=16)})
             self.assertEqual(self.ctl("pause", "old")[0], 0)
-            self.assertGreater(self.routes("p/0"), 1)
+            wait_until(lambda: self.routes("p/0") > 1, "all shards get it", MOVE_DEADLINE)
             self.publish(range(TOPICS))
             self.restart(0)
             wait_until(lambda: self.routes("p/0") == self.routes("p/1") == 1,

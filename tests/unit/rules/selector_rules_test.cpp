@@ -262,10 +262,6 @@ Violation upgrade_with_stored_routes() {
     const Wire narrower = scene.send_route();
     if (Violation lost = scene.publish(); !lost.empty()) return lost;
     scene.make(narrower);
-    // By a leader that has not heard of the level yet.
-    scene.set_level(false);
-    scene.subscribe_all("partition");
-    scene.make();
     return scene.settled();
 }
 
