@@ -331,7 +331,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "exceeded). Defaults to `mqtt.max_packet_size`."),
     OPTION(mqtt.retained_scans, 1, 65'535, Live,
            "Maximum concurrent scans of retained messages. Further subscriptions wait for their "
-           "scan. In a cluster, 16 times as many reads of at most 4 KiB may run beside them."),
+           "scan. In a cluster, about 16 times as many reads of up to 4 KiB run beside them."),
     OPTION(mqtt.retained_scan_min_levels, 0, 64, Live,
            "Number of literal levels that a filter needs before its first wildcard to receive "
            "retained messages."),

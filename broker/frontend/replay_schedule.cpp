@@ -117,6 +117,7 @@ void ReplaySchedule::surveyed(const cluster::SurveyResult& result) {
             if (replay.survey != Survey::Asked) continue;
             replay.survey = Survey::None;
             replay.skipped = result.at(replay.survey_place);
+            if (std::exchange(replay.all_shards, false)) replay.todo.clear();
         }
         if (client.token == 0 && !waiting_.contains(who)) list(who, client);
     }
@@ -130,7 +131,7 @@ ReplaySchedule::Replay* ReplaySchedule::front(Who who) {
 void ReplaySchedule::ask(Who who, uint64_t token, bool small) {
     Client& client = clients_.at(who);
     if (small) small_.insert(token);
-    client.token = token;
+    if (client.awaited++ == 0) client.token = token;
     client.replays.front().begun = true;
     pages_.emplace(token, who);
 }
@@ -160,8 +161,9 @@ ReplaySchedule::Replay* ReplaySchedule::arrived(uint64_t token, Who& who) {
     riding_.erase(token);
     small_.erase(token);
     const auto found = clients_.find(who);
-    if (found == clients_.end() || found->second.token != token) return nullptr;
+    if (found == clients_.end() || !found->second.awaits(token)) return nullptr;
     Client& client = found->second;
+    if (--client.awaited > 0) return client.cancelled ? nullptr : &client.replays.front();
     client.token = 0;
     if (!std::exchange(client.cancelled, false)) return &client.replays.front();
     pop(who, client);
@@ -171,7 +173,7 @@ ReplaySchedule::Replay* ReplaySchedule::arrived(uint64_t token, Who& who) {
 std::vector<ReplaySchedule::Page> ReplaySchedule::under_way() {
     std::erase_if(pages_, [&](const auto& page) {
         const auto found = clients_.find(page.second);
-        return found == clients_.end() || found->second.token != page.first;
+        return found == clients_.end() || !found->second.awaits(page.first);
     });
     const auto gone = [this](uint64_t token) { return !pages_.contains(token); };
     std::erase_if(riding_, gone);
@@ -189,6 +191,7 @@ void ReplaySchedule::lost(uint64_t token) {
 
 void ReplaySchedule::settle(Who who, Then then) {
     Client& client = clients_.at(who);
+    if (client.awaited > 0) return;
     switch (then) {
         case Then::GoOn:
             list(who, client);

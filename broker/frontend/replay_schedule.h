@@ -1,6 +1,6 @@
 // Whose page of retained messages is asked for next: clients take turns page by page, each has one
-// replay and one page of it under way at a time, and a client without room waits aside. So
-// does one whose replay waits for a survey, which says what shards it can skip.
+// replay under way at a time, with one page or several small ones. A client without room waits
+// aside. So does one whose replay waits for a survey, which says what shards it can skip.
 //
 // Pure. Thread: the loop's. Owner: the RetainedDesk. Errors: none. Bounded: a client waits with at
 // most one replay of a filter, so with no more than it has subscriptions; a SUBSCRIBE of the same
@@ -46,11 +46,13 @@ class ReplaySchedule {
         bool whole_worker = false;
         bool all_shards = false;  // each is followed by the next, which is not in `todo` yet
         bool begun = false;
-        bool large = false;  // a shard has had more than one page for it, or refused a small one
+        bool large = false;  // a page was refused or cut short, so it asks for no small ones
         Survey survey = Survey::None;
         uint32_t survey_place = 0;  // while Asked
         std::vector<bool> skipped;  // by shard; empty without a survey
         uint64_t hold = 0;          // see LiveHolds::begin
+        // Of pages that were asked for together: by token, the shard in `todo`.
+        std::map<uint64_t, ShardId> together;
     };
     // What comes after a page.
     enum class Then : uint8_t {
@@ -73,7 +75,7 @@ class ReplaySchedule {
     [[nodiscard]] std::optional<Who> next(uint32_t pages_max, uint32_t small_max = 0);
     // The client's replay under way, or the one it begins with; null: it has none.
     [[nodiscard]] Replay* front(Who who);
-    // Its page is asked for under `token`.
+    // Its page is asked for under `token`. Further pages may follow at once, under the next tokens.
     void ask(Who who, uint64_t token, bool small = false);
     void wait(Who who);
     // The next clients in turn, at most so many.
@@ -90,7 +92,8 @@ class ReplaySchedule {
     [[nodiscard]] std::vector<Page> under_way();
     // The page will not come: its replay goes on where it was when it is the client's turn again.
     void lost(uint64_t token);
-    // The page has come. Null: cancelled or dropped meanwhile. Otherwise settle() must follow.
+    // The page has come. Null: cancelled or dropped meanwhile. Otherwise settle() must follow,
+    // which counts only after the client's last page.
     [[nodiscard]] Replay* arrived(uint64_t token, Who& who);
     void settle(Who who, Then then);
     // There may be room again.
@@ -115,9 +118,12 @@ class ReplaySchedule {
         std::list<Replay> replays;  // the first is under way
         // The keys are views of the replays' own filters.
         std::multimap<std::string_view, std::list<Replay>::iterator> by_filter;
-        uint64_t token = 0;      // of the page that is asked for; 0: none
+        uint64_t token = 0;      // of the first page that is asked for; 0: none
+        uint32_t awaited = 0;    // pages
         bool cancelled = false;  // the first, while its page is under way
         uint64_t place = 0;      // in ready_ or unsurveyed_; 0: not there
+
+        [[nodiscard]] bool awaits(uint64_t page) const { return token != 0 && page >= token; }
     };
 
     void list(Who who, Client& client);

@@ -18,6 +18,7 @@ constexpr uint64_t kLargePageBytes = uint64_t{64} << 10U;
 constexpr uint64_t kPagesBytes = uint64_t{4} << 20U;  // under way to one loop
 constexpr std::size_t kRidersMax = 1'024;
 constexpr uint32_t kSmallPagesPerScan = 16;
+constexpr std::size_t kTogetherMax = 64;  // small pages of one replay
 
 ReplaySchedule::Who who_of(const Client& client) {
     return {client.slot(), client.key().generation};
@@ -47,13 +48,33 @@ std::optional<ShardId> first_to_read(const ReplaySchedule::Replay& replay, Shard
     return std::nullopt;
 }
 
-// Moves the replay past such shards. False: there is none left to read, and it stays.
-bool pass_skipped(ReplaySchedule::Replay& replay) {
-    if (replay.skipped.empty()) return true;
+// Of a durable session: moves its position past such shards, unless none is left.
+void pass_skipped(ReplaySchedule::Replay& replay) {
     cluster::RetainedCursor& at = replay.todo.back();
     const std::optional<ShardId> shard = first_to_read(replay, at.shard);
     if (shard && *shard != at.shard) at = {*shard, {}};
-    return shard.has_value();
+}
+
+// Of a memory session: when `todo` is empty, moves the next shards of the survey there, the lowest
+// last. False: there is nothing left to read.
+bool refill(ReplaySchedule::Replay& replay) {
+    if (!replay.todo.empty()) return true;
+    for (auto shard = first_to_read(replay, {}); shard && replay.todo.size() < kTogetherMax;
+         shard = first_to_read(replay, *shard)) {
+        replay.todo.push_back({*shard, {}});
+        replay.skipped[shard->value()] = true;
+    }
+    std::ranges::reverse(replay.todo);
+    return !replay.todo.empty();
+}
+
+// The place in `todo` of the cursor that the page under way was asked for with.
+std::size_t cursor_of(const ReplaySchedule::Replay& replay, uint64_t token) {
+    const auto asked = replay.together.find(token);
+    if (asked == replay.together.end()) return replay.todo.size() - 1;
+    const auto at = std::ranges::find(replay.todo, asked->second, &cluster::RetainedCursor::shard);
+    ASSERT(at != replay.todo.end(), "only its own page ends a cursor");
+    return static_cast<std::size_t>(at - replay.todo.begin());
 }
 
 }  // namespace
@@ -142,7 +163,8 @@ void RetainedDesk::on_surveyed(const cluster::SurveyResult& result) {
 void RetainedDesk::add_riders(const cluster::RetainedQuery& query) {
     for (const ReplaySchedule::Who who : schedule_.ready(kRidersMax)) {
         const Client* client = client_of(who);
-        const ReplaySchedule::Replay& replay = *schedule_.front(who);
+        ReplaySchedule::Replay& replay = *schedule_.front(who);
+        if (replay.survey != Survey::None || !refill(replay)) continue;
         const cluster::RetainedCursor& at = replay.todo.back();
         if (client == nullptr || client->session.durable || replay.entry.filter != query.filter ||
             at.shard != query.at.shard || at.after != query.at.after ||
@@ -162,7 +184,9 @@ void RetainedDesk::ask_next() {
             continue;
         }
         ReplaySchedule::Replay& replay = *schedule_.front(*who);
-        if (!pass_skipped(replay) && !client->session.durable) {
+        if (client->session.durable) {
+            pass_skipped(replay);
+        } else if (!refill(replay)) {
             finish(*client, replay.hold);
             continue;
         }
@@ -170,6 +194,9 @@ void RetainedDesk::ask_next() {
         set_replay_waits(*client, loop_.channels.limits, messages == 0);
         if (messages == 0) {
             schedule_.wait(*who);
+        } else if (replay.todo.size() > 1 && !replay.large &&
+                   schedule_.takes_small(small_pages_max())) {
+            ask_together(*client, replay, messages);
         } else {
             ask(*client, replay, messages);
         }
@@ -203,6 +230,22 @@ void RetainedDesk::ask(Client& client, const ReplaySchedule::Replay& replay, uin
     if (query.kind == Kind::Page || query.kind == Kind::SmallPage)
         loop_.metrics.add<Metric::RetainedPages>(1);
     loop_.port->retained(query);
+}
+
+void RetainedDesk::ask_together(Client& client, ReplaySchedule::Replay& replay, uint32_t room) {
+    cluster::RetainedQuery query;
+    query.kind = cluster::RetainedQuery::Kind::SmallPage;
+    query.filter = replay.entry.filter;
+    query.room = room;
+    replay.together.clear();
+    for (const cluster::RetainedCursor& at : replay.todo) {
+        query.token = next_token_++;
+        query.at = at;
+        replay.together.emplace(query.token, at.shard);
+        schedule_.ask(who_of(client), query.token, true);
+        loop_.port->retained(query);
+    }
+    loop_.metrics.add<Metric::RetainedPages>(replay.todo.size());
 }
 
 void RetainedDesk::describe_durable(const Client& client, const ReplaySchedule::Replay& replay,
@@ -239,7 +282,7 @@ void RetainedDesk::on_page(uint64_t token, const cluster::RetainedPage& page) {
         } else {
             const uint64_t hold = replay->hold;
             holds_.on_page(*client, page.output);
-            const Then then = take(*client, *replay, page);
+            const Then then = take(*client, *replay, token, page);
             set_replay_waits(*client, loop_.channels.limits, then == Then::Wait);
             schedule_.settle(who, then);
             // Unless CONNECT was answered with it: there is not room for all.
@@ -256,7 +299,8 @@ void RetainedDesk::on_moved(ShardId shard) {
         const Client* client = client_of(page.who);
         const bool by_session =
             client != nullptr && client->session.durable && client->session.shard == shard;
-        if (!by_session && page.replay->todo.back().shard != shard) continue;
+        const ShardId read_at = page.replay->todo[cursor_of(*page.replay, page.token)].shard;
+        if (!by_session && read_at != shard) continue;
         schedule_.lost(page.token);
         any = true;
     }
@@ -264,30 +308,34 @@ void RetainedDesk::on_moved(ShardId shard) {
 }
 
 RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& replay,
-                                      const cluster::RetainedPage& page) {
+                                      uint64_t token, const cluster::RetainedPage& page) {
     if (replay.survey == Survey::AwaitsRoute) {
         if (page.full) return Then::Wait;
         replay.survey = Survey::Wanted;
         return Then::GoOn;
     }
-    cluster::RetainedCursor& at = replay.todo.back();
+    const std::size_t place = cursor_of(replay, token);
+    cluster::RetainedCursor& at = replay.todo[place];
     if (page.next && page.next->shard == at.shard && !page.full) replay.large = true;
     for (const SharedBytes& flat : page.messages) {
-        if (!takes(client, replay.entry, flat.size())) return Then::Wait;
+        if (!takes(client, replay.entry, flat.size())) {
+            replay.large = true;  // or many pages would be read for each bit of room
+            return Then::Wait;
+        }
         const std::string_view topic = read(flat).topic;
         at = {cluster::shard_of_topic(topic, loop_.port->layout()), std::string(topic)};
         offer(client, replay, flat);
     }
     const ShardId following = at.shard.next();
-    replay.todo.pop_back();
     if (page.next) {
-        replay.todo.push_back(*page.next);
+        at = *page.next;
     } else if (replay.all_shards && following.value() < loop_.port->layout().shards) {
-        replay.todo.push_back({following, {}});
+        at = {following, {}};
+    } else {
+        replay.todo.erase(replay.todo.begin() + static_cast<std::ptrdiff_t>(place));
     }
     if (page.next && page.noted) replay.noted = *page.next;
-    if (replay.todo.empty() || (!client.session.durable && !pass_skipped(replay)))
-        return Then::Done;
+    if (client.session.durable ? replay.todo.empty() : !refill(replay)) return Then::Done;
     return page.full ? Then::Wait : Then::GoOn;
 }
 

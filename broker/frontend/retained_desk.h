@@ -68,6 +68,8 @@ class RetainedDesk {
     void add(Client& client, ReplaySchedule::Replay&& replay);
     void ask_next();
     void ask(Client& client, const ReplaySchedule::Replay& replay, uint32_t room);
+    // A small page of each shard in `todo`, for a memory session.
+    void ask_together(Client& client, ReplaySchedule::Replay& replay, uint32_t room);
     void describe_durable(const Client& client, const ReplaySchedule::Replay& replay,
                           cluster::RetainedQuery& query);
     // Of a memory session that has no shard left to read.
@@ -78,7 +80,8 @@ class RetainedDesk {
     [[nodiscard]] uint32_t small_pages_max() const;
     void add_riders(const cluster::RetainedQuery& query);
     void on_page(uint64_t token, const cluster::RetainedPage& page);
-    Then take(Client& client, ReplaySchedule::Replay& replay, const cluster::RetainedPage& page);
+    Then take(Client& client, ReplaySchedule::Replay& replay, uint64_t token,
+              const cluster::RetainedPage& page);
     void offer(Client& client, const ReplaySchedule::Replay& replay, const SharedBytes& flat);
     // Messages that may be asked for; of a durable session its shard decides.
     [[nodiscard]] uint32_t room(const Client& client, const SubscribeEntry& entry) const;

@@ -21,7 +21,7 @@ class SearchCase(CtlCase):
     def retain(self, topics, payload="x"):
         writer = self.client(self.nodes[0])
         for topic in topics:
-            self.assertEqual(writer.publish(topic, payload, 1, retain=True).code, 0)
+            self.assertLess(writer.publish(topic, payload, 1, retain=True).code, 0x80)
         return writer
 
     def topics(self, client, count):

@@ -60,9 +60,45 @@ TEST_CASE("A memory session reads only the shards that its survey leaves", "[R-4
     rig.begin_replay(*client, "r/#:1");
     CHECK(rig.port->queries.empty());
     rig.finish_survey({1, 2});
-    CHECK(rig.give_page().at.shard == ShardId(1));
+    CHECK(rig.port->queries.size() == 2);
     CHECK(rig.give_page().at.shard == ShardId(2));
+    CHECK(rig.give_page().at.shard == ShardId(1));
     CHECK(rig.port->queries.empty());
+}
+
+TEST_CASE("Of pages that were asked for together, a lost or refused one is asked for again",
+          "[R-4][G4]") {
+    SurveyRig rig;
+    const auto client = rig.memory_client("c");
+    rig.begin_replay(*client, "r/#:0");
+    rig.publish_live("r/live");
+    rig.finish_survey({1, 2, 3});
+    rig.arrive([](cluster::LoopSink& sink) { sink.on_moved(ShardId(3)); });
+    CHECK(rig.give_page().at.shard == ShardId(3));  // of the deposed leader
+    CHECK(rig.give_page(page_before(2)).kind == QueryKind::SmallPage);
+    CHECK(rig.give_page().at.shard == ShardId(1));
+    for (const uint32_t shard : {2U, 3U}) {
+        CHECK(client->receive_nothing_more().empty());
+        const cluster::RetainedQuery again = rig.give_page();
+        CHECK(again.at.shard == ShardId(shard));
+        CHECK(again.kind == QueryKind::Page);
+    }
+    CHECK(client->receive(1).size() == 1);
+}
+
+TEST_CASE("UNSUBSCRIBE between the pages of one replay lets the next replay begin", "[R-4]") {
+    SurveyRig rig;
+    const auto client = rig.memory_client("c");
+    rig.begin_replay(*client, "r/#:0");
+    rig.finish_survey({1, 2, 3});
+    rig.begin_replay(*client, "t:0");
+    (void)rig.give_page();
+    client->send("UNSUBSCRIBE 10 r/#");
+    CHECK(client->receive(1).at(0).starts_with("UNSUBACK"));
+    (void)rig.give_page();
+    CHECK(rig.port->queries.size() == 1);
+    (void)rig.give_page();
+    CHECK(rig.give_page().filter == "t");
 }
 
 TEST_CASE("Live messages wait for the survey, and for the leases after it", "[R-4][R-10]") {
