@@ -5,14 +5,14 @@ import signal
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.ctl_case import CtlCase
+from lib.cluster_case import ClusterCase
 from lib.wait import wait_until
 
 SHARDS = 16
 DEVICES = 30
 
 
-class SearchCase(CtlCase):
+class SearchCase(ClusterCase):
     options = {"cluster.shards": SHARDS}
 
     def counted(self, name):
@@ -46,13 +46,14 @@ class Surveys(SearchCase):
         for number, device in enumerate(devices):
             device.expect(wire.SUBACK)
             writer.publish(f"{prefix}/{number}/live", "live", 1)
-            self.assertEqual(self.payloads(device.until("live")), ["x"] * (1 - number % 2))
+            self.assertEqual({message.topic for message in device.until("live")},
+                             set() if number % 2 else {f"{prefix}/{number}/state"})
         return self.counted("pages") - before
 
     def test_devices_read_only_the_shard_that_holds_their_message(self):
         for connect in (self.client, self.durable):
             with self.subTest(connect.__name__):
-                # A node that is slow to answer has its shards read, so an attempt may cost more.
+                # A slow node or a leader that moves costs further pages.
                 wait_until(lambda connect=connect: self.pages_of_devices(connect) == DEVICES // 2,
                            "one page for each retained message", 60)
         self.assertGreater(self.counted("surveys"), 0)
