@@ -44,6 +44,7 @@ class Client(asyncio.Protocol):
         self.session_present = False
         self.closed = asyncio.Event()
         self.buffer = b""
+        self.replies: list[bytes] = []  # to one read; they leave in one write
         self.last_id = 0
         self.waiting: dict[int, asyncio.Future[int | None]] = {}  # by packet ID; 0 for CONNACK
 
@@ -82,8 +83,11 @@ class Client(asyncio.Protocol):
     async def receive(self, seconds: float = ANSWER_SECONDS) -> Message | None:
         """None if nothing arrives in time."""
         try:
-            async with asyncio.timeout(seconds):
-                message = await self.inbox.get()
+            if self.inbox.empty():
+                async with asyncio.timeout(seconds):
+                    message = await self.inbox.get()
+            else:
+                message = self.inbox.get_nowait()  # a timer would cost more than the message
         except TimeoutError:
             return None
         if message is None:
@@ -143,6 +147,9 @@ class Client(asyncio.Protocol):
             self.on_packet(data[at], data[body:body + size])
             at = body + size
         self.buffer = data[at:]
+        if self.replies:
+            self.transport.write(b"".join(self.replies))
+            self.replies.clear()
 
     def on_packet(self, first: int, body: bytes) -> None:
         kind, number = first >> 4, int.from_bytes(body[:2], "big")
@@ -156,15 +163,15 @@ class Client(asyncio.Protocol):
             size, properties = variable_integer(body, 2)
             self.answer(number, max(body[properties + size:]))
         elif kind == PUBREC and code < 0x80:
-            self.transport.write(packet(PUBREL, body[:2], 2))
+            self.replies.append(packet(PUBREL, body[:2], 2))
         elif kind == PUBREL:
-            self.transport.write(packet(PUBCOMP, body[:2]))
+            self.replies.append(packet(PUBCOMP, body[:2]))
         elif kind in (PUBACK, PUBREC, PUBCOMP):
             self.answer(number, code)
 
     def on_publish(self, qos: int, body: bytes) -> None:
         at = 2 + int.from_bytes(body[:2], "big")
         if qos:
-            self.transport.write(packet(PUBACK if qos == 1 else PUBREC, body[at:at + 2]))
+            self.replies.append(packet(PUBACK if qos == 1 else PUBREC, body[at:at + 2]))
         size, properties = variable_integer(body, at + (2 if qos else 0))
         self.inbox.put_nowait(Message(body[2:at].decode(), body[properties + size:]))

@@ -20,7 +20,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 
-from async_client import ANSWER_SECONDS, Client, Message
+from async_client import Client, Message
 from cluster_tables import cell, number, print_table, print_verdicts
 from cluster_targets import Verdict
 from clusters import BIN, Cluster, Mosquitto, Quorate, running, total
@@ -33,6 +33,7 @@ RETAINED_SECONDS_MAX = 1.0
 # A node that uses less, for each node of a cluster of three or more, has finished its work.
 QUIET_CORES = 0.01
 QUIET_SECONDS = 0.3
+QUIET_WAIT_SECONDS = 600.0
 METRICS_AGE_SECONDS = 1.0
 SESSION_SECONDS = 3600
 STATE = b'{"online":true,"firmware":"1.4.2"}'
@@ -63,7 +64,7 @@ LOADS = [*FLEETS, "retained"]
 
 async def until_quiet(cluster: Cluster) -> None:
     cores = QUIET_CORES * max(3, cluster.nodes) * cluster.nodes
-    async with asyncio.timeout(ANSWER_SECONDS):
+    async with asyncio.timeout(QUIET_WAIT_SECONDS):
         while True:
             before = Sample(cluster.pids())
             await asyncio.sleep(QUIET_SECONDS)
@@ -154,6 +155,7 @@ async def read_retained(cluster: Cluster, devices: int, messages: int) -> Figure
     """Each device subscribes to its share of the retained messages with one wildcard filter."""
     each = max(1, messages // devices)
     clients = [Client() for _ in range(devices)]
+    received: list[list[Message]] = [[] for _ in clients]
 
     def topics(index: int) -> list[str]:
         return [f"fleet/d{index}/config/{key}" for key in range(each)]
@@ -165,16 +167,17 @@ async def read_retained(cluster: Cluster, devices: int, messages: int) -> Figure
 
     async def read(index: int, client: Client) -> None:
         await client.subscribe(f"fleet/d{index}/config/#", 1)
-        if {await client.receive() for _ in range(each)} != {
-                Message(topic, STATE) for topic in topics(index)}:
-            raise RuntimeError(f"d{index} did not receive its retained messages")
+        while len(received[index]) < each and (message := await client.receive()):
+            received[index].append(message)
 
     await together(write(index, client) for index, client in enumerate(clients))
     await until_quiet(cluster)
     meter = Meter(cluster)
     await together(read(index, client) for index, client in enumerate(clients))
     figures = await meter.finish(devices)
-    for client in clients:
+    for index, client in enumerate(clients):
+        if set(received[index]) != {Message(topic, STATE) for topic in topics(index)}:
+            raise RuntimeError(f"d{index} did not receive its retained messages")
         client.abort()
     return figures
 
