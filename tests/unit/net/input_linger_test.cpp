@@ -128,7 +128,7 @@ TEST_CASE("a standalone node gives a fleet half the period, and proposes soon af
     CHECK(linger_period_after(fleet, 5000, 5000) == LingerFleet::kPeriod / 2);
     const auto proposes = cadence.next(fleet.now).value_or(fleet.now);
     CHECK(proposes > fleet.now);
-    CHECK(proposes <= fleet.now + LingerFleet::kPeriod / 8);
+    CHECK(proposes <= fleet.now + InputLinger::Time(LingerFleet::kPeriod) / 8);
 }
 
 TEST_CASE("a standalone node waits for nothing but a fleet's commits") {
