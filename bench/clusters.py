@@ -257,10 +257,14 @@ class Quorate(Cluster):
 
 
 class Mosquitto(Cluster):
-    """One process that keeps everything in memory."""
+    """One process that keeps everything in memory. `more` is added to its configuration."""
 
-    def __init__(self) -> None:
+    # Drops nothing and holds nothing back.
+    FAST = "max_queued_messages 0\nmax_inflight_messages 1000\nset_tcp_nodelay true\n"
+
+    def __init__(self, more: str = "") -> None:
         super().__init__(1)
+        self.more = more
 
     def start(self) -> None:
         program = shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto")
@@ -268,7 +272,7 @@ class Mosquitto(Cluster):
             raise RuntimeError("mosquitto is not installed")
         config = Path(self.home, "mosquitto.conf")
         config.write_text(f"listener {self.mqtt[0]} 127.0.0.1\nallow_anonymous true\n"
-                          "log_dest none\n", encoding="ascii")
+                          f"log_dest none\n{self.more}", encoding="ascii")
         self.launch(0, [program, "-c", str(config)])
         self.until(lambda: answers(self.mqtt[0]), "mosquitto to listen", PEER_SECONDS)
 

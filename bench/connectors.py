@@ -22,7 +22,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from clusters import BIN, Cluster, Quorate, answers, running, total
+from clusters import BIN, Mosquitto, Quorate, running, total
 from flow_clients import Connection, download, upload
 from node_usage import MIB, resident_bytes
 
@@ -39,22 +39,6 @@ TARGETS = (("postgres", "subscriber", 0.5), ("kafka", "subscriber", 0.5),
            ("bridge", "mosquitto bridge", 1.0))
 DRAIN_GROWTH_MAX_MIB = 128
 Definition = dict[str, Any]
-
-
-class Mosquitto(Cluster):
-    """Debian's, with no limit on its queues, and no disk."""
-
-    def __init__(self, more: str = "") -> None:
-        super().__init__(1)
-        self.more = more
-
-    def start(self) -> None:
-        config = Path(self.home, "mosquitto.conf")
-        config.write_text(f"listener {self.mqtt[0]} 127.0.0.1\nallow_anonymous true\n"
-                          "max_queued_messages 0\nmax_inflight_messages 1000\n"
-                          f"set_tcp_nodelay true\n{self.more}", encoding="ascii")
-        self.launch(0, ["/usr/sbin/mosquitto", "-c", str(config)])
-        self.until(lambda: answers(self.mqtt[0]), "mosquitto to listen")
 
 
 class Node(Quorate):
@@ -131,14 +115,15 @@ def sink_rate(kind: str, binary: str, count: int) -> float:
 
 
 def bridge_rate(binary: str, count: int, version: str) -> float:
-    with running(Mosquitto()) as far, running(Node(binary)) as node:
+    with running(Mosquitto(Mosquitto.FAST)) as far, running(Node(binary)) as node:
         node.put({"mqtt": {"url": f"tcp://{far.hosts()}", "version": version},
                   "out": [{"topic": TOPIC, "qos": 1}], "queue": QUEUE})
         return rate_to_subscriber(node.mqtt[0], far.mqtt[0], count)
 
 
 def mosquitto_rate(count: int) -> float:
-    with running(Mosquitto()) as far, running(Mosquitto(
+    with running(Mosquitto(Mosquitto.FAST)) as far, running(Mosquitto(
+            Mosquitto.FAST +
             f"connection out\naddress {far.hosts()}\ntopic {TOPIC} out 1\n")) as near:
         return rate_to_subscriber(near.mqtt[0], far.mqtt[0], count)
 

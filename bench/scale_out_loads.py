@@ -11,8 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from cluster_loads import Figures, Meter, growth, kernel_figures, report_figures
-from clusters import Quorate, running
-from connectors import Mosquitto
+from clusters import Mosquitto, Quorate, running
 from cpu_quota import PERIOD_US, CpuQuota
 from process_counters import Sample
 from speed_probe import SpeedProbe
@@ -154,7 +153,7 @@ class QuotaMeter:
                        if series.startswith("quorate_connector_state{")
                        and 'state="running"' in series) == PARTITIONS
 
-        with running(Mosquitto()) as far:
+        with running(Mosquitto(Mosquitto.FAST)) as far:
             self.connector(cluster, "put", given=json.dumps({"connectors": {"out": {
                 "mqtt": {"url": f"tcp://{far.hosts()}"}, "partitions": PARTITIONS,
                 "out": [{"topic": "bench/#", "qos": 1}]}}}))

@@ -123,7 +123,8 @@ void Exchange::judge(std::uint32_t subscriber, std::uint32_t index, std::uint64_
     bool in_order = verdict == Verdict::next;
     if (shared) {
         std::uint64_t& next = subscribers_[subscriber].next_by_publisher[index];
-        in_order = sequence >= next;
+        // MQTT 5 §4.6 promises no order here, and a cluster may move a group's messages.
+        in_order = sequence >= next || options_.hosts.size() > 1;
         if (in_order) next = sequence + 1;
         publisher.receipts.on_received_by_any(publisher.next());
     } else if (in_order) {
