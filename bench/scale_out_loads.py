@@ -156,7 +156,7 @@ class QuotaMeter:
         with running(Mosquitto(Mosquitto.FAST)) as far:
             self.connector(cluster, "put", given=json.dumps({"connectors": {"out": {
                 "mqtt": {"url": f"tcp://{far.hosts()}"}, "partitions": PARTITIONS,
-                "out": [{"topic": "bench/#", "qos": 1}]}}}))
+                "out": [{"topic": "bench/#", "qos": 1}], "queue": {"bytes": "1GiB"}}}}))
             cluster.until(connected, "the bridge to connect")
             yield far.hosts()
 
