@@ -153,9 +153,15 @@ class QuotaMeter:
                        if series.startswith("quorate_connector_state{")
                        and 'state="running"' in series) == PARTITIONS
 
-        with running(Mosquitto(Mosquitto.FAST)) as far:
+        with contextlib.ExitStack() as stack:
+            group = CpuQuota()
+            stack.callback(group.remove)
+            far = stack.enter_context(running(Mosquitto(Mosquitto.FAST)))
+            group.add(far.pids()[0])
+            group.limit(None)  # for the weight of a node, or the nodes would starve it
             self.connector(cluster, "put", given=json.dumps({"connectors": {"out": {
-                "mqtt": {"url": f"tcp://{far.hosts()}"}, "partitions": PARTITIONS,
+                "mqtt": {"url": f"tcp://{far.hosts()}", "limits": {"in_flight": 1000}},
+                "partitions": PARTITIONS,
                 "out": [{"topic": "bench/#", "qos": 1}], "queue": {"bytes": "1GiB"}}}}))
             cluster.until(connected, "the bridge to connect")
             yield far.hosts()
