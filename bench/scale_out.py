@@ -99,7 +99,8 @@ def judge(results: Results) -> list[tuple[str, bool]]:
 
 def measure(options: argparse.Namespace, results: Results) -> None:
     meter = QuotaMeter(Meter(options.bench, options.seconds, options.warmup, idle_seconds=0,
-                             scale=options.scale, sessions=0, visits=0), options.ctl, options.cores)
+                             scale=options.scale, sessions=0, visits=0), options.ctl, options.cores,
+                       options.quorate)
     builds = [("quorate", options.quorate, dict(options.set))]
     if options.baseline:
         builds.append(("baseline", options.baseline, dict(options.set_baseline)))

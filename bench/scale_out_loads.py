@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from cluster_loads import Figures, Meter, growth, kernel_figures, report_figures
-from clusters import Mosquitto, Quorate, running
+from clusters import Quorate, running
 from cpu_quota import PERIOD_US, CpuQuota
 from process_counters import Sample
 from speed_probe import SpeedProbe
@@ -103,6 +103,7 @@ class QuotaMeter:
     meter: Meter
     ctl: str
     cores: float
+    far_side: str  # the binary; mosquitto would need the CPU time of two nodes
 
     def measure(self, cluster: LimitedCluster, load: Load) -> Figures:
         arguments = load.arguments.format(pairs=self.meter.scaled(300), members=2 * cluster.nodes,
@@ -147,18 +148,14 @@ class QuotaMeter:
 
     @contextlib.contextmanager
     def bridge(self, cluster: Quorate) -> Iterator[str]:
-        """Forwards the load's topics to a mosquitto without a quota, and yields its address."""
+        """Forwards the load's topics to a single node without a quota, and yields its address."""
         def connected() -> bool:
             return sum(value for series, value in cluster.scrape_all().items()
                        if series.startswith("quorate_connector_state{")
                        and 'state="running"' in series) == PARTITIONS
 
-        with contextlib.ExitStack() as stack:
-            group = CpuQuota()
-            stack.callback(group.remove)
-            far = stack.enter_context(running(Mosquitto(Mosquitto.FAST)))
-            group.add(far.pids()[0])
-            group.limit(None)  # for the weight of a node, or the nodes would starve it
+        with running(LimitedCluster(self.far_side, 1, {}, cores=1)) as far:
+            far.limit(None)  # for the weight of a node, or the nodes would starve it
             self.connector(cluster, "put", given=json.dumps({"connectors": {"out": {
                 "mqtt": {"url": f"tcp://{far.hosts()}", "limits": {"in_flight": 1000}},
                 "partitions": PARTITIONS,

@@ -38,8 +38,6 @@ class Runs(unittest.TestCase):
             return dict(json.loads(results.read())["results"][0]["runs"][0])
 
     def test_a_node_under_a_quota_feeds_a_sink_and_leaves_no_cgroup(self) -> None:
-        if not os.path.exists("/usr/sbin/mosquitto"):
-            self.skipTest("mosquitto is not installed")
         try:
             CpuQuota().remove()
         except RuntimeError as error:
