@@ -116,7 +116,8 @@ void Lines::drain(uint32_t node, uint32_t loop) {
 }
 
 void Lines::drain_one(uint64_t number, Line& line) {
-    std::array<char, 65'536> buffer{};
+    // Kept, because each turn of a loop comes here for each of its lines.
+    thread_local std::array<char, 65'536> buffer{};
     for (;;) {
         const ssize_t got = ::recv(line.socket.get(), buffer.data(), buffer.size(), 0);
         if (got < 0) return;

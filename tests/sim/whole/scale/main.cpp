@@ -67,21 +67,29 @@ bool print_survey(uint32_t nodes) {
     return completed(nodes, found.failure);
 }
 
-// False: a target is missed.
+// These two return false if a target is missed.
+bool print_count(const JudgedCount& count) {
+    fmt::print("{:<50}{:>9.2f}", count.name, count.value);
+    if (count.most) fmt::print("{:>9.2f}  {}", *count.most, count.met() ? "met" : "MISSED");
+    fmt::print("\n");
+    (void)std::fflush(stdout);
+    return count.met();
+}
+
 bool print_targets(uint32_t nodes) {
     const ScaleOutCounts counts = count_scale_out({.nodes = nodes, .shards = shards_for(nodes)});
     if (!completed(nodes, counts.failure)) return false;
     fmt::print("{:<50}{:>9}{:>9}\n", fmt::format("{} nodes, per operation", nodes), "count",
                "at most");
     bool met = true;
-    for (const JudgedCount& count : judge(nodes, counts)) {
-        fmt::print("{:<50}{:>9.2f}", count.name, count.value);
-        if (count.most) fmt::print("{:>9.2f}  {}", *count.most, count.met() ? "met" : "MISSED");
-        fmt::print("\n");
-        met = met && count.met();
-    }
+    for (const JudgedCount& count : judge(nodes, counts))
+        met = print_count(count) && met;
+    const ZoneLoss loss = count_zone_loss(nodes, shards_for(nodes));
+    if (!completed(nodes, loss.failure)) return false;
+    met = print_count({"groups without a quorum after the loss of a zone",
+                       static_cast<double>(loss.groups), 0.0}) &&
+          met;
     fmt::print("\n");
-    (void)std::fflush(stdout);
     return met;
 }
 

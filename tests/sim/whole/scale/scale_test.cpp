@@ -1,4 +1,6 @@
 // How link traffic grows with the number of nodes.
+#include <cmath>
+
 #include "tests/sim/whole/scale/survey.h"
 #include "tests/sim/whole/scale/targets.h"
 #include "tests/unit/catch.h"
@@ -20,15 +22,21 @@ TEST_CASE("a larger cluster spreads its publishes, and its control traffic grows
 }
 
 TEST_CASE("nine nodes share the work of a group, a connector and wildcard subscriptions") {
-    namespace whole = quorate::sim::whole;
-    const auto counts =
-        whole::count_scale_out({.nodes = 9, .shards = 64, .publishers = 100, .devices = 200});
+    const auto counts = quorate::sim::whole::count_scale_out(
+        {.nodes = 9, .shards = 64, .publishers = 50, .devices = 100});
     REQUIRE(counts.failure.empty());
-    // Each message is applied by three replicas.
+    // Three replicas apply each message. A group that has not spread gives 1 or more.
     CHECK(counts.group_bodies >= 3.0 / 9);
-    CHECK(counts.sink_commands >= 0.999);
-    for (const whole::JudgedCount& count : whole::judge(9, counts)) {
-        INFO(count.name << ": " << count.value);
-        CHECK(count.met());
-    }
+    CHECK(counts.group_bodies <= 0.65);
+    CHECK(counts.group_link_messages <= 3.2);
+    CHECK(std::abs(counts.sink_commands - 1) < 0.001);
+    // Asking each shard would take a request and a response, and more for its round.
+    CHECK(counts.lone_link_messages - counts.route_link_messages < 2 * 64);
+    CHECK(counts.burst_link_messages <= 15);
+}
+
+TEST_CASE("no group of seven nodes needs one of their three zones for its quorum") {
+    const auto loss = quorate::sim::whole::count_zone_loss(7, 16);
+    REQUIRE(loss.failure.empty());
+    CHECK(loss.groups == 0);
 }

@@ -151,15 +151,17 @@ class ScaleOutCounter {
 }  // namespace
 
 ScaleOutCounts count_scale_out(const ScaleOutSize& size) {
-    ScaleOutCounts counts = ScaleOutCounter(size).run();
-    if (!counts.failure.empty()) return counts;
-    Fleet zoned(size.nodes, size.shards, kZones);
-    zoned.pass_until("the start", [&] { return zoned.serves(); });
-    zoned.pass_until_placed();
+    return ScaleOutCounter(size).run();
+}
+
+ZoneLoss count_zone_loss(uint32_t nodes, uint32_t shards) {
+    Fleet fleet(nodes, shards, kZones);
+    fleet.pass_until("the start", [&] { return fleet.serves(); });
+    fleet.pass_until_placed();
+    ZoneLoss loss{.groups = 0, .failure = fleet.stage().violation()};
     for (uint32_t zone = 0; zone < kZones; ++zone)
-        counts.groups_lost = std::max(counts.groups_lost, zoned.groups_that_need(zone));
-    counts.failure = zoned.stage().violation();
-    return counts;
+        loss.groups = std::max(loss.groups, fleet.groups_that_need(zone));
+    return loss;
 }
 
 std::vector<JudgedCount> judge(uint32_t nodes, const ScaleOutCounts& counts) {
@@ -170,19 +172,18 @@ std::vector<JudgedCount> judge(uint32_t nodes, const ScaleOutCounts& counts) {
         }
         return std::nullopt;
     };
-    return {{"group: bodies that the busiest node applies", counts.group_bodies,
-             by_size({0.65, 0.27, 0.10})},
-            {"group: link messages of the busiest node", counts.group_link_messages,
-             by_size({3.2, 1.6, 0.8})},
-            // The margin is for the rounding of the sum.
-            {"connector with 16 partitions: Enqueue commands", counts.sink_commands, 1.0001},
-            {"lone wildcard SUBSCRIBE: link messages", counts.lone_link_messages, std::nullopt},
-            {"  of these, for its route", counts.route_link_messages, std::nullopt},
-            {"  for its retained message", counts.lone_link_messages - counts.route_link_messages,
-             by_size({45, 100, 260})},
-            {"the same for all devices at once", counts.burst_link_messages, by_size({15, 25, 35})},
-            {"groups without a quorum after the loss of a zone",
-             static_cast<double>(counts.groups_lost), 0.0}};
+    return {
+        {"group: bodies that the busiest node applies", counts.group_bodies,
+         by_size({0.65, 0.27, 0.10})},
+        {"group: link messages of the busiest node", counts.group_link_messages,
+         by_size({3.2, 1.6, 0.8})},
+        // The margin is for the rounding of the sum.
+        {"connector with 16 partitions: Enqueue commands", counts.sink_commands, 1.0001},
+        {"lone wildcard SUBSCRIBE: link messages", counts.lone_link_messages, std::nullopt},
+        {"  of these, for its route", counts.route_link_messages, std::nullopt},
+        {"  for its retained message", counts.lone_link_messages - counts.route_link_messages,
+         by_size({45, 100, 260})},
+        {"the same for all devices at once", counts.burst_link_messages, by_size({15, 25, 35})}};
 }
 
 }  // namespace quorate::sim::whole

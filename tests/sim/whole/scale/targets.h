@@ -28,8 +28,11 @@ struct ScaleOutCounts {
     double route_link_messages = 0;  // alone, without retained messages
     double lone_link_messages = 0;   // alone, with one retained match
     double burst_link_messages = 0;  // the same for all devices at once
-    // The most Raft groups that the loss of one of three zones leaves without a quorum.
-    uint32_t groups_lost = 0;
+    std::string failure;
+};
+
+struct ZoneLoss {
+    uint32_t groups = 0;  // the most that one of three zones leaves without a quorum
     std::string failure;
 };
 
@@ -42,6 +45,7 @@ struct JudgedCount {
 };
 
 [[nodiscard]] ScaleOutCounts count_scale_out(const ScaleOutSize& size);
+[[nodiscard]] ZoneLoss count_zone_loss(uint32_t nodes, uint32_t shards);
 // Most targets are for 9, 30 and 100 nodes only.
 [[nodiscard]] std::vector<JudgedCount> judge(uint32_t nodes, const ScaleOutCounts& counts);
 
