@@ -94,7 +94,7 @@ Violation clean_member_of_qos0(bool leaves) {
     SpreadCluster cluster;
     SpreadMember& clean =
         cluster.join({.shard = cluster.a, .durable = false, .qos = mqtt::QoS::AtMostOnce});
-    cluster.join({cluster.b});
+    cluster.join({cluster.a});
     cluster.spread();
     cluster.hold(cluster.home, cluster.a);
     clean.qos = mqtt::QoS::AtLeastOnce;
@@ -147,14 +147,14 @@ Violation session_ends_with_a_backlog() {
     cluster.all_away();
     cluster.trickle(4);
     cluster.publish(600);
-    const uint64_t at_home = cluster.queue(cluster.home).messages;
+    constexpr uint64_t kAtHome = 4;  // at most, before the owner knew the parts' load
     cluster.end_session(cluster.in_a);
     cluster.run(3s);
-    if (cluster.queue(cluster.home).messages > at_home) return "the home is flooded";
+    if (cluster.queue(cluster.home).messages > kAtHome) return "the home is flooded";
     cluster.connect(cluster.in_b);
     uint64_t most = 0;
     cluster.run(4s, [&] { most = std::max(most, cluster.queue(cluster.home).messages); });
-    if (most > at_home + PartBalancer::kRequestMax) return "the home asks for too much";
+    if (most > kAtHome + PartBalancer::kRequestMax) return "the home asks for too much";
     return cluster.delivered();
 }
 
