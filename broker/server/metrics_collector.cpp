@@ -22,6 +22,13 @@ void report_expiry(MetricsShard& shard, const std::vector<CertificateFacts>& sho
     shard.set<Metric::CertificateExpiry>(static_cast<uint64_t>(end.count()));
 }
 
+void set_shared_group_metrics(const cluster::ShardCounts& counts, MetricsShard& shard) {
+    shard.set<Metric::SharedGroups>(counts.groups);
+    shard.set<Metric::SharedGroupsSpread>(counts.spread_groups);
+    shard.set<Metric::SharedGroupParts>(counts.group_parts);
+    shard.set<Metric::SharedQueued>(counts.group_messages);
+}
+
 }  // namespace
 
 void MetricsCollector::open(cluster::Cluster& cluster, const CredentialStore& credentials) {
@@ -86,10 +93,7 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     shard.set<Metric::Sessions>(SessionStateLabel::Connected, counts.shards.attached);
     shard.set<Metric::Sessions>(SessionStateLabel::Offline, offline);
     shard.set<Metric::Subscriptions>(counts.shards.subscriptions);  // the loops add theirs
-    shard.set<Metric::SharedGroups>(counts.shards.groups);
-    shard.set<Metric::SharedGroupsSpread>(counts.shards.spread_groups);
-    shard.set<Metric::SharedGroupParts>(counts.shards.group_parts);
-    shard.set<Metric::SharedQueued>(counts.shards.group_messages);
+    set_shared_group_metrics(counts.shards, shard);
     shard.set<Metric::WillsPending>(counts.shards.wills_pending);
     shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
     shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);
