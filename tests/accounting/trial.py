@@ -9,7 +9,7 @@ from deployment import Site
 from events import EVENTS
 from history import History
 from lib.nodes import CTL
-from lib.shared_group import listed_queue, queued_in_parts
+from lib.shared_group import group_status, queued_in_parts
 from lib.wait import DEADLINE, wait_until, wait_until_still
 from plan import Dice
 from publishers import Publisher
@@ -19,6 +19,7 @@ PHASE_DEADLINE = 300  # ends a phase in which messages flow for ever
 LULL_SECONDS = 0.4
 SPREAD_RATE = 1000  # messages a second, twice shared.spread_rate
 SPREAD_DEADLINE = 60
+SPREAD_FILTER = "$share/spread/spread/#"
 
 
 class Trial:
@@ -79,11 +80,8 @@ class Trial:
             each.goal += each.spec.burst
         self.await_publishers(Publisher.idle)
         if spreading:
-            self.in_parts = sum(queued_in_parts(self.queue_of(spreading.spec.flow)))
+            self.in_parts = sum(queued_in_parts(CTL, self.site[0], SPREAD_FILTER))
         bystanders.visit(self.site, "before", self.plan.bystanders)
-
-    def queue_of(self, flow):
-        return listed_queue(CTL, self.site[0], f"$share/{flow}/{flow}/#")
 
     def spread_group(self, publisher):
         self.note("spread")
@@ -91,7 +89,7 @@ class Trial:
 
         def spread():
             publisher.goal = int(SPREAD_RATE * (time.monotonic() - began))
-            return self.queue_of(publisher.spec.flow)["parts"]
+            return group_status(CTL, self.site[0], SPREAD_FILTER)["parts"]
         wait_until(spread, "the group is spread", SPREAD_DEADLINE)
 
     def disturb(self):

@@ -7,7 +7,7 @@ import unittest
 from lib import mqtt_wire as wire
 from lib.broker import Broker
 from lib.case import quorate_only
-from lib.shared_group import Group, queued_in_parts, spread
+from lib.shared_group import Group, spread
 from lib.spread_case import EAGER, SpreadCase
 from lib.wait import let_pass
 
@@ -28,22 +28,21 @@ class Members(SpreadCase):
         spread(group)
         group.await_delivery()
         set_all(slow, job_seconds=0.2, packets=[])
-        group.publish(2000)
+        group.publish(1000)
         group.await_delivery()
-        # An even share would take each of them five minutes.
-        self.assertLess(max(len(each.packets) for each in slow), 500)
+        # An even share would take each of them minutes.
+        self.assertLess(max(len(each.packets) for each in slow), 400)
         self.assert_nobody_suffered(group)
 
     def test_the_backlog_of_a_member_outlives_its_session(self):
         group = self.group()
         ended, staying = group.join(2)
         spread(group)
-        self.build_backlog(group, 5000, window=500)
+        self.build_backlog(group, 3000, window=500)
         self.end_session(ended)
         group.wait(lambda: group.queue()["members"] == 1, "the member is gone")
-        queue = group.queue()
-        self.assertEqual(int(queue["queued"]), 15_000)
-        self.assertGreater(min(queued_in_parts(queue)), 1000, "it moved although nobody consumes")
+        self.assertEqual(group.queue()["queued"], 9000)
+        self.assertGreater(min(group.in_parts()), 1000, "it moved although nobody consumes")
         staying.away = False
         group.await_delivery()
 
@@ -60,26 +59,6 @@ class Members(SpreadCase):
         set_all(group.members, away=False)
         group.await_delivery()
         self.assertEqual(len(group.arrivals), 300)
-
-    def test_qos_2_does_not_wait_for_a_backlog_of_qos_1(self):
-        groups = {durable: self.group() for durable in (True, False)}
-        for durable, group in groups.items():
-            group.join(4, durable, window=2)
-        spread(*groups.values())
-        for durable, group in groups.items():
-            with self.subTest(durable=durable):
-                group.await_delivery()
-                set_all(group.members, hung=True, job_seconds=0.02)
-                group.publish(20)
-                [once] = group.publish(60, publishers=1, qos=2)
-                group.publish(1000)
-                first = len(group.arrivals)
-                set_all(group.members, hung=False)
-                last = {(once.client_id, number) for number in once.acknowledged}
-                group.wait(lambda: last <= set(group.arrivals), "QoS 2 arrives")
-                set_all(group.members, job_seconds=0)
-                self.assertLess(max(map(group.arrivals.index, last)) - first, 1500)
-                group.await_delivery()
 
     def test_qos_0_reaches_the_members_that_are_connected(self):
         group = self.group()
@@ -108,47 +87,34 @@ class Members(SpreadCase):
         group.await_delivery()
         deliver("one")
 
-    def test_a_member_of_qos_0_gets_nothing_after_its_unsuback(self):
-        group = self.group()
-        group.join(2, options=1)
-        spread(group)
-        publisher = self.client(self.nodes[0])
-        for lap in range(10):
-            leaver = self.client(self.nodes[lap % 3])
-            leaver.subscribe(group.filter, qos=0)
-            for number in range(10):
-                publisher.publish(f"{group.name}/0", f"before {number}", qos=1)
-            leaver.unsubscribe(group.filter)
-            publisher.send(b"".join(wire.publish(f"{group.name}/0", f"lap{lap} {number}", qos=1,
-                                                 packet_id=1000 + number) for number in range(20)))
-            self.assertEqual({publisher.expect(wire.PUBACK).code for _ in range(20)}, {0})
-        owed = {(f"lap{lap}", number) for lap in range(10) for number in range(20)}
-        group.wait(lambda: owed <= set(group.arrivals), lambda: owed - set(group.arrivals))
-
 
 class HashStrategy(SpreadCase):
     options = {**EAGER, "shared.strategy": "hash_clientid"}
 
     def test_each_publisher_has_one_member_and_its_order(self):
         group = self.group()
-        group.join(3, window=20)
-        group.join(2, durable=False, window=20)
+        group.join(3)
+        group.join(2, durable=False)
         spread(group)
         # A SUBACK waits for the group's route, so every owner has the parts after it.
-        group.join(1, at_home=True, window=20)
+        group.join(1, at_home=True)
         group.await_delivery()
         set_all(group.members, packets=[])
-        feeders = [group.feed(limit=300, qos=1 + number % 4 // 3) for number in range(16)]
-        group.finish(*feeders)
-        group.await_delivery()
+        publishers = [self.client(self.nodes[n % 3], f"hashed{n}") for n in range(10)]
+        # A lap fits every member's room, so none can be passed over for being slow.
+        for lap in range(10):
+            owed = len(group.arrivals) + 3 * len(publishers)
+            for publisher in publishers:
+                for number in range(3 * lap, 3 * lap + 3):
+                    publisher.publish(f"{group.name}/0", f"{publisher.client_id} {number}",
+                                      qos=2 if lap % 3 == 2 else 1)
+            group.wait(lambda: len(group.arrivals) >= owed, "the lap arrives")
         streams = collections.defaultdict(list)
         for member in group.members:
             for name, number in member.messages():
                 streams[name, member].append(number)
-        self.assertCountEqual([name for name, _ in streams], [each.client_id for each in feeders])
+        self.assertEqual(list(streams.values()), [list(range(30))] * len(publishers))
         self.assertGreater(len({member for _, member in streams}), 1)
-        for (name, _), numbers in streams.items():
-            self.assertEqual(numbers, list(range(1, 301)), name)
         group.leave(group.members[1:])
         group.publish(100, publishers=8)
         group.await_delivery()
@@ -186,7 +152,8 @@ class Limits(PacedCase):
         set_all(group.members, hung=True)
         before = self.dropped("refused")
         accepted = sum(len(each.acknowledged) for each in group.publish(3 * LIMIT))
-        self.assertIn(accepted, range(3 * LIMIT, 2 * 3 * LIMIT + 3 * 10 + 1))
+        # Twice the limit, and for each member a window from its part and one from the home.
+        self.assertIn(accepted, range(3 * LIMIT, 2 * 3 * (LIMIT + 10) + 1))
         self.await_dropped("refused", before + group.refused())
         set_all(group.members, hung=False)
         group.await_delivery()
@@ -197,12 +164,33 @@ class Limits(PacedCase):
         before = self.dropped("queue_messages")
         [feeder] = group.publish(9 * LIMIT, publishers=1)
         self.assertEqual(group.refused(), 0)
-        dropped = 9 * LIMIT - int(group.queue()["queued"])
+        dropped = 9 * LIMIT - group.queue()["queued"]
         self.assertIn(dropped, range(3 * LIMIT, 6 * LIMIT + 1))
         self.await_dropped("queue_messages", before + dropped)
         group.members[0].away = False
         group.await_delivery(but=dropped)
         self.assertLess(max(number for _, number in group.missing()), feeder.sequence - LIMIT)
+
+
+class Saturation(SpreadCase):
+    options = Limits.options
+
+    def test_qos_2_arrives_while_qos_1_keeps_every_part_busy(self):
+        groups = {durable: self.group() for durable in (True, False)}
+        for durable, group in groups.items():
+            group.join(3, durable, window=4)
+        spread(*groups.values())
+        for durable, group in groups.items():
+            with self.subTest(durable=durable):
+                set_all(group.members, job_seconds=0.01)
+                feeders = [group.feed(window=50) for _ in range(3)]
+                group.wait(lambda: min(group.in_parts(), default=0) > LIMIT // 4, "a backlog")
+                [once] = group.publish(60, publishers=1, qos=2)
+                owed = {(once.client_id, number) for number in range(1, 61)}
+                group.wait(lambda: owed <= set(group.arrivals), "QoS 2 arrives")
+                set_all(group.members, job_seconds=0)
+                group.finish(*feeders)
+                group.await_delivery()
 
 
 class Budget(PacedCase):

@@ -10,7 +10,7 @@ import unittest
 from lib.broker import Broker
 from lib.nodes import Nodes
 from lib.recovery import offline_ctl
-from lib.shared_group import queued_in_parts, spread
+from lib.shared_group import spread
 from lib.spread_case import EAGER, SpreadCase
 from lib.volume import MIB, NoVolume, Volume
 
@@ -25,7 +25,7 @@ class FailureCase(SpreadCase):
 
     def group_with_backlog(self):
         group = self.group()
-        group.join(4, window=20)
+        group.join(4, window=200)
         spread(group)
         self.build_backlog(group, 500)
         group.publish(50, qos=2)
@@ -50,7 +50,7 @@ class Outages(FailureCase):
             member.job_seconds = 0.05
         for group in groups:
             group.publish(500)
-            self.assertGreater(sum(queued_in_parts(group.queue())), 0)
+            self.assertGreater(sum(group.in_parts()), 0)
         feeders = {group: [group.feed(qos=qos, window=10, pace=0.005) for qos in (1, 2)]
                    for group in groups}
 

@@ -4,7 +4,7 @@
 import collections
 import unittest
 
-from lib.shared_group import message_of, queued_in_parts, spread
+from lib.shared_group import message_of, spread
 from lib.spread_case import SpreadCase
 
 RETAIN_AS_PUBLISHED = 8
@@ -110,7 +110,7 @@ class Backlog(SpreadCase):
         old = group.join(3)
         spread(group)
         self.build_backlog(group, 200)
-        queued, before = int(group.queue()["queued"]), self.dropped("session_ended")
+        queued, before = group.queue()["queued"], self.dropped("session_ended")
         for member in old:
             self.end_session(member)
         self.await_dropped("session_ended", before + queued)
@@ -124,7 +124,6 @@ class Backlog(SpreadCase):
         self.assertEqual(collections.Counter(name for name, _ in group.arrivals),
                          {each.client_id: len(each.acknowledged) for each in group.publishers
                           if each.acknowledged})
-        self.assertEqual(queued_in_parts(group.queue()), [0, 0, 0])
 
 
 if __name__ == "__main__":

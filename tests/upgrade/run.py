@@ -19,7 +19,7 @@ import upgrade_load as load  # noqa: E402
 from lib.feature_level import level_of_build, level_of_cluster  # noqa: E402
 from lib.fixture_state import ask  # noqa: E402
 from lib.nodes import Node, Nodes  # noqa: E402
-from lib.shared_group import Group, queued_in_parts  # noqa: E402
+from lib.shared_group import Group  # noqa: E402
 from lib.wait import NotInTime, let_pass, wait_until, wait_until_still  # noqa: E402
 from lib.workload import Publisher, Subscriber  # noqa: E402
 
@@ -110,10 +110,10 @@ class Upgrade:
         self.workers.await_parts()
         self.workers.finish(feeder)
         self.workers.publish(1000)
-        queue = self.workers.queue()
-        if not all(queued_in_parts(queue)):
-            raise AssertionError(f"some parts got no message: {queue}")
-        self.say(f"the group has spread, with a backlog of {queue['queued']}")
+        parts = self.workers.in_parts()
+        if not parts or 0 in parts:
+            raise AssertionError(f"some parts got no message: {parts}")
+        self.say(f"the group has spread, with a backlog of {self.workers.queue()['queued']}")
         for member in self.workers.members:
             member.away = False
         self.workers.await_delivery()

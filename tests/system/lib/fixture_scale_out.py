@@ -11,7 +11,7 @@ from lib.client import Client
 from lib.fixture_state import OPTIONS, PARTS, PartWriter, ask
 from lib.nodes import CTL
 from lib.shards import named_for
-from lib.shared_group import listed_queue, queued_in_parts
+from lib.shared_group import group_status, queued_in_parts
 from lib.wait import wait_until
 from lib.webhook import Webhook
 
@@ -51,20 +51,18 @@ def write(writer: PartWriter) -> None:
 
 def write_group(writer: PartWriter, publisher: Client) -> None:
     part, cluster = writer.part, len(writer.nodes) > 1
-
-    def queue() -> Any:
-        return listed_queue(writer.ctl, writer.nodes[0], share_filter(part))
+    group = writer.ctl, writer.nodes[0], share_filter(part)
 
     def spread() -> bool:
         publisher.publish(f"{part}/spread", "not kept for members that are away", 0)
-        return bool(queue()["parts"] == SHARDS - 1)
+        return bool(group_status(*group)["parts"] == SHARDS - 1)
     for name in members(part):
         writer.subscribe_and_leave(name, share_filter(part))
     if cluster:
         wait_until(spread, "the group is spread")
     publish_jobs(publisher, part, range(JOBS))
-    if cluster and not all(queued_in_parts(queue())):
-        raise RuntimeError(f"a part has no backlog: {queue()}")
+    if cluster and 0 in queued_in_parts(*group):
+        raise RuntimeError(f"a part has no backlog: {queued_in_parts(*group)}")
 
 
 def write_connector(writer: PartWriter, publisher: Client) -> None:
@@ -87,9 +85,10 @@ class ScaleOutChecks:
 
     def test_one_member_gets_the_backlog_of_all_parts_of_a_spread_group(self: Any) -> None:
         for part in PARTS:
-            queue = listed_queue(CTL, self.nodes[0], share_filter(part))
-            self.assertEqual((queue["members"], int(queue["queued"])), (SHARDS, JOBS))
-            self.assertEqual([queued > 0 for queued in queued_in_parts(queue)],
+            group = CTL, self.nodes[0], share_filter(part)
+            status = group_status(*group)
+            self.assertEqual((status["members"], status["queued"]), (SHARDS, JOBS))
+            self.assertEqual([queued > 0 for queued in queued_in_parts(*group)],
                              [True] * (SHARDS - 1) * self.spread)
             publish_jobs(self.connect(part, "dispatcher", durable=False), part,
                          range(JOBS, 2 * JOBS))

@@ -2,10 +2,11 @@
 
 import collections
 import itertools
+import json
+import subprocess
 
 from lib import mqtt_wire as wire
 from lib.client import Closed
-from lib.fixture_state import ask
 from lib.nodes import CTL
 from lib.shards import named_for, shard_of
 from lib.transport import Timeout
@@ -16,14 +17,30 @@ PATIENCE = 120.0  # for a whole backlog
 TICK = 0.02  # how soon an idle member notices an order
 
 
-def listed_queue(ctl, node, share_filter):
-    """What `quoratectl queue list --shared` says of a group; None if it does not exist."""
-    groups = ask(ctl, node, "queue", "list", "--shared", "--queued", "0")["groups"]
-    return next((each for each in groups if each["group"] == share_filter), None)
+def listed_groups(ctl, node, *arguments):
+    """Asks again while the answer is incomplete, which a slow node or a new leader causes."""
+    def attempt():
+        done = subprocess.run([ctl, "--server", f"127.0.0.1:{node.admin_port}", "-o", "json",
+                               *arguments], capture_output=True, text=True, timeout=60, check=False)
+        errors.append(done.stderr)
+        return done.returncode == 0 and json.loads(done.stdout)
+    errors = []
+    return wait_until(attempt, lambda: f"quoratectl {arguments}: {errors[-1]}", PATIENCE)["groups"]
 
 
-def queued_in_parts(queue):
-    return [int(part["queued"]) for part in queue["part_queues"]]
+def group_status(ctl, node, share_filter):
+    """`members`, `queued` and `parts` of a group; all 0 if it is not found."""
+    name = share_filter.removeprefix("$share/")
+    topic = name.partition("/")[2].replace("#", "0")
+    groups = listed_groups(ctl, node, "topic", "explain", topic)
+    return next((each for each in groups if each["name"] == name),
+                {"members": 0, "queued": 0, "parts": 0})
+
+
+def queued_in_parts(ctl, node, share_filter):
+    """The messages in each part; empty if the group has no backlog."""
+    return [part["queued"] for each in listed_groups(ctl, node, "queue", "list", "--shared")
+            if each["group"] == share_filter for part in each["part_queues"]]
 
 
 class Roaming:
@@ -169,13 +186,16 @@ class Group:
         return started
 
     def queue(self):
-        return listed_queue(self.ctl, self.nodes[0], self.filter)
+        return group_status(self.ctl, self.nodes[0], self.filter)
+
+    def in_parts(self):
+        return queued_in_parts(self.ctl, self.nodes[0], self.filter)
 
     def await_parts(self):
         """Until the group is spread, with a part for each durable member outside the home."""
         shards = {shard_of(each.client_id, self.shards) for each in self.members if each.durable}
         parts = max(1, len(shards - {self.home}))
-        self.wait(lambda: (self.queue() or {"parts": 0})["parts"] >= parts,
+        self.wait(lambda: self.queue()["parts"] >= parts,
                   lambda: f"{parts} parts: {self.queue()}")
 
     def missing(self):
@@ -193,7 +213,7 @@ class Group:
         owed = sum(len(each.acknowledged) for each in self.publishers) - but
         self.wait(lambda: len(self.arrivals) >= owed and len(self.missing()) <= but, told)
         if not but:
-            self.wait(lambda: int(self.queue()["queued"]) == 0, told)
+            self.wait(lambda: self.queue()["queued"] == 0, told)
         once = {each.client_id for each in self.publishers if each.qos == 2}
         counts = collections.Counter(each for each in list(self.arrivals) if each[0] in once)
         if twice := [message for message, count in counts.items() if count > 1]:

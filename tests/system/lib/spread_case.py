@@ -1,7 +1,7 @@
 """Base class of the tests of spread shared groups."""
 
 from lib.cluster_case import ClusterCase
-from lib.shared_group import Group, queued_in_parts
+from lib.shared_group import Group
 from lib.wait import wait_until
 
 # A group spreads after two seconds of any traffic.
@@ -36,9 +36,9 @@ class SpreadCase(ClusterCase):
         group.leave(group.members)
         group.publish(count, **options)
         self.assertEqual(group.refused(), 0)
-        queue = group.queue()
-        self.assertGreater(min(queued_in_parts(queue)), 0, queue)
-        self.assertGreater(sum(queued_in_parts(queue)), count, queue)
+        parts = group.in_parts()
+        self.assertGreater(sum(parts), count, parts)
+        self.assertNotIn(0, parts)
 
     def end_session(self, member):
         member.stop()
