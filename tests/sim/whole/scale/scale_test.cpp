@@ -32,7 +32,8 @@ TEST_CASE("nine nodes share the work of a group, a connector and wildcard subscr
     CHECK(std::abs(counts.sink_commands - 1) < 0.001);
     // Asking each shard would take a request and a response, and more for its round.
     CHECK(counts.lone_link_messages - counts.route_link_messages < 2 * 64);
-    CHECK(counts.burst_link_messages <= 15);
+    // So few devices share less than the 5,000 for which there is a target.
+    CHECK(counts.burst_link_messages < counts.lone_link_messages / 2);
 }
 
 TEST_CASE("no group of seven nodes needs one of their three zones for its quorum") {
