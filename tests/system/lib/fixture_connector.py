@@ -56,7 +56,8 @@ def write(ctl: str, node: Broker, part: str) -> None:
         webhook.stop()
     with login(node, part, "sensor", durable=False) as sensor:
         for topic, payload, qos in queued(part):
-            sensor.publish(topic, payload, qos)
+            if (answer := sensor.publish(topic, payload, qos)) and answer.code:
+                raise AssertionError(f"{topic} was refused: {answer}")
         await_paused(ctl, node, part, MESSAGES)
 
 

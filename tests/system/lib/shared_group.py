@@ -14,7 +14,7 @@ from lib.wait import let_pass, wait_until
 from lib.workload import EXPIRY, Publisher, Subscriber
 
 PATIENCE = 120.0  # for a whole backlog
-TICK = 0.02  # how soon an idle member notices an order
+TICK = 0.05  # how soon an idle member notices an order
 
 
 def listed_groups(ctl, node, *arguments):
