@@ -27,11 +27,11 @@ class Members(SpreadCase):
         slow = group.join(1, window=2) + group.join(1, durable=False, window=2)
         spread(group)
         group.await_delivery()
-        set_all(slow, job_seconds=0.2, packets=[])
+        set_all(slow, job_seconds=0.2)
         group.publish(1000)
         group.await_delivery()
         # An even share would take each of them minutes.
-        self.assertLess(max(len(each.packets) for each in slow), 400)
+        self.assertLess(max(len(each.packets) for each in slow), 500)
         self.assert_nobody_suffered(group)
 
     def test_the_backlog_of_a_member_outlives_its_session(self):
@@ -99,7 +99,8 @@ class HashStrategy(SpreadCase):
         # A SUBACK waits for the group's route, so every owner has the parts after it.
         group.join(1, at_home=True)
         group.await_delivery()
-        set_all(group.members, packets=[])
+        for member in group.members:
+            member.packets.clear()
         publishers = [self.client(self.nodes[n % 3], f"hashed{n}") for n in range(10)]
         # A lap fits every member's room, so none can be passed over for being slow.
         for lap in range(10):

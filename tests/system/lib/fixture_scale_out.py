@@ -93,9 +93,13 @@ class ScaleOutChecks:
             publish_jobs(self.connect(part, "dispatcher", durable=False), part,
                          range(JOBS, 2 * JOBS))
             packets: list[Any] = []
-            self.drain([self.resume(part, members(part)[0])], [packets], 2 * JOBS)
-            self.assertCountEqual([each.payload.decode() for each in packets],
-                                  [f"job {number}" for number in range(2 * JOBS)])
+            member = self.resume(part, members(part)[0])
+            owed = {f"job {number}".encode() for number in range(2 * JOBS)}
+            while missing := owed.difference(each.payload for each in packets):
+                self.drain([member], [packets], len(packets) + len(missing))
+            self.assertEqual({each.payload for each in packets}, owed)
+            # QoS 1 may come again when a leader moves.
+            self.assertEqual(sum(each.qos == 2 for each in packets), 2 * JOBS // 10)
 
     def test_the_stored_routes_of_partitions_select_each_topic_once(self: Any) -> None:
         node = self.nodes[0]
