@@ -11,6 +11,10 @@
 namespace quorate::broker {
 namespace {
 
+std::size_t publish_bytes(const mqtt::MessageView& message) {
+    return message.topic.size() + message.forward.size() + message.payload.size();
+}
+
 // Output that is left when a client is given more.
 constexpr uint64_t kLowWater = 64U << 10;
 
@@ -139,8 +143,7 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
                          client.order.in_turn > 0;
     if (follows && !order_.may_publish(client, publish.message, *publishes_)) [[unlikely]]
         return {PublishVerdict::Kind::Busy, {}};
-    const std::size_t bytes = publish.message.topic.size() + publish.message.forward.size() +
-                              publish.message.payload.size();
+    const std::size_t bytes = publish_bytes(publish.message);
     if (!admission_.take(client, bytes)) return {PublishVerdict::Kind::Busy, {}};
     if (!access_.may_publish(client, publish.message)) [[unlikely]]
         return access_.deny(client, publish);

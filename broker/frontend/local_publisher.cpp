@@ -48,8 +48,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
     if (answered && plan.remote.loops != 0 && !loop_.port->loops_ready(plan.remote.loops)) {
         return {PublishVerdict::Kind::Busy, {}};
     }
-    cluster::Ticket ticket = 0;
-    if (answered && to_others) ticket = open(&from, publish);
+    const cluster::Ticket ticket = answered && to_others ? open(&from, publish) : 0;
     uint32_t awaited = 0;
     // What can be refused comes first: a refused publish has gone nowhere.
     if (to_owner) {

@@ -669,6 +669,14 @@ EndSession read_end_session(RecordReader& in) {
     return body;
 }
 
+CommandBody read_part_body(RecordReader& in, Kind kind) {
+    if (kind == Kind::SpreadGroup) return SpreadGroup{in.text()};
+    if (kind == Kind::SetPart) return read_set_part(in);
+    if (kind == Kind::ReturnBacklog) return ReturnBacklog{in.text(), in.u32()};
+    in.fail();
+    return Void{};
+}
+
 CommandBody read_body(RecordReader& in, Kind kind) {
     switch (kind) {
         case Kind::Attach:
@@ -732,15 +740,9 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return SetClock{MessageClock::read(in)};
         case Kind::SetWill:
             return SetWill{in.id<SessionId>(), in.id<Epoch>(), in.text()};
-        case Kind::SpreadGroup:
-            return SpreadGroup{in.text()};
-        case Kind::SetPart:
-            return read_set_part(in);
-        case Kind::ReturnBacklog:
-            return ReturnBacklog{in.text(), in.u32()};
+        default:
+            return read_part_body(in, kind);
     }
-    in.fail();
-    return Void{};
 }
 
 // The alternatives of CommandBody stand in the order of Kind.
