@@ -386,7 +386,8 @@ int EventLoop::poll_descriptor() const {
 
 std::chrono::nanoseconds EventLoop::run_for_host() {
     const std::chrono::nanoseconds begun = impl_->clock.now();
-    impl_->polled_by.store(impl_->host_loop, std::memory_order_relaxed);
+    if (impl_->host_loop != nullptr)
+        impl_->polled_by.store(impl_->host_loop, std::memory_order_relaxed);
     // A watch that is new takes effect with the next poll: uv_backend_timeout() is zero until then.
     bool waits = false;
     for (int round = 0; round < kGuestRounds && !waits && !stopping(); ++round) {
