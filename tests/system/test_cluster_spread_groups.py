@@ -99,7 +99,9 @@ class Backlog(SpreadCase):
         group.wait(lambda: all(each.jobs for each in stuck), "each holds a message")
         group.leave(stuck[:1])
         group.finish(*feeders)
-        group.await_delivery(but=5 * len(stuck))
+        group.await_delivery(but=5 + 5 + 10)  # the clean one may have a window from the home too
+        for member in stuck[:2]:
+            self.assertLessEqual(group.held_by(member), 5)
         for member in stuck:
             member.hung = member.away = False
         group.await_delivery()

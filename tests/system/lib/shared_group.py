@@ -17,7 +17,7 @@ PATIENCE = 120.0  # for a whole backlog
 TICK = 0.05  # how soon an idle member notices an order
 
 
-def listed_groups(ctl, node, *arguments):
+def ask(ctl, node, *arguments):
     """Asks again while the answer is incomplete, which a slow node or a new leader causes."""
     def attempt():
         done = subprocess.run([ctl, "--server", f"127.0.0.1:{node.admin_port}", "-o", "json",
@@ -25,7 +25,11 @@ def listed_groups(ctl, node, *arguments):
         errors.append(done.stderr)
         return done.returncode == 0 and json.loads(done.stdout)
     errors = []
-    return wait_until(attempt, lambda: f"quoratectl {arguments}: {errors[-1]}", PATIENCE)["groups"]
+    return wait_until(attempt, lambda: f"quoratectl {arguments}: {errors[-1]}", PATIENCE)
+
+
+def listed_groups(ctl, node, *arguments):
+    return ask(ctl, node, *arguments)["groups"]
 
 
 def group_status(ctl, node, share_filter):
@@ -187,6 +191,9 @@ class Group:
 
     def queue(self):
         return group_status(self.ctl, self.nodes[0], self.filter)
+
+    def held_by(self, member):
+        return ask(self.ctl, self.nodes[0], "client", "show", member.client_id)["client"]["queued"]
 
     def in_parts(self):
         return queued_in_parts(self.ctl, self.nodes[0], self.filter)
