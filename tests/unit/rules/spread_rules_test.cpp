@@ -44,7 +44,7 @@ TEST_CASE("A busy group spreads, and its messages then pass neither its home nor
     const std::size_t others_before = other.received.size();
     cluster.publish(10);
     CHECK(cluster.state(cluster.a).outbox().size() == 0);
-    CHECK(cluster.delivered() == "");
+    CHECK(cluster.delivered().empty());
     CHECK(one.received.size() == before + 5);
     CHECK(other.received.size() == others_before + 5);
 }
@@ -272,7 +272,7 @@ TEST_CASE("The home learns of a member's room when the part's backlog expires", 
     cluster.run(3s);
     REQUIRE(cluster.queue(cluster.a).messages == 1);
     cluster.connect(member);
-    CHECK(cluster.delivered() == "");
+    CHECK(cluster.delivered().empty());
 }
 
 Violation home_and_part_fill_one_window() {
@@ -302,7 +302,7 @@ TEST_CASE("A pick that is proposed while its group spreads keeps the retain flag
     cluster.release(cluster.home, cluster.home);
     cluster.stall_disk(cluster.home, false);
     cluster.publish(5, {.retain = true});
-    CHECK(cluster.delivered() == "");
+    CHECK(cluster.delivered().empty());
     CHECK(member.retained == 25);
 }
 
@@ -329,7 +329,7 @@ TEST_CASE("With a hash strategy a publisher's QoS 1 and QoS 2 meet the same memb
         cluster.publish(2);
         cluster.publish(1, kQos2);
     });
-    CHECK(cluster.delivered() == "");
+    CHECK(cluster.delivered().empty());
     CHECK(std::ranges::any_of(all, [](const auto* each) { return each->received.size() == 60; }));
 }
 

@@ -38,7 +38,7 @@ class RetainedFleet : public Fleet {
     }
     void await_values(const Guest& guest, std::size_t count) {
         pass_until("the retained messages", [&] { return values(guest) == count; });
-        REQUIRE(stage().violation() == "");
+        REQUIRE(stage().violation().empty());
     }
     [[nodiscard]] static std::size_t values(const Guest& guest) {
         std::set<std::string> payloads;
@@ -119,7 +119,7 @@ TEST_CASE("wildcard subscribers get every retained message while a leader fails"
                    return RetainedFleet::values(*guest);
                }) >= 8;
     });
-    CHECK(fleet.stage().violation() == "");
+    CHECK(fleet.stage().violation().empty());
 }
 
 }  // namespace
