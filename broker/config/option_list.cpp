@@ -128,7 +128,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(cluster.linger, 0, 20, Restart,
            "Longest time that a busy node waits to batch client packets, and again to batch log "
            "entries. It saves CPU time and syncs, and does not apply at low rates. QoS 0 waits a "
-           "fifth of it. A standalone node waits half of it, and only while it commits the QoS 1 "
+           "third of it. A standalone node waits half of it, and only while it commits the QoS 1 "
            "messages of many clients that each send rarely. 0: never wait."),
     OPTION(cluster.tls.cert, 0, 0, Restart,
            "Certificate file (PEM) for links between nodes. It must name the node in a URI, "

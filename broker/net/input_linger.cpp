@@ -12,7 +12,7 @@ constexpr int kPeriodsPerInterval = 3;
 constexpr int kPeriodsForCadence = 7;
 // Divisors of the longest period.
 constexpr int kStandaloneDivisor = 2;
-constexpr int kQos0Divisor = 5;
+constexpr int kQos0Divisor = 3;
 // Traffic counts as QoS 0 if that is so many times the rest.
 constexpr int kQos0Majority = 4;
 // Divisors of the period: how long after the loops have read the workers propose. In a cluster the

@@ -110,11 +110,11 @@ TEST_CASE("workers get a cadence only while every client sends rarely") {
     CHECK_FALSE(cadence.next(fleet.now));
 }
 
-TEST_CASE("QoS 0 waits a fifth of the period, unless many publishes beside it are answered") {
+TEST_CASE("QoS 0 waits a third of the period, unless many publishes beside it are answered") {
     const InputLinger::Time longest = LingerFleet::kPeriod;
     LingerFleet fleet{InputLinger({.period_max = longest})};
     fleet.per_packet = kLingerQos0;
-    CHECK(linger_period_after(fleet, 5000, 5000) == longest / 5);
+    CHECK(linger_period_after(fleet, 5000, 5000) == longest / 3);
     CHECK(linger_period_after(fleet, 2, 5000) == InputLinger::Time());
     for (const auto& answered : {kLingerQos1, kLingerQos2, InputLinger::Publishes{100, 1, 0}}) {
         fleet.per_packet = answered;
