@@ -33,6 +33,11 @@ PORTS = (20000 + number % 12000 for number in itertools.count(os.getpid() % 100 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
+def absolute_path(text: str) -> str:
+    """The type of an option that names a program."""
+    return os.path.abspath(text)
+
+
 def is_free(port: int) -> bool:
     with socket.socket() as probe:
         try:

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from async_client import Client, Message
 from cluster_tables import cell, number, print_table, print_verdicts
 from cluster_targets import Verdict
-from clusters import BIN, Cluster, Mosquitto, Quorate, running, total
+from clusters import BIN, Cluster, Mosquitto, Quorate, absolute_path, running, total
 from process_counters import Sample
 
 Figures = dict[str, float]
@@ -251,8 +251,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("--quorate", type=os.path.abspath, default=os.path.join(BIN, "quorate"), metavar="BINARY")
-    add("--baseline", type=os.path.abspath, metavar="BINARY", help="another build to compare with")
+    add("--quorate", type=absolute_path, default=os.path.join(BIN, "quorate"), metavar="BINARY")
+    add("--baseline", type=absolute_path, metavar="BINARY", help="another build to compare with")
     add("--no-mosquitto", action="store_true", help="leave mosquitto out")
     add("--only", type=load_names, default=LOADS, metavar="LOAD,...", help=", ".join(LOADS))
     add("--runs", type=positive, default=3)

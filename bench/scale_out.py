@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from cluster_loads import Figures, Meter
-from clusters import BIN, running
+from clusters import BIN, absolute_path, running
 from scale_out_loads import LOADS, LimitedCluster, QuotaMeter
 
 Results = dict[tuple[str, str, int], list[Figures]]  # by load, build and nodes
@@ -145,12 +145,12 @@ def parse_options() -> argparse.Namespace:
     add("--scale", type=float, default=1, help="multiplies the number of publishers")
     add("--by-thread", action="store_true", help="also print the CPU time of each kind of thread")
     add("--json", type=Path, metavar="FILE", help="store the figures of every run")
-    add("--baseline", type=os.path.abspath, metavar="BINARY", help="a build to compare with")
+    add("--baseline", type=absolute_path, metavar="BINARY", help="a build to compare with")
     for flag in ("--set", "--set-baseline"):
         add(flag, type=setting, action="append", default=[], metavar="KEY=VALUE")
     for flag, program in (("--quorate", "quorate"), ("--bench", "quorate-bench"),
                           ("--ctl", "quoratectl")):
-        add(flag, type=os.path.abspath, default=os.path.join(BIN, program), metavar="BINARY")
+        add(flag, type=absolute_path, default=os.path.join(BIN, program), metavar="BINARY")
     options = parser.parse_args()
     if min(*options.nodes, options.runs, options.seconds, options.scale) <= 0:
         parser.error("--nodes, --runs, --seconds and --scale are above 0")

@@ -140,10 +140,11 @@ class QuotaMeter:
         rate = report["delivered_per_s"]
         if not rate:
             raise RuntimeError("no message was delivered")
-        published = max(1.0, growth(*scrapes, "quorate_publish_received_total"))
+        before, after = scrapes
+        published = max(1.0, growth(before, after, "quorate_publish_received_total"))
         return {**report_figures(report), **kernel_figures(readings[0].all, readings[1].all, rate),
                 **readings[1].node_figures(readings[0], self.cores),
-                **{name: growth(*scrapes, metric) / published for name, metric in COUNTERS.items()},
+                **{name: growth(before, after, metric) / published for name, metric in COUNTERS.items()},
                 "probe_us": probes[0].stop()}
 
     @contextlib.contextmanager

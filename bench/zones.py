@@ -19,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from cluster_loads import TABLE, Figures, Meter, growth
-from clusters import BIN, ROOT, Quorate, free_ports, running
+from clusters import BIN, ROOT, Quorate, absolute_path, free_ports, running
 from scale_out import findings, median, print_table
 
 RELAY = os.path.join(ROOT, "tests", "chaos", "lab", "faultlink.py")
@@ -114,9 +114,9 @@ def parse_options() -> argparse.Namespace:
     add("--warmup", type=float, default=3, help="seconds before that (default 3)")
     add("--scale", type=float, default=1, help="multiplies clients and rates")
     add("--json", type=Path, metavar="FILE", help="store the figures of every run")
-    add("--baseline", type=os.path.abspath, metavar="BINARY", help="a build to compare with")
+    add("--baseline", type=absolute_path, metavar="BINARY", help="a build to compare with")
     for flag, program in (("--quorate", "quorate"), ("--bench", "quorate-bench")):
-        add(flag, type=os.path.abspath, default=os.path.join(BIN, program), metavar="BINARY")
+        add(flag, type=absolute_path, default=os.path.join(BIN, program), metavar="BINARY")
     options = parser.parse_args()
     if unknown := set(options.only) - set(LOADS):
         parser.error(f"unknown load {', '.join(sorted(unknown))}; choose from {', '.join(LOADS)}")
