@@ -144,7 +144,8 @@ class QuotaMeter:
         published = max(1.0, growth(before, after, "quorate_publish_received_total"))
         return {**report_figures(report), **kernel_figures(readings[0].all, readings[1].all, rate),
                 **readings[1].node_figures(readings[0], self.cores),
-                **{name: growth(before, after, metric) / published for name, metric in COUNTERS.items()},
+                **{name: growth(before, after, metric) / published
+                   for name, metric in COUNTERS.items()},
                 "probe_us": probes[0].stop()}
 
     @contextlib.contextmanager
