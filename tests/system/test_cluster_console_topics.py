@@ -390,8 +390,11 @@ class Topics(ConsoleCase):
         self.browser.await_text("no full answer from", ".live-notices")
         self.browser.await_text("at least 1", ".live-value")
         self.browser.screenshot("topics-missing")
+        self.nodes[2].start()  # a trace does not ask a node that is known to be down
         self.visit("trace")
         self.browser.click("Start")
+        self.browser.await_text("Tracing", ".trace-state")
+        self.nodes[2].kill()
         self.browser.await_text("no full answer from", "main")
         self.nodes[2].start()
 
