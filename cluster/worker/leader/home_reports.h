@@ -57,7 +57,7 @@ class HomeReports {
     }
 
     // The home was told less than the member's room. A backlog can end without any pick, by expiry
-    // for one, so it is told again.
+    // for example, so the report is repeated.
     void repeat(SessionId session) { withheld_.insert(session); }
 
     [[nodiscard]] bool waits() const { return !withheld_.empty(); }

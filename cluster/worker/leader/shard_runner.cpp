@@ -667,7 +667,7 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
                                 room,
                                 term()};
         const ShardState::GroupQueue here = state_->group_queue(group);
-        // At once, since its picks have just arrived and are no longer counted as under way.
+        // At once, since its picks have just arrived and count only in the new room.
         if (here.role != GroupRole::Whole) shared_.presence(presence, *state_);
         if (here.role == GroupRole::Home) continue;
         if (here.role == GroupRole::Part) {

@@ -165,7 +165,7 @@ struct SalvagedPart {
                              RouteSerial(1)};
 };
 
-TEST_CASE("the parts of a spread group return their backlog, and are made anew", "[R-13]") {
+TEST_CASE("the parts of a spread group return their backlog, and are made again", "[R-13]") {
     SalvagedPart scene;
     OfflineShard& before = scene.shards[scene.home];
     before.apply(Route{scene.filter, scene.member.member, scene.member.qos, false, RouteSerial(1)});
