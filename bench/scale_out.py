@@ -19,6 +19,7 @@ from pathlib import Path
 
 from cluster_loads import Figures, Meter
 from clusters import BIN, absolute_path, running
+from compare_cluster import setting
 from scale_out_loads import LOADS, LimitedCluster, QuotaMeter
 
 Results = dict[tuple[str, str, int], list[Figures]]  # by load, build and nodes
@@ -121,13 +122,6 @@ def load_names(text: str) -> list[str]:
         raise argparse.ArgumentTypeError(
             f"unknown load {', '.join(sorted(unknown))}; choose from {', '.join(LOADS)}")
     return [name for name in LOADS if name in text.split(",")]
-
-
-def setting(text: str) -> tuple[str, str]:
-    key, equals, value = text.partition("=")
-    if not equals:
-        raise argparse.ArgumentTypeError(f"expected KEY=VALUE, not '{text}'")
-    return key, value
 
 
 def parse_options() -> argparse.Namespace:
