@@ -1,5 +1,7 @@
 #include "cluster/topics/state_key.h"
 
+#include <array>
+
 #include "proto/base/hex.h"
 
 namespace quorate::cluster {
@@ -11,6 +13,13 @@ void StateKey::byte(uint8_t value) {
     }
     if (long_.empty()) long_.assign(short_, size_);
     long_.push_back(static_cast<char>(value));
+}
+
+StateKey& StateKey::number(uint64_t value, unsigned bytes) {
+    std::array<char, sizeof(value)> digits{};
+    for (std::size_t i = 0; i < digits.size(); ++i)
+        digits[i] = static_cast<char>(value >> (8U * (digits.size() - 1 - i)));
+    return last_text({digits.data() + digits.size() - bytes, bytes});
 }
 
 StateKey& StateKey::last_text(std::string_view text) {

@@ -70,11 +70,7 @@ class StateKey {
     static constexpr std::size_t kShort = 96;
 
     void byte(uint8_t value);
-    StateKey& number(uint64_t value, unsigned bytes) {
-        while (bytes-- > 0)
-            byte(static_cast<uint8_t>(value >> (8U * bytes)));
-        return *this;
-    }
+    StateKey& number(uint64_t value, unsigned bytes);
 
     char short_[kShort];
     std::size_t size_ = 0;
