@@ -39,7 +39,7 @@ quick_requirements=(
     iproute2 nftables python3-yaml python3-scapy tshark llvm:clang-format-@
 )
 test_requirements=(
-    llvm:clang-@ llvm:libclang-rt-@-dev llvm:clang-tidy-@
+    llvm:clang-@ llvm:libclang-rt-@-dev 'clang-tidy-22|clang-tidy-19'
     python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
 # What a test is skipped without: a proxy, a large browser, a bare root.

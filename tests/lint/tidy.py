@@ -9,7 +9,8 @@ import tempfile
 import compile_commands
 import tidy_cache
 
-PROGRAMS = ("clang-tidy-16", "clang-tidy-19", "clang-tidy-18")
+# Version 22 skips system headers, and so takes less than half of the time.
+PROGRAMS = ("clang-tidy-22", "clang-tidy-19", "clang-tidy-18", "clang-tidy-16")
 ERROR = "[clang-diagnostic-error"
 FINDING = re.compile(r"^(.+?):(\d+:\d+): (?:warning|error): (.*)$", re.MULTILINE)
 INCLUDED = re.compile(r"^\.+ (.+)\n", re.MULTILINE)  # what -H prints
