@@ -40,10 +40,12 @@ enum class Feature : uint32_t {
     SpreadGroups = 12,    // parts of shared groups: their commands, records and routes
     RouteSelectors = 12,  // a route names the partitions that it leads to; 64 partitions
     RetainedSurvey = 12,  // one question to each node about retained matches, on links
+    ClientEvents = 13,    // wall time in entries of shards; their facts, commands and records
+    MessageOrigins = 13,  // every stored message says when it came and from whom
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 12;  // of this build
+inline constexpr uint32_t kFeatureLevel = 13;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);
