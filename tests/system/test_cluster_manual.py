@@ -28,7 +28,9 @@ class Manual(unittest.TestCase):
                 nodes = self.terminal.run("jobs; tail -n 60 ./*.log").output
                 self.fail(f"exit code {result.status}{report}{nodes}")
             if printed := re.search(r"# prints: (.*)$", command):
-                self.assertIn(printed.group(1), result.output, report)
+                self.assertEqual(result.output.strip(), printed.group(1), report)
+            if part := re.search(r"# output contains: (.*)$", command):
+                self.assertIn(part.group(1), result.output, report)
             # A reader types the next command after the signalled processes have exited.
             if killed := re.fullmatch(r"kill (?:-9 )?([^;]*)", command):
                 self.terminal.wait_for(f"! kill -0 {killed.group(1)}")

@@ -2,8 +2,11 @@
 
 Every fenced `sh` block is run. A command must exit with 0, and its closing comment can say more:
 
-    quoratectl node list        # prints: n3
+    mosquitto_sub -t a -C 1     # prints: hello
+    quoratectl node list        # output contains: n3
     quoratectl node drain n3    # exits with 4
+
+`prints` gives the whole output.
 """
 
 import dataclasses
