@@ -108,6 +108,11 @@ enum class RuleMutant : uint8_t {
     HashSpreadsWithBacklog,  // parts overtake the backlog of a hash strategy
     LaggingPartKept,         // a slow member's backlog waits although others are idle
     BacklogAlwaysReturned,   // the home takes a backlog that nobody consumes
+    NoEventAtNodeDown,       // G12: the clients of a node that is down get no `disconnected`
+    NewcomerAnnouncedFirst,  // G12: a takeover announces the new connection before the old one ends
+    EventsByOwnClock,        // G12: each replica dates events by its own clock
+    EventsFillOutbox,        // G12: events take the room of wills and QoS 2 messages
+    NoEndWhenEventsOff,      // G12: an announced connection gets no end after events are turned off
 };
 
 #ifdef QUORATE_MUTANTS

@@ -7,8 +7,9 @@ namespace {
 
 constexpr uint8_t kVersion = 1;
 constexpr uint8_t kStateCheck = 2;
-// [version u8][time u64][count u32]
-constexpr std::size_t kHeadBytes = 13;
+constexpr uint8_t kWithWallTime = 3;
+// Room for the longer head: [kind u8][time u64][wall time u64][count u32]
+constexpr std::size_t kHeadBytes = 21;
 
 }  // namespace
 
@@ -21,15 +22,17 @@ void CommandBatch::add(std::string_view command) {
     command_bytes_ += command.size();
 }
 
-SharedBytes CommandBatch::seal(ClusterTime time) {
+SharedBytes CommandBatch::seal(ClusterTime time, std::optional<uint64_t> wall_ms) {
     constexpr std::size_t kExpectedBytesMax = std::size_t{1} << 20;
     std::string head;
     RecordWriter writer(head);
-    writer.u8(kVersion);
+    writer.u8(wall_ms ? kWithWallTime : kVersion);
     writer.id(time);
+    if (wall_ms) writer.u64(*wall_ms);
     writer.u32(count_);
-    buffer_.replace(0, kHeadBytes, head);
-    SharedBytes data(as_bytes(buffer_));
+    const std::size_t unused = kHeadBytes - head.size();
+    buffer_.replace(unused, head.size(), head);
+    SharedBytes data(as_bytes(std::string_view(buffer_).substr(unused)));
     expected_bytes_ = std::min(2 * buffer_.size(), kExpectedBytesMax);
     buffer_.resize(kHeadBytes);
     buffer_.shrink_to_fit();
@@ -58,8 +61,10 @@ std::optional<StateDigest> decode_state_check(std::string_view data) {
 }
 
 CommandReader::CommandReader(std::string_view data) : reader_(data) {
-    if (reader_.u8() != kVersion) reader_.fail();
+    const uint8_t kind = reader_.u8();
+    if (kind != kVersion && kind != kWithWallTime) reader_.fail();
     time_ = reader_.id<ClusterTime>();
+    if (kind == kWithWallTime) wall_ms_ = reader_.u64();
     count_ = reader_.u32();
     left_ = count_;
 }

@@ -3,6 +3,7 @@
 //
 //     [1 u8][time u64, ms][count u32] count times: [size u32][bytes]
 //     [2 u8][index u64][digest u64]
+//     [3 u8][time u64, ms][wall time u64, ms since the Unix epoch][count u32] and commands as in 1
 #pragma once
 
 #include <cstddef>
@@ -29,8 +30,9 @@ class CommandBatch {
     [[nodiscard]] std::size_t bytes() const { return buffer_.size(); }
     // Of the commands alone, as they were added.
     [[nodiscard]] std::size_t command_bytes() const { return command_bytes_; }
-    // The entry's data; the batch is empty afterwards and holds no memory.
-    [[nodiscard]] SharedBytes seal(ClusterTime time);
+    // The entry's data; the batch is empty afterwards and holds no memory. `wall_ms` needs
+    // Feature::ClientEvents.
+    [[nodiscard]] SharedBytes seal(ClusterTime time, std::optional<uint64_t> wall_ms = {});
 
   private:
     std::string buffer_;
@@ -52,6 +54,8 @@ class CommandReader {
     explicit CommandReader(std::string_view data);
 
     [[nodiscard]] ClusterTime time() const { return time_; }
+    // The leader's wall clock when it sealed the entry. It may step back.
+    [[nodiscard]] std::optional<uint64_t> wall_ms() const { return wall_ms_; }
     [[nodiscard]] uint32_t count() const { return count_; }
     // The next command; nothing at the end or at damage.
     [[nodiscard]] std::optional<std::string_view> next();
@@ -61,6 +65,7 @@ class CommandReader {
   private:
     RecordReader reader_;
     ClusterTime time_;
+    std::optional<uint64_t> wall_ms_;
     uint32_t count_ = 0;
     uint32_t left_ = 0;
 };

@@ -52,6 +52,9 @@ class StateMachine {
     // leaves, and when the replica stops.
     virtual void on_following(ReplicaId /*self*/, Term /*term*/) {}
 
+    // Whether the entries that this leader proposes now are to carry its wall time.
+    [[nodiscard]] virtual bool wants_wall_time() const { return false; }
+
     // A planned transfer of leadership is wanted. True: the machine prepares for it and then calls
     // Group::transfer itself.
     [[nodiscard]] virtual bool prepare_transfer(ReplicaId /*to*/) { return false; }

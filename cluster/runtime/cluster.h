@@ -251,6 +251,10 @@ class Cluster {
     [[nodiscard]] bool disk_full() const;
     // As of the last check. Thread: any; it never waits.
     [[nodiscard]] storage::DiskState disk_state() const;
+    // Replaces ShardLimits::client_events and online_events of ClusterOptions::shard. The shards
+    // that are led here follow at once, or when the cluster has Feature::ClientEvents. Thread: any,
+    // between start() and stop().
+    void set_client_events(bool clients, bool online);
     void set_disk_marks(storage::DiskMarks marks);
     [[nodiscard]] Cadence& cadence();
     // As GroupHost::flush_now.

@@ -46,6 +46,7 @@ enum class Kind : uint8_t {
     SpreadGroup = 31,
     SetPart = 32,
     ReturnBacklog = 33,
+    AnnounceClients = 34,
 };
 
 template <typename Enum>
@@ -83,7 +84,7 @@ void write(RecordWriter& out, const Attach& body) {
     out.u8(static_cast<uint8_t>((body.clean_start ? 1U : 0U) | (body.will ? 2U : 0U) |
                                 (body.no_new ? 4U : 0U) | (body.adopts ? 8U : 0U) |
                                 (body.given_up ? 16U : 0U) | (body.gateway ? 32U : 0U) |
-                                (body.queue_limits ? 128U : 0U)));
+                                (body.facts ? 64U : 0U) | (body.queue_limits ? 128U : 0U)));
     out.u32(body.session_expiry_s);
     out.u16(body.receive_maximum);
     write_connection(out, body.connection);
@@ -93,17 +94,20 @@ void write(RecordWriter& out, const Attach& body) {
     }
     if (body.queue_limits) body.queue_limits->write(out);
     if (body.gateway) body.gateway->write(out);
+    if (body.facts) body.facts->write(out);
 }
 
 void write(RecordWriter& out, const Detached& body) {
     out.id(body.session);
     out.id(body.epoch);
     out.u8(static_cast<uint8_t>(body.how));
-    out.u8(static_cast<uint8_t>((body.new_expiry_s ? 1U : 0U) | (body.gateway ? 2U : 0U)));
+    out.u8(static_cast<uint8_t>((body.new_expiry_s ? 1U : 0U) | (body.gateway ? 2U : 0U) |
+                                (body.cause ? 4U : 0U)));
     out.u32(body.new_expiry_s.value_or(0));
     out.id(body.highest_written);
     if (body.how == DetachHow::Asleep) out.u32(body.sleep_s);
     if (body.gateway) body.gateway->write(out);
+    if (body.cause) out.u8(static_cast<uint8_t>(*body.cause));
 }
 
 void write(RecordWriter& out, const Subscribe& body) {
@@ -338,6 +342,12 @@ void write(RecordWriter& out, const ReturnBacklog& body) {
     out.u32(body.messages);
 }
 
+void write(RecordWriter& out, const AnnounceClients& body) {
+    out.u32(static_cast<uint32_t>(body.sessions.size()));
+    for (const SessionId session : body.sessions)
+        out.id(session);
+}
+
 void write(RecordWriter& out, const Replay& body) {
     out.id(body.session);
     out.text(body.filter);
@@ -363,7 +373,6 @@ Attach read_attach(RecordReader& in) {
     body.protocol_version = read_enum<mqtt::ProtocolVersion>(in, 5);
     if (static_cast<uint8_t>(body.protocol_version) < 3) in.fail();
     const uint8_t flags = in.u8();
-    if ((flags & 64U) != 0) in.fail();
     body.clean_start = (flags & 1U) != 0;
     body.no_new = (flags & 4U) != 0;
     body.adopts = (flags & 8U) != 0;
@@ -380,6 +389,7 @@ Attach read_attach(RecordReader& in) {
     }
     if ((flags & 128U) != 0) body.queue_limits = QueueLimits::read(in);
     if ((flags & 32U) != 0) body.gateway = GatewayRequest::read(in);
+    if ((flags & 64U) != 0) body.facts = ClientFacts::read(in);
     return body;
 }
 
@@ -389,12 +399,16 @@ Detached read_detached(RecordReader& in) {
     body.epoch = in.id<Epoch>();
     body.how = read_enum<DetachHow>(in, static_cast<uint8_t>(DetachHow::Asleep));
     const uint8_t flags = in.u8();
-    if (flags > 3) in.fail();
+    if (flags > 7) in.fail();
     const uint32_t expiry = in.u32();
     if ((flags & 1U) != 0) body.new_expiry_s = expiry;
     body.highest_written = in.id<MessageNumber>();
     if (body.how == DetachHow::Asleep) body.sleep_s = in.u32();
     if ((flags & 2U) != 0) body.gateway = GatewayFarewell::read(in);
+    if ((flags & 4U) != 0) {
+        body.cause =
+            read_enum<DisconnectCause>(in, static_cast<uint8_t>(DisconnectCause::NodeDown));
+    }
     return body;
 }
 
@@ -669,10 +683,20 @@ EndSession read_end_session(RecordReader& in) {
     return body;
 }
 
-CommandBody read_part_body(RecordReader& in, Kind kind) {
+AnnounceClients read_announce_clients(RecordReader& in) {
+    AnnounceClients body;
+    const uint32_t count = read_count(in, 8);
+    if (count > AnnounceClients::kStep) in.fail();
+    for (uint32_t i = 0; i < count && !in.failed(); ++i)
+        body.sessions.push_back(in.id<SessionId>());
+    return body;
+}
+
+CommandBody read_later_body(RecordReader& in, Kind kind) {
     if (kind == Kind::SpreadGroup) return SpreadGroup{in.text()};
     if (kind == Kind::SetPart) return read_set_part(in);
     if (kind == Kind::ReturnBacklog) return ReturnBacklog{in.text(), in.u32()};
+    if (kind == Kind::AnnounceClients) return read_announce_clients(in);
     in.fail();
     return Void{};
 }
@@ -741,7 +765,7 @@ CommandBody read_body(RecordReader& in, Kind kind) {
         case Kind::SetWill:
             return SetWill{in.id<SessionId>(), in.id<Epoch>(), in.text()};
         default:
-            return read_part_body(in, kind);
+            return read_later_body(in, kind);
     }
 }
 
@@ -820,18 +844,40 @@ std::optional<DeferrableAck> deferrable_ack(std::string_view in) {
 }
 
 const char* command_name(const CommandBody& body) {
-    static constexpr const char* kNames[] = {
-        "attach",        "detached",         "subscribe",
-        "unsubscribe",   "enqueue",          "enqueue-group",
-        "ack",           "outbox-put",       "release",
-        "retain",        "outbox-done",      "route",
-        "made",          "node-down",        "tick",
-        "void",          "end-session",      "group-pick",
-        "outbox-return", "replay",           "purge-queue",
-        "set-limits",    "trim-queue",       "evict",
-        "cap-queue",     "register-topic",   "set-will",
-        "set-clock",     "keep-dead-letter", "take-dead-letters",
-        "spread-group",  "set-part",         "return-backlog"};
+    static constexpr const char* kNames[] = {"attach",
+                                             "detached",
+                                             "subscribe",
+                                             "unsubscribe",
+                                             "enqueue",
+                                             "enqueue-group",
+                                             "ack",
+                                             "outbox-put",
+                                             "release",
+                                             "retain",
+                                             "outbox-done",
+                                             "route",
+                                             "made",
+                                             "node-down",
+                                             "tick",
+                                             "void",
+                                             "end-session",
+                                             "group-pick",
+                                             "outbox-return",
+                                             "replay",
+                                             "purge-queue",
+                                             "set-limits",
+                                             "trim-queue",
+                                             "evict",
+                                             "cap-queue",
+                                             "register-topic",
+                                             "set-will",
+                                             "set-clock",
+                                             "keep-dead-letter",
+                                             "take-dead-letters",
+                                             "spread-group",
+                                             "set-part",
+                                             "return-backlog",
+                                             "announce-clients"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

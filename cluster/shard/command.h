@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/sessions/client_facts.h"
 #include "cluster/sessions/dead_letter_kind.h"
 #include "cluster/sessions/gateway_request.h"
 #include "cluster/sessions/outbox_source.h"
@@ -93,6 +94,7 @@ struct Attach {
     ConnectionRef connection;
     std::optional<QueueLimits> queue_limits{};  // by a rule, with Feature::FlowControl
     std::optional<GatewayRequest> gateway{};    // of an MQTT-SN client
+    std::optional<ClientFacts> facts{};         // for its event, with Feature::ClientEvents
 };
 
 enum class DetachHow : uint8_t {
@@ -113,6 +115,8 @@ struct Detached {
     MessageNumber highest_written;         // 0: nothing was written on this connection
     uint32_t sleep_s = 0;                  // of Asleep
     std::optional<GatewayFarewell> gateway{};
+    // For its event, with Feature::ClientEvents. None: what `how` suggests.
+    std::optional<DisconnectCause> cause{};
 };
 
 struct SubscriptionRequest {
@@ -421,12 +425,20 @@ struct ReturnBacklog {
     uint32_t messages = 0;
 };
 
+// By the leader: those of these sessions whose connection still lacks its `connected` event or its
+// `online` message get them, while the shard has room for events. Needs Feature::ClientEvents.
+struct AnnounceClients {
+    static constexpr uint32_t kStep = 256;  // part of the stored format
+
+    std::vector<SessionId> sessions;  // kStep at most
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
-                 SetPart, ReturnBacklog>;
+                 SetPart, ReturnBacklog, AnnounceClients>;
 
 struct Command {
     CommandHeader header;

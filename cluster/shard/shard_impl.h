@@ -194,6 +194,7 @@ class ShardState::Impl {
     void on(const SpreadGroup& body);
     void on(const SetPart& body);
     void on(const ReturnBacklog& body);
+    void on(const AnnounceClients& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);

@@ -309,6 +309,10 @@ void ShardState::Impl::on(const Void& body) {
     answer(body.refused ? AnswerCode::LimitExceeded : AnswerCode::Applied);
 }
 
+void ShardState::Impl::on(const AnnounceClients& /*body*/) {
+    answer(AnswerCode::Applied);
+}
+
 void ShardState::Impl::on(const SetLimits& body) {
     // By a leader that had not yet heard of the feature level.
     if ((options_.flow_control && !body.limits.flow_control) ||

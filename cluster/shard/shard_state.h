@@ -54,6 +54,9 @@ struct ShardOptions : ShardLimits {
     uint32_t received_ids_max = 65'535;  // unreleased QoS 2 packet ids per session
     uint64_t outbox_bytes_max = 256ULL << 20U;
     uint32_t outbox_window = 256;  // W of R-5, per target
+    // While so many events are pending, no connection is announced (G12).
+    uint64_t events_pending_max = 50'000;
+    uint64_t events_bytes_max = 32ULL << 20U;
     uint64_t retained_bytes_max = 1ULL << 30U;
     uint32_t group_messages_max = 100'000;  // per shared group
     uint64_t group_bytes_max = 256ULL << 20U;
@@ -91,6 +94,10 @@ struct ShardCounters {
     uint64_t commands_duplicate = 0;
     uint64_t commands_gap = 0;
     uint64_t commands_stale = 0;
+    uint64_t events_connected = 0;
+    uint64_t events_disconnected = 0;
+    uint64_t events_session_ended = 0;
+    uint64_t events_skipped = 0;  // too many were pending
 };
 
 struct ShardCounts {
@@ -114,6 +121,8 @@ struct ShardCounts {
     uint64_t oldest_queued_s = 0;   // age of a message; of several shards the highest
     uint64_t oldest_offline_s = 0;  // the same for the time that a session has been offline
     uint64_t pacing_queues = 0;     // added by the leader
+    uint64_t events_pending = 0;    // of the outbox's entries
+    uint64_t retained_exempt = 0;   // of the retained messages, those that no limit counts
 };
 
 // What the queues of a shard take of a node's budgets, in bytes.
@@ -296,6 +305,9 @@ class ShardState {
     // keeps it for the reads below; apply() never reads it. Requires: nothing was applied yet; the
     // store outlives the object. Must be called before reads, also when the store is empty.
     [[nodiscard]] Status load(const storage::StateStore& store);
+    // The wall time of the Raft entry whose commands follow, in ms since the Unix epoch. It holds
+    // until end_entry(). Without one, events repeat the last time that an event has had.
+    void begin_entry(std::optional<uint64_t> wall_ms);
     // `now` never falls: a smaller one counts as the last one. Adds to `actions`.
     Status apply(ClusterTime now, std::string_view command, storage::StateBatch& batch,
                  Actions& actions);
@@ -308,6 +320,10 @@ class ShardState {
     void set_first_number(MessageNumber number);
     // Sets the epoch to 0, which says that the session has had no connection. Requires: it is away.
     void mark_never_connected(SessionId session);
+
+    // For a restore, after which nobody is connected. After a salvage, no session's shard may know
+    // of the connection that such a message stands for.
+    void drop_online_messages(storage::StateBatch& batch);
 
     // For a salvage, which reconciles shards that stopped at different moments.
     // Every route that others are to keep for this shard, made or not. Views live during the call.
@@ -332,6 +348,12 @@ class ShardState {
     [[nodiscard]] const Outbox& outbox() const;
     // Whether the command is a new CONNECT with a will, and too many wills wait in the outbox.
     [[nodiscard]] bool lacks_room_for_will(const Command& command) const;
+    // Whether some connection lacks its `connected` event or its `online` message, and there is
+    // room for them.
+    [[nodiscard]] bool owes_announcements() const;
+    // Such connections among a bounded number of sessions above `after`, which is moved on: to 0
+    // behind the last session.
+    [[nodiscard]] AnnounceClients unannounced(SessionId& after) const;
     // Attachments whose holder must let go, for a new leader and for repeats.
     void let_gos(std::vector<LetGo>& out) const;
     // Incarnations with an attachment, an unfinished hand-over, a lane or a publisher here:

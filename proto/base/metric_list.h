@@ -89,6 +89,11 @@
     VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy") \
     VALUE(QueueBudget, "queue_budget") VALUE(LeaderChange, "leader_change") \
     VALUE(DiskFull, "disk_full")
+#define QUORATE_LABEL_CLIENT_EVENT(VALUE) \
+    VALUE(Connected, "connected") VALUE(Disconnected, "disconnected") \
+    VALUE(SessionEnded, "session_ended") VALUE(Subscribed, "subscribed") \
+    VALUE(Unsubscribed, "unsubscribed") VALUE(Refused, "refused")
+#define QUORATE_LABEL_EVENT_SKIP(VALUE) VALUE(Backlog, "backlog") VALUE(Rate, "rate")
 #define QUORATE_LABEL_QUEUE_BUDGET(VALUE) \
     VALUE(Disk, "disk") VALUE(Index, "index") VALUE(Memory, "memory")
 #define QUORATE_LABEL_DIRECTION(VALUE) VALUE(In, "in") VALUE(Out, "out")
@@ -210,6 +215,8 @@
     LABEL(SessionStateLabel, "state", QUORATE_LABEL_SESSION_STATE) \
     LABEL(QosLabel, "qos", QUORATE_LABEL_QOS) \
     LABEL(DropReason, "reason", QUORATE_LABEL_DROP_REASON) \
+    LABEL(ClientEventLabel, "event", QUORATE_LABEL_CLIENT_EVENT) \
+    LABEL(EventSkipLabel, "reason", QUORATE_LABEL_EVENT_SKIP) \
     LABEL(BudgetLabel, "budget", QUORATE_LABEL_QUEUE_BUDGET) \
     LABEL(DirectionLabel, "dir", QUORATE_LABEL_DIRECTION) \
     LABEL(ScopeLabel, "scope", QUORATE_LABEL_SCOPE) \
@@ -408,6 +415,12 @@
            "Wills waiting for their Will Delay Interval to pass.") \
     METRIC(WillsPublished, Counter, None, "quorate_wills_published_total", NoLabel, \
            "Wills published.") \
+    METRIC(ClientEvents, Counter, None, "quorate_client_events_total", ClientEventLabel, \
+           "Client events and notices made for $events/.") \
+    METRIC(ClientEventsPending, Gauge, None, "quorate_client_events_pending", NoLabel, \
+           "Committed client events and online messages that wait to be published.") \
+    METRIC(ClientEventsSkipped, Counter, None, "quorate_client_events_skipped_total", \
+           EventSkipLabel, "Client events and notices that a limit has skipped or delayed.") \
     METRIC(PublishReceived, Counter, None, "quorate_publish_received_total", QosLabel, \
            "PUBLISH packets accepted from clients.") \
     METRIC(PublishDelivered, Counter, None, "quorate_publish_delivered_total", QosLabel, \

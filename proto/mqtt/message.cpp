@@ -16,6 +16,7 @@ constexpr uint8_t kExpiryBit = 0x08;
 constexpr uint8_t kAuthorBit = 0x10;
 constexpr uint8_t kStampBit = 0x20;
 constexpr uint8_t kOriginBit = 0x40;
+constexpr uint8_t kExemptBit = 0x80;
 constexpr std::size_t kStampBytes = 8;
 constexpr std::size_t kTrailerSizeBytes = 4;
 
@@ -100,11 +101,11 @@ void encode_message(std::string& out, const MessageView& message) {
     const bool expires = message.message_expiry_s.has_value();
     const bool authored = !message.author.empty();
     store(at, kFormat);
-    store(at,
-          static_cast<uint8_t>(static_cast<uint8_t>(message.qos) |
-                               (message.retain ? kRetainBit : 0) | (expires ? kExpiryBit : 0) |
-                               (authored ? kAuthorBit : 0) | (message.stamp != 0 ? kStampBit : 0) |
-                               (message.origin.empty() ? 0 : kOriginBit)));
+    store(at, static_cast<uint8_t>(
+                  static_cast<uint8_t>(message.qos) | (message.retain ? kRetainBit : 0) |
+                  (expires ? kExpiryBit : 0) | (authored ? kAuthorBit : 0) |
+                  (message.stamp != 0 ? kStampBit : 0) | (message.origin.empty() ? 0 : kOriginBit) |
+                  (message.exempt ? kExemptBit : 0)));
     store(at, static_cast<uint16_t>(message.topic.size()));
     store(at, static_cast<uint32_t>(message.forward.size()));
     store(at, static_cast<uint32_t>(message.payload.size()));
@@ -127,9 +128,7 @@ std::optional<MessageView> decode_message(std::string_view in) {
     const auto flags = fetch<uint8_t>(in.data() + 1);
     const unsigned qos = flags & kQosBits;
     const bool expires = (flags & kExpiryBit) != 0;
-    constexpr uint8_t kBits =
-        kQosBits | kRetainBit | kExpiryBit | kAuthorBit | kStampBit | kOriginBit;
-    if (qos > 2 || (flags & ~kBits) != 0) return std::nullopt;
+    if (qos > 2) return std::nullopt;
     std::string_view author;
     std::string_view origin;
     if ((flags & (kAuthorBit | kOriginBit)) != 0) [[unlikely]] {
@@ -163,7 +162,8 @@ std::optional<MessageView> decode_message(std::string_view in) {
                        fetch<uint64_t>(in.data() + 16),
                        author,
                        stamp,
-                       origin};
+                       origin,
+                       (flags & kExemptBit) != 0};
 }
 
 }  // namespace quorate::mqtt

@@ -6,7 +6,7 @@
 //   topic bytes | forward bytes | payload bytes [| u64 stamp] [| origin bytes | u32 their number]
 //   [| author bytes | u32 their number]
 // flags: bits 0-1 QoS, bit 2 retain, bit 3 "expiry is set", bit 4 "has an author", bit 5 "has a
-// stamp", bit 6 "has an origin". Thread: any.
+// stamp", bit 6 "has an origin", bit 7 "exempt". Thread: any.
 #pragma once
 
 #include <cstddef>
@@ -40,11 +40,14 @@ struct MessageView {
     uint64_t stamp = 0;
     // For connectors, see origin.h. It is stored with the message and never sent to a client.
     std::string_view origin{};
+    // The limits on retained messages neither count nor refuse it. Of `$events/online/` only, with
+    // Feature::ClientEvents.
+    bool exempt = false;
 
     bool operator==(const MessageView&) const = default;
 };
 
-// The same with its own bytes, without an author.
+// The same with its own bytes, without an author or an exemption.
 struct Message {
     std::string topic;
     std::string payload;

@@ -73,11 +73,12 @@ class WorkerServices {
             .push_back(std::move(answer));
     }
 
-    // A shard of this worker has so many retained messages now. Before anybody is told of them.
-    void retained_changed(ShardId shard, uint64_t before, uint64_t now) {
+    // A shard of this worker has so many retained messages now, and `exempt` more that no limit
+    // counts. Before anybody is told of them.
+    void retained_changed(ShardId shard, uint64_t before, uint64_t now, uint64_t exempt = 0) {
         if (context_.retained != nullptr)
             context_.retained->fetch_add(static_cast<int64_t>(now) - static_cast<int64_t>(before));
-        if (!context_.retained_in.empty()) context_.retained_in[shard.value()].store(now);
+        if (!context_.retained_in.empty()) context_.retained_in[shard.value()].store(now + exempt);
     }
 
     // The same of sessions.
