@@ -178,6 +178,14 @@ struct SparkplugConfig {
     bool operator==(const SparkplugConfig&) const = default;
 };
 
+struct EventsConfig {
+    bool clients = false;
+    bool online = false;
+    bool notices = false;
+    // Then `$events/` is reserved for the broker.
+    [[nodiscard]] bool any() const { return clients || online || notices; }
+};
+
 struct ListenerConfig {
     ListenerUrl url;
     TlsFiles tls;
@@ -477,6 +485,7 @@ struct Config {
     TracingConfig tracing;
     ConnectorsConfig connectors{};
     SparkplugConfig sparkplug{};
+    EventsConfig events{};
     ConsoleConfig console{};
     std::vector<ResolvedPath> resolved_paths{};
     bool max_inflight_given = false;  // then the window of MQTT 3 clients is fixed too

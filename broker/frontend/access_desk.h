@@ -45,6 +45,8 @@ class AccessDesk {
 
     // Whether the topic is below $sparkplug/, and that is reserved for the broker.
     [[nodiscard]] bool guards_certificates(std::string_view topic) const;
+    // The same for $events/.
+    [[nodiscard]] bool guards_events(std::string_view topic) const;
     // Rules may name addresses, so its rights are looked at again.
     void on_address_changed(Client& client);
 

@@ -118,6 +118,8 @@ void Client::await_drain() {
     if (transport_ != nullptr) transport_->await_drain();
 }
 
+void Client::on_ending(const CloseCause& /*cause*/, DetachHow /*how*/) {}
+
 void Client::close(const CloseCause& cause) {
     front_end_.close(*this, cause);
 }

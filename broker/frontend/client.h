@@ -27,6 +27,10 @@
 #include "cluster/port/loop_port.h"
 #include "proto/base/ids.h"
 
+namespace quorate::cluster {
+enum class DisconnectCause : uint8_t;
+}
+
 namespace quorate::broker {
 
 class FrontEnd;
@@ -96,9 +100,10 @@ struct ReplayState {
 
 // Written by FrontEnd.
 struct LifecycleState {
-    bool closed = false;  // the channel asked for the end
-    bool close_when_detached = false;
-    bool counted_connected = false;
+    bool closed : 1 = false;  // the channel asked for the end
+    bool close_when_detached : 1 = false;
+    bool counted_connected : 1 = false;
+    std::optional<cluster::DisconnectCause> end_cause;  // written by Client; see end_reason.h
 };
 
 class Client : public ChannelHost {
@@ -169,6 +174,10 @@ class Client : public ChannelHost {
     void weigh_input(ByteView input);
     // Before the input is processed; see ClientTransport::input_may_wait().
     void note_patient_input(ByteView input);
+    // Before the connection is ended for a cause that the channel cannot tell. The first one holds.
+    void note_end(cluster::DisconnectCause cause) {
+        if (!lifecycle.end_cause) lifecycle.end_cause = cause;
+    }
     // Allocates them at the first call.
     Extras& extras();
     [[nodiscard]] bool has_extras() const { return extras_ != nullptr; }
@@ -190,6 +199,7 @@ class Client : public ChannelHost {
     ByteView unread() const override;
     void answer_awaited() override;
     void await_drain() override;
+    void on_ending(const CloseCause& cause, DetachHow how) override;
     void close(const CloseCause& cause) override;
     std::string make_client_id() override;
     AuthOutcome authenticate(const AuthenticateRequest& request) override;

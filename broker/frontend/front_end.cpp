@@ -301,8 +301,9 @@ void FrontEnd::on_transport_closed(Client& client) {
     admission_.on_closed(client);
     authenticator_.on_closed(client);
     client.channel().on_transport_closed(loop_.now);
-    if (std::exchange(client.lifecycle.counted_connected, false))
+    if (client.lifecycle.counted_connected)
         loop_.metrics.sub<Metric::Connections>(protocol_label(client.channel().version()));
+    client.lifecycle.counted_connected = false;
     client.set_transport(nullptr);
     forget_if_over(client);
 }

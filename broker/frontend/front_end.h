@@ -21,6 +21,7 @@
 #include "broker/frontend/authenticator.h"
 #include "broker/frontend/client_event_recorder.h"
 #include "broker/frontend/endpoint.h"
+#include "broker/frontend/event_notices.h"
 #include "broker/frontend/front_end_metrics.h"
 #include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
@@ -96,6 +97,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
     [[nodiscard]] SysDesk& sys() { return sys_; }
+    [[nodiscard]] EventNotices& notices() { return notices_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
     [[nodiscard]] LiveHolds& holds() { return holds_; }
     [[nodiscard]] WindowWatch& windows() { return windows_; }
@@ -221,7 +223,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     WindowWatch windows_{loop_};
     RetainedDesk retained_{loop_, holds_};
     SysDesk sys_{loop_, access_};
-    SubscriptionDesk subscriptions_{loop_, local_, retained_, sys_, sessions_, access_};
+    EventNotices notices_{loop_};
+    SubscriptionDesk subscriptions_{loop_, local_, retained_, sys_, sessions_, access_, notices_};
     SharedDeliveries shared_{loop_, access_, subscriptions_};
     SparkplugDesk sparkplug_{loop_, admission_};
     std::unique_ptr<NodeMode> mode_;

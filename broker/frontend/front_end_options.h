@@ -47,6 +47,7 @@ struct NodeStatus {
     ClientRates connects;
     ClientRates publish_api;    // publishes, by user or address
     ClientRates qos_minus_one;  // publishes, by user
+    ClientRates notices;        // below $events/, by kind
     SharedBudgets budgets;
     QueueMemory queue_memory;
     TraceHub traces;
@@ -65,6 +66,13 @@ struct SubscriptionLimits {
     uint32_t shared_max = 1000;         // memberships of a client
     uint32_t scans_max = 16;            // pages of retained messages under way on this loop
     uint32_t scan_levels_min = 0;       // literal levels before the first wildcard of a scan
+};
+
+struct EventOptions {
+    bool reserved = false;  // only the broker publishes below $events/
+    bool clients = false;   // an Attach carries the facts for its event
+    bool notices = false;
+    std::string node;  // its name
 };
 
 struct FrontEndOptions {
@@ -117,6 +125,7 @@ struct FrontEndOptions {
     bool publish_rate_ends = false;   // above either the client is told 0x96, else it waits
     SharedLimits shared;
     RetainedCounts retained;
+    EventOptions events;
     // For the loop and its listeners:
     std::chrono::milliseconds write_stall_timeout{30'000};
     uint32_t handshakes_open_max = 500;

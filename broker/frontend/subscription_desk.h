@@ -28,19 +28,21 @@
 
 namespace quorate::broker {
 
+class EventNotices;
 class RetainedDesk;
 class SysDesk;
 
 class SubscriptionDesk {
   public:
     SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
-                     SysDesk& sys, SessionDesk& sessions, AccessDesk& access)
+                     SysDesk& sys, SessionDesk& sessions, AccessDesk& access, EventNotices& notices)
         : loop_(loop),
           local_(local),
           retained_(retained),
           sys_(sys),
           sessions_(sessions),
-          access_(access) {}
+          access_(access),
+          notices_(notices) {}
 
     void subscribe(Client& client, SubscribeRequest&& request);
     void unsubscribe(Client& client, const UnsubscribeRequest& request);
@@ -178,6 +180,7 @@ class SubscriptionDesk {
     [[nodiscard]] bool named_since(uint64_t id, const Request& request,
                                    const SubscribeEntry& entry) const;
     void tell_sys_desk(Client& client, const Request& request);
+    void send_notices(const Client& client, const Request& request);
     // Unless an UNSUBSCRIBE has come before the answer.
     void replay_retained(Client& client, Request& request);
     void begin_holds(Client& client, Request& request, Slice slice);
@@ -192,6 +195,7 @@ class SubscriptionDesk {
     SysDesk& sys_;
     SessionDesk& sessions_;
     AccessDesk& access_;
+    EventNotices& notices_;
     const SubscriptionLimits& limits_ = loop_.options.subscriptions;
     uint64_t next_token_ = 2;  // even: this desk's
     std::unordered_map<uint64_t, Request> requests_;

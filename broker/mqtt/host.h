@@ -226,6 +226,8 @@ class ChannelHost {
     // also when that happens without the transport ever refusing a byte.
     virtual void await_drain() = 0;
 
+    // Called once, before both close() and detach(), whose order varies.
+    virtual void on_ending(const CloseCause& /*cause*/, DetachHow /*how*/) {}
     // Close the transport once the output is flushed. Called once; the channel then takes no bytes.
     // In Channel::State::LettingGo a detach() still follows; destroy the channel after that.
     virtual void close(const CloseCause& cause) = 0;

@@ -28,7 +28,8 @@ struct AccessQuestion {
     std::string client_id;
     std::string common_name;
     std::string address;
-    std::string listener;  // its url; empty: the first one
+    std::string listener;          // its url; empty: the first one
+    bool events_reserved = false;  // an `events` option is on
 };
 
 struct AccessAnswer {

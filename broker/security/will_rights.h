@@ -50,8 +50,9 @@ class WillRights {
         std::shared_ptr<const AuthChain> users;
         AuditLog* audit = nullptr;                             // null: none is kept
         std::vector<std::shared_ptr<const TlsContext>> tls{};  // of the listeners that have one
-        bool among_others = false;  // the files of another node may have let the author in
-        bool awaits_keys = false;   // those of tokens have not come yet: none was taken back
+        bool among_others = false;     // the files of another node may have let the author in
+        bool awaits_keys = false;      // those of tokens have not come yet: none was taken back
+        bool events_reserved = false;  // no will is published below $events/
         // What this node knew before, oldest first; set() fills it in. Among others a credential
         // counts as withdrawn only if it is in here: another node may have newer files or keys, or
         // the same password under another salt.
