@@ -93,6 +93,8 @@ struct ClientQuery {
     bool away = false;          // of sessions: only those without a connection
     uint32_t away_seconds = 0;  // and for at least this long
     bool shared = false;        // of queues: those of shared subscriptions
+    bool newest_first = false;  // of the messages of a queue
+    std::string part;           // of a shared subscription's queue
     std::string state;          // of a search: online or offline
     std::string sort;
     bool descending = false;

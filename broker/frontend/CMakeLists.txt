@@ -5,7 +5,7 @@ quorate_library(quorate_frontend
             front_end_metrics.cpp gateway_desk.cpp
             limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
-            payload_turns.cpp
+            origin_stamper.cpp payload_turns.cpp
             publish_desk.cpp publish_pacer.cpp replay_schedule.cpp retained_desk.cpp
             route_cache.cpp session_deliveries.cpp session_desk.cpp sessionless_publisher.cpp
             shared_budgets.cpp shared_deliveries.cpp subscription_desk.cpp

@@ -201,14 +201,7 @@ void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
     });
     if (!wanted) return;
     const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
-    const auto since_epoch = std::chrono::duration_cast<std::chrono::microseconds>(
-        std::chrono::system_clock::now().time_since_epoch());
-    const Proof* proof = client.auth.proof.get();
-    origin_.clear();
-    mqtt::encode_origin(
-        origin_, {static_cast<uint64_t>(since_epoch.count()), client.client_id(),
-                  proof != nullptr ? proof->username : std::string_view(), std::nullopt, birth});
-    message.origin = origin_;
+    message.origin = origins_.exact(client, birth);
 }
 
 PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& publish) {

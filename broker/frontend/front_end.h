@@ -26,6 +26,7 @@
 #include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/frontend/node_mode.h"
+#include "broker/frontend/origin_stamper.h"
 #include "broker/frontend/payload_turns.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
@@ -62,8 +63,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void open_internal(std::unique_ptr<InternalClient> transport);
     // Owns `task` until it has closed the transport of `client`.
     void run_each_turn(const Client& client, std::unique_ptr<TurnTask> task);
-    // Gives the message an origin if a connector needs one; it is valid until the next call.
-    // Requires: FrontEndOptions::origin_filters.
+    // Gives the message an origin if it may be stored or a connector needs one. It is valid until
+    // the next call.
     void stamp_origin(const Client& client, mqtt::MessageView& message);
     // Whether it is on a connector's dead-letter topic, and has properties of a dead letter.
     [[nodiscard]] bool reads_as_dead_letter(std::string_view topic, std::string_view forward) const;
@@ -236,7 +237,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
 
     ChannelContext internal_context_;
     std::vector<std::pair<ClientKey, std::unique_ptr<TurnTask>>> turn_tasks_;
-    std::string origin_;  // of the publish at hand
+    OriginStamper origins_;
     ClientTable clients_;
     std::vector<uint32_t> free_slots_;
     std::size_t next_away_ = 0;  // the slot that disconnect_some() goes on with

@@ -91,9 +91,10 @@ struct FrontEndOptions {
     std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.
     std::function<void(const std::string& user, SecretText password)> rehash;
-    // Messages of these topics carry their origin, for connectors, and where the value is
+    // Messages of these topics carry their exact origin, for connectors, and where the value is
     // true also the names of their Sparkplug metrics. Null: none does.
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters;
+    bool origins_at_qos0 = false;  // some queues take QoS 0, so it needs an origin too
     std::vector<std::string> dead_letter_topics;  // of all connectors, sorted
     TraceOptions traces;
     bool stamps = false;  // messages may be given the time of day; not in simulations

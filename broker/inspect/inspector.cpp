@@ -154,6 +154,8 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
         case v1::NodeQuestion::kSubscriptions:
             return subscriptions_on_loops(parts_.loops, node_of(parts_.cluster.incarnation()),
                                           question.subscriptions(), kWithin);
+        case v1::NodeQuestion::kMemoryQueue:
+            break;
         case v1::NodeQuestion::kOwn:
             return answer_of_node(parts_.cluster, parts_.own, question.own());
         case v1::NodeQuestion::kRulesTrial:

@@ -371,6 +371,8 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
             return look_at<v1::QueueShowReply>(look, question.queue());
         case v1::ShardQuestion::kPeek:
             return look_at<v1::PeekReply>(look, question.peek());
+        case v1::ShardQuestion::kBrowse:
+            break;
         case v1::ShardQuestion::kPurgeQueue:
             return remove(look, &ShardLook::purge_queue, question.purge_queue());
         case v1::ShardQuestion::kSubscriptions:

@@ -214,7 +214,10 @@ class Channel {
     // A SUBSCRIBE or UNSUBSCRIBE is unanswered. Its answer resumes a PUBLISH that was Busy.
     [[nodiscard]] bool awaits_subscription() const { return subscribing_; }
     [[nodiscard]] std::size_t queued_messages() const;
+    // As the session's limit counts them; see PendingQueue::counted_bytes().
     [[nodiscard]] std::size_t queued_bytes() const;
+    // For inspection. May be null when nothing waits.
+    [[nodiscard]] const PendingQueue* pending() const { return pending_.get(); }
     // Messages that have left the pending queue. It may start again at 0 once that is empty.
     [[nodiscard]] uint64_t dequeued() const;
     [[nodiscard]] std::size_t inflight_out() const { return window_.in_flight(); }

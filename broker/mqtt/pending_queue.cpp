@@ -81,11 +81,12 @@ void PendingQueue::push(LoopTime now, const Offer& offer) {
     std::size_t in_chunk = head_size(offer);
     if ((flags & kShared) == 0) in_chunk += mqtt::encoded_message_size(*offer.message);
     if ((flags & kSharedPayload) != 0) in_chunk -= offer.message->payload.size();
-    if (chunks_.empty() || chunks_.back().size() + in_chunk > kChunkBytes) {
-        chunks_.push_back(std::exchange(spare_, std::string()));
-        chunks_.back().reserve(std::max(kChunkBytes, in_chunk));
+    if (chunks_.empty() || chunks_.back().records.size() + in_chunk > kChunkBytes) {
+        chunks_.push_back({std::exchange(spare_, std::string()), popped_ + count_,
+                           shared_popped_ + shared_.size()});
+        chunks_.back().records.reserve(std::max(kChunkBytes, in_chunk));
     }
-    RecordWriter writer(chunks_.back());
+    RecordWriter writer(chunks_.back().records);
     writer.u32(static_cast<uint32_t>(in_chunk - 4));
     writer.u8(flags);
     if ((flags & kTicket) != 0) writer.u64(offer.shared_ticket);
@@ -102,14 +103,14 @@ void PendingQueue::push(LoopTime now, const Offer& offer) {
     if ((flags & kSharedPayload) != 0) {
         mqtt::MessageView rest = *offer.message;
         rest.payload = {};
-        mqtt::encode_message(chunks_.back(), rest);
+        mqtt::encode_message(chunks_.back().records, rest);
         shared_.push_back(offer.payload_in(context_.payloads));
         context_.queued.add(shared_.back().text(), QueuedBlocks::Kind::Payload);
     } else if ((flags & kShared) != 0) {
         shared_.push_back(*offer.shared);
         context_.queued.add(shared_.back().text(), QueuedBlocks::Kind::Message);
     } else {
-        mqtt::encode_message(chunks_.back(), *offer.message);
+        mqtt::encode_message(chunks_.back().records, *offer.message);
     }
     ++count_;
     bytes_ += cost(offer);
@@ -117,7 +118,7 @@ void PendingQueue::push(LoopTime now, const Offer& offer) {
 
 void PendingQueue::front(Entry& out) const {
     ASSERT(count_ != 0, "front() of an empty queue");
-    RecordReader chunk(std::string_view(chunks_.front()).substr(head_));
+    RecordReader chunk(std::string_view(chunks_.front().records).substr(head_));
     RecordReader record(chunk.text());
     const uint8_t flags = record.u8();
     out.ticket = (flags & kTicket) != 0 ? record.u64() : 0;
@@ -144,7 +145,7 @@ void PendingQueue::front(Entry& out) const {
 
 void PendingQueue::pop() {
     ASSERT(count_ != 0, "pop() of an empty queue");
-    RecordReader chunk(std::string_view(chunks_.front()).substr(head_));
+    RecordReader chunk(std::string_view(chunks_.front().records).substr(head_));
     const std::string_view record = chunk.text();
     bytes_ -= record.size() + 4;
     if ((static_cast<uint8_t>(record.front()) & (kShared | kSharedPayload)) != 0) {
@@ -156,9 +157,9 @@ void PendingQueue::pop() {
     head_ += record.size() + 4;
     --count_;
     ++popped_;
-    if (head_ < chunks_.front().size()) return;
-    if (chunks_.front().capacity() <= 2 * kChunkBytes) {
-        spare_ = std::move(chunks_.front());
+    if (head_ < chunks_.front().records.size()) return;
+    if (chunks_.front().records.capacity() <= 2 * kChunkBytes) {
+        spare_ = std::move(chunks_.front().records);
         spare_.clear();
     }
     chunks_.pop_front();
@@ -167,8 +168,8 @@ void PendingQueue::pop() {
 
 std::size_t PendingQueue::heap_bytes() const {
     std::size_t sum = spare_.capacity() + shared_.size() * sizeof(SharedBytes);
-    for (const std::string& chunk : chunks_) {
-        sum += chunk.capacity();
+    for (const Chunk& chunk : chunks_) {
+        sum += chunk.records.capacity();
     }
     return sum;
 }

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -46,25 +47,39 @@ class PendingQueue {
     void front(Entry& out) const;
     // Requires: not empty.
     void pop();
+    // Calls `visit` for up to `count` entries, oldest first, until it answers false. The oldest
+    // entry has the number popped() + 1. It starts at the first one whose number is `from` or more.
+    void read(uint64_t from, std::size_t count,
+              const std::function<bool(uint64_t number, Entry& entry)>& visit) const;
 
     [[nodiscard]] bool empty() const { return count_ == 0; }
     [[nodiscard]] std::size_t size() const { return count_; }
     [[nodiscard]] uint64_t popped() const { return popped_; }
     // Bytes of the messages, shared ones included.
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
+    // The same without brief origins.
+    [[nodiscard]] std::size_t counted_bytes() const { return bytes_ - uncounted_bytes_; }
     [[nodiscard]] std::size_t heap_bytes() const;
 
   private:
     static constexpr std::size_t kChunkBytes = 4096;
 
+    struct Chunk {
+        std::string records;          // has room for kChunkBytes or one larger record
+        uint64_t records_before = 0;  // that were pushed before its first one
+        uint64_t shared_before = 0;   // those of them that are in `shared_`, or were
+    };
+
     ChannelContext& context_;
-    std::deque<std::string> chunks_;  // records; each has room for kChunkBytes or one larger record
+    std::deque<Chunk> chunks_;
     std::deque<SharedBytes> shared_;  // of the records that say so, in their order
     std::string spare_;               // an emptied chunk, for the next one
     std::size_t head_ = 0;            // of the first record in the first chunk
     std::size_t count_ = 0;
     uint64_t popped_ = 0;
+    uint64_t shared_popped_ = 0;
     std::size_t bytes_ = 0;
+    std::size_t uncounted_bytes_ = 0;
 };
 
 }  // namespace quorate::broker

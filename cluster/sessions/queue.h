@@ -19,6 +19,7 @@
 // Spec: rules R-6; MQTT 5 §2.2.1, §3.3.4, §4.3, §4.4, §4.9.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -42,7 +43,7 @@ struct QueuedMessage {
     SharedBytes record;                     // as stored; empty when it left the tail cache
     ClusterTime expires_at;                 // 0: never
     uint32_t queued_at_s = 0;               // cluster time
-    uint32_t bytes = 0;                     // of the message
+    uint32_t bytes = 0;                     // mqtt::counted_size() of the message
     uint16_t share = 0;                     // which shared subscription it came by; 0: none
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;  // of the delivery
     QueuedState state = QueuedState::Settled;
@@ -121,6 +122,9 @@ class SessionQueue {
     // Calls visit(number, message) for open entries from `from` on, until it answers false.
     template <typename Visit>
     void for_each(MessageNumber from, Visit&& visit) const;
+    // The same for those below `before`, newest first.
+    template <typename Visit>
+    void for_each_before(MessageNumber before, Visit&& visit) const;
 
     // Storage: what the holder must remove from the store.
     // The store has no entry below this number.
@@ -224,6 +228,22 @@ void SessionQueue::for_each(MessageNumber from, Visit&& visit) const {
         const QueuedMessage& message = active().ring[i];
         if (message.state == QueuedState::Settled) continue;
         if (!visit(MessageNumber(first_.value() + i), message)) return;
+    }
+}
+
+template <typename Visit>
+void SessionQueue::for_each_before(MessageNumber before, Visit&& visit) const {
+    const uint64_t end = before > first_ ? before.value() - first_.value() : 0;
+    for (uint64_t i = std::min<uint64_t>(end, active().ring.size()); i-- > 0;) {
+        const QueuedMessage& message = active().ring[i];
+        if (message.state == QueuedState::Settled) continue;
+        if (!visit(MessageNumber(first_.value() + i), message)) return;
+    }
+    if (!active().side) return;
+    const auto& stragglers = active().side->entries;
+    for (auto at = stragglers.lower_bound(before); at != stragglers.begin();) {
+        --at;
+        if (!visit(at->first, at->second)) return;
     }
 }
 

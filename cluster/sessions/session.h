@@ -233,7 +233,7 @@ struct EntryRecord {
     uint16_t share = 0;
     ClusterTime expires_at;
     uint32_t queued_at_s = 0;  // cluster time
-    uint32_t bytes = 0;        // of the message
+    uint32_t bytes = 0;        // mqtt::counted_size() of the message
     BodyId body;               // 0: inline
     std::vector<uint32_t> subscription_ids;
     std::string_view message;  // flat, when inline

@@ -396,6 +396,10 @@ class ShardState {
                       ClusterTime leader_now,
                       const std::function<bool(const QueueEntryView&)>& visit,
                       const MayRead& may_read = {}, uint64_t ask_from = 0) const;
+    // Where a reading has to begin to get the newest entries below `before`, within both limits
+    // but at least one. `before` if there is none.
+    [[nodiscard]] MessageNumber queue_page_before(SessionId session, MessageNumber before,
+                                                  uint32_t max_count, uint64_t max_bytes) const;
     [[nodiscard]] std::optional<SessionView> session(SessionId id) const;
     [[nodiscard]] std::optional<SessionView> session(std::string_view client_id) const;
     // In order of id, for administration; at most `max` above `after`.
@@ -497,6 +501,9 @@ class ShardState {
     [[nodiscard]] bool has_part(std::string_view group, ShardId shard) const;
     // Whether the group's queue has had it, also when nothing of the group is left.
     [[nodiscard]] bool group_had(std::string_view group, const OutboxSource& source) const;
+    // As queue_page_before().
+    [[nodiscard]] MessageNumber group_page_before(std::string_view group, MessageNumber before,
+                                                  uint32_t max_count, uint64_t max_bytes) const;
     Status read_group(
         std::string_view group, MessageNumber from, uint32_t max_count, ClusterTime leader_now,
         const std::function<bool(MessageNumber, const mqtt::MessageView&)>& visit) const;

@@ -4,18 +4,26 @@
 //   u8 version (1) | u64 received_us | u32 length | client ID | user
 //   u8 version (2) | u64 received_us | u32 length | client ID | u32 length | user | u8 has a writer
 //   [| u64 session | u64 epoch | u64 connected_us] | birth
-// Version 2 is written only for a writer or a birth.
+//   u8 version (3) | as version 1
+// Version 2 is written only for a writer or a birth. Version 3 is a brief origin, which every
+// message has that may be stored and that no connector needs an origin of.
 //
-// Pure. Thread: any. In a cluster, messages have an origin only from Feature::Connectors on, and
-// version 2 only from Feature::BirthCertificates on.
+// Pure. Thread: any. In a cluster, messages have an origin only from Feature::Connectors on,
+// version 2 only from Feature::BirthCertificates on, and version 3 from Feature::MessageOrigins on.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
 namespace quorate::mqtt {
+
+struct MessageView;
+
+// A brief origin cuts a longer client ID or user to this, and ends it with "...".
+inline constexpr std::size_t kBriefNameBytesMax = 256;
 
 // A connection of the client that Origin names.
 struct WriterConnection {
@@ -34,6 +42,9 @@ struct Origin {
     std::optional<WriterConnection> writer{};
     // The part of a Sparkplug birth that names the message's metrics.
     std::string_view birth{};
+    // Its size is bounded, and limits of queues and retained messages leave it out. Requires: no
+    // writer and no birth.
+    bool brief = false;
 
     bool operator==(const Origin&) const = default;
 };
@@ -42,5 +53,10 @@ struct Origin {
 void encode_origin(std::string& out, const Origin& origin);
 // Nothing for empty or malformed bytes. Views point into `in`.
 [[nodiscard]] std::optional<Origin> decode_origin(std::string_view in);
+
+// The bytes that a brief origin adds to the flat message; 0 for any other origin.
+[[nodiscard]] std::size_t uncounted_size(const MessageView& message);
+// The size of a flat message as limits count it. It depends on the bytes alone, so replicas agree.
+[[nodiscard]] uint32_t counted_size(std::string_view flat);
 
 }  // namespace quorate::mqtt

@@ -1,0 +1,46 @@
+#include "broker/frontend/origin_stamper.h"
+
+#include <chrono>
+
+#include "proto/mqtt/origin.h"
+
+namespace quorate::broker {
+namespace {
+
+uint64_t origin_time_us() {
+    return static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() /
+                                 std::chrono::microseconds(1));
+}
+
+mqtt::Origin origin_of(const Client& client, uint64_t received_us) {
+    const Proof* proof = client.auth.proof.get();
+    return {received_us, client.client_id(),
+            proof != nullptr ? std::string_view(proof->username) : std::string_view()};
+}
+
+}  // namespace
+
+std::string_view OriginStamper::brief(const Client& client, LoopTime now) {
+    if (now != read_at_) {
+        read_at_ = now;
+        wall_us_ = origin_time_us();
+    } else if (client.key() == brief_of_) {
+        return brief_;
+    }
+    brief_of_ = client.key();
+    mqtt::Origin origin = origin_of(client, wall_us_);
+    origin.brief = true;
+    brief_.clear();
+    mqtt::encode_origin(brief_, origin);
+    return brief_;
+}
+
+std::string_view OriginStamper::exact(const Client& client, std::string_view birth) {
+    mqtt::Origin origin = origin_of(client, origin_time_us());
+    origin.birth = birth;
+    exact_.clear();
+    mqtt::encode_origin(exact_, origin);
+    return exact_;
+}
+
+}  // namespace quorate::broker

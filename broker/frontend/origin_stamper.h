@@ -1,0 +1,29 @@
+// Makes the origins of the messages that one loop takes from its clients.
+//
+// Thread: the loop's. Owner: the front-end. Errors: none. A result is valid until the next call.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "broker/frontend/client.h"
+
+namespace quorate::broker {
+
+class OriginStamper {
+  public:
+    // For administrators. The clock is read once for each value of `now`.
+    [[nodiscard]] std::string_view brief(const Client& client, LoopTime now);
+    // For connectors, which need whole names, and a different time for each message.
+    [[nodiscard]] std::string_view exact(const Client& client, std::string_view birth);
+
+  private:
+    LoopTime read_at_{-1};
+    uint64_t wall_us_ = 0;  // as of read_at_
+    ClientKey brief_of_;
+    std::string brief_;
+    std::string exact_;
+};
+
+}  // namespace quorate::broker
