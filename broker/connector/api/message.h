@@ -17,8 +17,8 @@ struct Message {
     uint16_t packet_id = 0;  // also the same on every redelivery; 0 at QoS 0
     bool dup = false;        // an earlier holder may have had it
     mqtt::Message content;   // its QoS and retain flag are those of the subscription
-    // The next three need SessionPlan::needs_origin. A message without an origin, such as an older
-    // retained one, has the time of this delivery and empty names.
+    // Only SessionPlan::needs_origin promises the next three. A message without an origin, such as
+    // an older retained one, then has the time of this delivery and empty names.
     uint64_t received_us = 0;  // since the Unix epoch
     std::string client_id;
     std::string user;
@@ -28,7 +28,8 @@ struct Message {
     std::string decode_error{};
     // Counts the messages that a sink has taken, also at QoS 0. The same in each of its repeats.
     uint64_t ordinal = 0;
-    bool outbound = false;  // the session delivered it; otherwise it came from the far side
+    bool outbound = false;      // the session delivered it; otherwise it came from the far side
+    bool brief_origin = false;  // see mqtt::Origin::brief
 
     [[nodiscard]] std::size_t records() const { return documents.empty() ? 1 : documents.size(); }
     // What templates see as the payload. A dead letter has the original.

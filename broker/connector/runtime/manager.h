@@ -44,8 +44,8 @@ class Manager {
     Manager(const Manager&) = delete;
     Manager& operator=(const Manager&) = delete;
 
-    // Takes the cluster's records. True: origin_filters() or dead_letter_topics() has changed.
-    // Call run_them() once the loops have those.
+    // Takes the cluster's records. True: origin_filters(), dead_letter_topics() or queues_qos0()
+    // has changed. Call run_them() once the loops have those.
     [[nodiscard]] bool follow(const std::shared_ptr<const cluster::MetaTexts>& records);
     void run_them();
     [[nodiscard]] const std::shared_ptr<const mqtt::FilterTree<bool>>& origin_filters() const {
@@ -57,6 +57,8 @@ class Manager {
     }
     // Whether some connector may. It changes only with origin_filters().
     [[nodiscard]] bool decodes_sparkplug() const;
+    // Whether some connector may.
+    [[nodiscard]] bool queues_qos0() const;
     // At the start and after a reload. They are stored in the background.
     [[nodiscard]] Status load_file(const DefinitionSource& source);
     // The file's definitions are stored, and what runs here has its subscriptions.
