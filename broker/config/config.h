@@ -430,6 +430,9 @@ struct LogConfig {
     LogFormatOption format = LogFormatOption::Text;
     std::string file;
     uint32_t lines_per_second = 100;
+    bool connections = false;
+    bool subscriptions = false;
+    bool topics = false;
 };
 
 struct AuditConfig {

@@ -563,6 +563,13 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(log.lines_per_second, 0, kCountMax, Restart,
            "Maximum log lines per second with the same cause. Suppressed lines are counted. 0: no "
            "limit."),
+    OPTION(log.connections, 0, 0, Live,
+           "Log each connect and disconnect with client, user, address and cause, whatever "
+           "`log.level` and `log.lines_per_second` are."),
+    OPTION(log.subscriptions, 0, 0, Live,
+           "Log each filter that a client subscribes to or unsubscribes from, in the same way."),
+    OPTION(log.topics, 0, 0, Live,
+           "Also publish the node's log below `$SYS/broker/log/`, without debug lines."),
 
     OPTION(audit.enabled, 0, 0, Restart,
            "Write an audit log of who did what and from where. Each line records one action and "

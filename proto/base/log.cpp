@@ -59,6 +59,10 @@ class DescriptorSink final : public spdlog::sinks::sink {
 
     void reopen() { reopen_.store(true); }
     [[nodiscard]] uint64_t failed() const { return failed_.load(); }
+    [[nodiscard]] uint64_t done() {
+        const std::lock_guard lock(mutex_);
+        return done_;
+    }
     [[nodiscard]] Logger::Recent recent() {
         const std::lock_guard lock(mutex_);
         return {{recent_.begin(), recent_.end()}, done_};
@@ -151,7 +155,24 @@ class Logger::Impl {
         post(line);
     }
 
+    void record(const LogLine& line) {
+        const uint64_t left = sink_->done() + pool_->overrun_counter();
+        if (posted_.load() < left + kQueuedLines / 2) return post(line);
+        Cause& cause = cause_of(line);
+        const std::lock_guard lock(cause.mutex);
+        suppress(cause, line);
+    }
+
+    void set_tap(LogTap* tap) {
+        const std::lock_guard lock(tap_mutex_);
+        tap_.store(tap, std::memory_order_relaxed);
+    }
+
     void report_suppressed() {
+        // In a full queue these lines would displace others, and could be displaced themselves.
+        if (posted_.load() >= sink_->done() + pool_->overrun_counter() + kQueuedLines * 3 / 4)
+            return;
+        report_lost();
         const int64_t second = this_second();
         for (Cause& cause : causes_) {
             std::unique_lock lock(cause.mutex);
@@ -183,13 +204,38 @@ class Logger::Impl {
     void count_lost() { lost_.fetch_add(1); }
 
   private:
+    Cause& cause_of(const LogLine& line) {
+        const size_t hash = std::hash<std::string_view>{}(line.component) * 31 +
+                            std::hash<std::string_view>{}(line.message);
+        return causes_[hash % kCausePlaces];
+    }
+
+    // Requires: cause.mutex is held.
+    void suppress(Cause& cause, const LogLine& line) {
+        ++cause.suppressed;
+        cause.level = line.level;
+        cause.component = line.component;
+        cause.message = line.message;
+        suppressed_.fetch_add(1, std::memory_order_relaxed);
+    }
+
+    // Not lines whose write failed: the report of that would fail too.
+    void report_lost() {
+        const uint64_t overrun = pool_->overrun_counter();
+        const uint64_t told = overrun_told_.exchange(overrun);
+        if (overrun <= told) return;
+        post({LogLevel::Warn,
+              "log",
+              "lines lost: the log's output is too slow",
+              {{"lines", overrun - told}},
+              "log_lines_lost"});
+    }
+
     // False when the cause has had its lines for this second. `before` is what was suppressed in
     // earlier seconds and not yet told.
     bool admit(const LogLine& line, uint64_t& before) {
         if (lines_per_second_ == 0) return true;
-        const size_t hash = std::hash<std::string_view>{}(line.component) * 31 +
-                            std::hash<std::string_view>{}(line.message);
-        Cause& cause = causes_[hash % kCausePlaces];
+        Cause& cause = cause_of(line);
         const int64_t second = this_second();
         const std::lock_guard lock(cause.mutex);
         if (cause.second != second) {
@@ -201,11 +247,7 @@ class Logger::Impl {
             ++cause.lines;
             return true;
         }
-        ++cause.suppressed;
-        cause.level = line.level;
-        cause.component = line.component;
-        cause.message = line.message;
-        suppressed_.fetch_add(1, std::memory_order_relaxed);
+        suppress(cause, line);
         return false;
     }
 
@@ -223,6 +265,9 @@ class Logger::Impl {
         posted_.fetch_add(1);
         lines_[static_cast<size_t>(line.level)].fetch_add(1, std::memory_order_relaxed);
         spdlog_->log(spdlog::level::info, spdlog::string_view_t(text.data(), text.size()));
+        if (tap_.load(std::memory_order_relaxed) == nullptr) return;
+        const std::lock_guard lock(tap_mutex_);
+        if (LogTap* tap = tap_.load(std::memory_order_relaxed)) tap->on_line(line);
     }
 
     const LogFormat format_;
@@ -238,6 +283,9 @@ class Logger::Impl {
     std::atomic<uint64_t> posted_{0};
     std::atomic<uint64_t> suppressed_{0};
     std::atomic<uint64_t> lost_{0};
+    std::atomic<uint64_t> overrun_told_{0};
+    std::mutex tap_mutex_;  // held while tap_ is changed or called
+    std::atomic<LogTap*> tap_{nullptr};
 };
 
 Logger::Logger(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -275,6 +323,19 @@ void Logger::write(LogLevel level, LogText component, LogMessage message,
     } catch (...) {  // out of memory or a failed lock: a log line is never worth more than that
         impl_->count_lost();
     }
+}
+
+void Logger::record(LogText component, LogMessage message, std::initializer_list<LogField> fields) {
+    try {
+        impl_->record({LogLevel::Info, component.view(), message.text.view(), fields,
+                       message.event.view(), &impl_->names()});
+    } catch (...) {  // as in write()
+        impl_->count_lost();
+    }
+}
+
+void Logger::set_tap(LogTap* tap) {
+    impl_->set_tap(tap);
 }
 
 LogNames& Logger::names() {

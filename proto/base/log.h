@@ -15,6 +15,7 @@
 namespace quorate {
 
 class LogNames;
+struct LogLine;
 
 // error: someone must act. warn: handled, but not normal. info: role, membership, start, stop.
 // debug: per packet; never a line per message above it.
@@ -98,6 +99,14 @@ class LogField {
     double real_ = 0.0;
 };
 
+// A second reader of the log. Thread: that of whoever logs, one call at a time. It must neither
+// wait nor log.
+class LogTap {
+  public:
+    virtual ~LogTap() = default;
+    virtual void on_line(const LogLine& line) = 0;
+};
+
 // Where all lines of a process go. A line is formatted by the caller and handed to one writer
 // thread through a bounded queue of 4,096 lines; when the queue is full the oldest line is dropped
 // and counted, so no caller ever waits for the disk.
@@ -127,6 +136,11 @@ class Logger {
 
     void write(LogLevel level, LogText component, LogMessage message,
                std::initializer_list<LogField> fields);
+    // An info line that an option of its own asks for: neither the level nor `lines_per_second`
+    // applies. It is suppressed while the queue is half full, so that it displaces no other line.
+    void record(LogText component, LogMessage message, std::initializer_list<LogField> fields);
+    // Shows `tap` each line that is written from now on. Null: none, and no call is under way.
+    void set_tap(LogTap* tap);
 
     // What lines say beside the numbers of nodes, groups and shards: log_names.h.
     [[nodiscard]] LogNames& names();
@@ -135,8 +149,8 @@ class Logger {
     void reopen();
     // Waits until what was written before this call has left the process; at most two seconds.
     void flush();
-    // Writes a line for every cause with suppressed lines that has been silent since. Call it from
-    // a timer, about once a second.
+    // Writes a line for every cause with suppressed lines that has been silent since, and one for
+    // lines that were lost. Call it from a timer, about once a second.
     void report_suppressed();
 
     // The last 256 KiB of what was written, whatever the target is, for administrators.
@@ -179,6 +193,9 @@ class Log {
     void write(LogLevel level, LogMessage message,
                std::initializer_list<LogField> fields = {}) const {
         logger_->write(level, component_, message, fields);
+    }
+    void record(LogMessage message, std::initializer_list<LogField> fields) const {
+        logger_->record(component_, message, fields);
     }
     [[nodiscard]] LogNames& names() const { return logger_->names(); }
     [[nodiscard]] bool debug_enabled() const { return logger_->enabled(LogLevel::Debug); }
