@@ -9,7 +9,7 @@ quorate_library(quorate_frontend
             publish_desk.cpp publish_pacer.cpp replay_schedule.cpp retained_desk.cpp
             route_cache.cpp session_deliveries.cpp session_desk.cpp sessionless_publisher.cpp
             shared_budgets.cpp shared_deliveries.cpp subscription_desk.cpp
-            subscription_rights.cpp sys_desk.cpp
+            subscription_rights.cpp sys_desk.cpp traffic_sampler.cpp
             sparkplug/birth_cache.cpp sparkplug/certificate_reader.cpp
             sparkplug/certificate_writer.cpp sparkplug/death_times.cpp sparkplug/sparkplug_desk.cpp
     DEPS quorate_sparkplug_payload quorate_security quorate_metrics quorate_tracing quorate_channel

@@ -235,6 +235,10 @@ void Client::on_sent(const mqtt::PublishFields& publish) {
     front_end_.tracer().trace_delivery(*this, publish);
 }
 
+uint32_t Client::on_sampled(const mqtt::MessageView& message) {
+    return front_end_.sampler().take(front_end_.now(), key_, message.topic, message.payload.size());
+}
+
 void Client::on_filter_refused(std::string_view filter) {
     log_filter_refused(front_end_.context(), *this, filter);
 }

@@ -128,7 +128,7 @@ class Client : public ChannelHost {
         uint64_t received = 0;   // bytes of numbered deliveries, as cluster::Want counts them
         uint64_t granted = 0;    // so many was the shard told to send at most
         uint64_t largest = 0;    // of these deliveries
-        std::string will_topic;  // while access rules can take the right to it away
+        std::string will_topic;  // as the client gave it; access rules can take the right away
         AccessKinds will_kind = 0;
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
         std::unique_ptr<PaceAccount> pace;
@@ -220,6 +220,7 @@ class Client : public ChannelHost {
     void on_backlog(DropCause cause) override;
     void on_evicted(DropCause cause, uint64_t lost) override;
     void on_sent(const mqtt::PublishFields& publish) override;
+    uint32_t on_sampled(const mqtt::MessageView& message) override;
     void on_direct(const DirectMessage& message) override;
     bool may_receive(std::string_view topic) override;
     void on_filter_refused(std::string_view filter) override;

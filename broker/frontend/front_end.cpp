@@ -53,7 +53,10 @@ ChannelLimits internal_limits(const ChannelLimits& of_clients) {
 
 FrontEnd::FrontEnd(EventLoop& loop, const FrontEndOptions& options, NodeStatus& status,
                    MetricsShard& metrics, const Log& log, uint64_t seed)
-    : event_loop_(loop), loop_(*this, clients_, loop, status, metrics, log), tracer_(loop_, seed) {
+    : event_loop_(loop),
+      loop_(*this, clients_, loop, status, metrics, log),
+      tracer_(loop_, seed),
+      sampler_(~seed) {
     reconfigure(options);
 }
 
@@ -518,6 +521,8 @@ void FrontEnd::end_noted() {
 
 void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     loop_.now = loop_time(now);
+    loop_.channels.traffic_period = TrafficMeter::period_of(loop_.now);
+    internal_context_.traffic_period = loop_.channels.traffic_period;
     wheel_.advance(loop_.now, [this](const TimeWheel::Entry& entry) {
         Client* found = loop_.find(entry);
         if (found == nullptr) return;
@@ -547,6 +552,9 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     retained_.sweep();
     holds_.sweep();
     sys_.sweep();
+    sampler_.adapt(loop_.now);
+    loop_.channels.until_sampled = sampler_.gap();
+    internal_context_.until_sampled = sampler_.gap();
     if (auto full = retained_watch_.look_again(loop_.options.retained)) log_limit(*full);
     loop_.limit_log.tick(loop_.now);
     update_metrics();

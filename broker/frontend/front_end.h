@@ -35,6 +35,7 @@
 #include "broker/frontend/subscription_desk.h"
 #include "broker/frontend/sys_desk.h"
 #include "broker/frontend/time_wheel.h"
+#include "broker/frontend/traffic_sampler.h"
 #include "broker/frontend/window_watch.h"
 #include "broker/net/connection.h"
 #include "broker/net/connection_set.h"
@@ -105,6 +106,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] PublishPacer& pacer() { return pacer_; }
     [[nodiscard]] MemoryQueues& memory_queues() { return memory_queues_; }
     [[nodiscard]] PayloadTurns& payload_turns() { return payload_turns_; }
+    [[nodiscard]] TrafficSampler& sampler() { return sampler_; }
     // See OutputLoad::scarce.
     [[nodiscard]] bool copies_scarce() const { return connections_.copies_scarce(); }
     [[nodiscard]] LocalSubscriptions& local() { return local_; }
@@ -232,6 +234,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     std::unique_ptr<PublishDesk> publishes_;
     RetainedWatch retained_watch_;
     LoopReporter reporter_;
+    TrafficSampler sampler_;
     std::vector<std::unique_ptr<Listener>> listeners_;  // by index; null for an endpoint
     std::vector<std::unique_ptr<Endpoint>> endpoints_;
 

@@ -27,7 +27,7 @@
 // *Thread*: the loop that accepted the socket. *Owner*: the front-end's connection, which is also
 // its host. *Errors*: what a client does wrong ends in host.close() with a CloseCause; v5 clients
 // are told by CONNACK or DISCONNECT first. No input makes an assertion fail. *Memory*: an idle
-// connection costs at most 400 bytes; parts come into being with their first use, and tick() gives
+// connection costs at most 464 bytes; parts come into being with their first use, and tick() gives
 // back those that are empty. *Spec*: MQTT 5.0 §3, §4; MQTT 3.1.1 §3, §4; MQTT 3.1.
 #pragma once
 
@@ -44,6 +44,7 @@
 #include "broker/mqtt/flow_control.h"
 #include "broker/mqtt/host.h"
 #include "broker/mqtt/limits.h"
+#include "broker/mqtt/traffic_meter.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/decoder.h"
@@ -137,6 +138,13 @@ class Channel {
     [[nodiscard]] bool has_packets_left() const { return stalled_ && unread_ != 0 && !ended(); }
     // PUBACK, PUBREC and PUBCOMP of a client inside the process. They pass any input that waits.
     void on_direct_acks(LoopTime now, std::span<const mqtt::Ack> acks);
+    // Counts a message of the client. Public for those that do not pass through on_bytes(), which
+    // counts the bytes of the others.
+    void count_received(const mqtt::MessageView& message, std::size_t bytes) {
+        traffic_in_.add(context_.traffic_period, 1, bytes);
+        if (--context_.until_sampled == 0) [[unlikely]]
+            context_.until_sampled = host_.on_sampled(message);
+    }
     void on_transport_closed(LoopTime now);
     // output_bytes() fell below max_output_bytes (or to 0): send what was kept pending.
     void on_output_drained(LoopTime now);
@@ -221,6 +229,11 @@ class Channel {
     // Messages that have left the pending queue. It may start again at 0 once that is empty.
     [[nodiscard]] uint64_t dequeued() const;
     [[nodiscard]] std::size_t inflight_out() const { return window_.in_flight(); }
+    // PUBLISH packets, and the bytes of all packets.
+    [[nodiscard]] const TrafficMeter& traffic_in() const { return traffic_in_; }
+    [[nodiscard]] const TrafficMeter& traffic_out() const { return traffic_out_; }
+    // In seconds; 0: none.
+    [[nodiscard]] uint16_t enforced_keep_alive() const { return keep_alive_s_; }
     // Of this object and its parts.
     [[nodiscard]] std::size_t memory_bytes() const;
     // Of the CONNECT that is kept until there is a verdict on it.
@@ -351,6 +364,8 @@ class Channel {
 
     ChannelHost& host_;
     ChannelContext& context_;
+    TrafficMeter traffic_out_;  // here, in the cache line that every delivery reads
+    TrafficMeter traffic_in_;
     std::string client_id_;
     OutgoingWindow window_;
     AdaptiveWindow adaptive_;

@@ -275,6 +275,11 @@ class ChannelHost {
     virtual void on_evicted(DropCause /*cause*/, uint64_t /*lost*/) {}
     // A PUBLISH was written; told while ChannelContext::traced, and of one with a stamp.
     virtual void on_sent(const mqtt::PublishFields& /*publish*/) {}
+    // The message is a sample of what clients publish. Returns the next
+    // ChannelContext::until_sampled.
+    [[nodiscard]] virtual uint32_t on_sampled(const mqtt::MessageView& /*message*/) {
+        return UINT32_MAX;
+    }
     // In place of a PUBLISH in the output.
     virtual void on_direct(const DirectMessage& /*message*/) {}
     // Whether a message that was taken before access rules changed may still be sent.

@@ -156,6 +156,8 @@ struct ChannelContext {
     bool traced = false;
     // The clients are inside the process: messages go to ChannelHost::on_direct().
     bool direct = false;
+    uint32_t traffic_period = 0;  // TrafficMeter::period_of(now); the owner advances it
+    uint32_t until_sampled = 1;   // publishes until ChannelHost::on_sampled()
     // Scratch of one event, never read after it: kept here so that hot paths allocate nothing.
     std::string scratch;
     uint32_t settled = 0;  // messages that the client has acknowledged

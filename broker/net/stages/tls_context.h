@@ -75,6 +75,9 @@ struct TlsFault {
 // Who the other side proved to be.
 struct TlsPeer {
     bool verified = false;  // a certificate was given and its chain holds
+    // As numbered on the wire; see tls_version_name() and tls_cipher_name().
+    uint16_t version = 0;
+    uint16_t cipher = 0;
     std::string common_name;
     std::string subject;             // RFC 2253, e.g. "CN=device-7,O=Plant"
     std::string fingerprint_sha256;  // lower case hex

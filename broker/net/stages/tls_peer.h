@@ -26,6 +26,9 @@ namespace quorate::broker {
 // The client's chain is revoked in `current`, or its pre-shared key is another there.
 [[nodiscard]] bool peer_withdrawn(const ssl_st* ssl, const TlsPeer& peer, const TlsContext& used,
                                   const TlsContext& current);
+// Of TlsPeer::version and TlsPeer::cipher, such as "TLS 1.3" and "TLS_AES_128_GCM_SHA256".
+[[nodiscard]] std::string tls_version_name(uint16_t version);
+[[nodiscard]] std::string tls_cipher_name(uint16_t cipher);
 // Why the last call on `ssl` failed. Empties the thread's error queue.
 [[nodiscard]] std::string take_failure_reason(const ssl_st* ssl);
 
