@@ -40,6 +40,7 @@ enum class Feature : uint32_t {
     SpreadGroups = 12,    // parts of shared groups: their commands, records and routes
     RouteSelectors = 12,  // a route names the partitions that it leads to; 64 partitions
     RetainedSurvey = 12,  // one question to each node about retained matches, on links
+    InspectRole = 13,     // in issued tokens, which an older node would not accept
     ClientEvents = 13,    // wall time in entries of shards; their facts, commands and records
     MessageOrigins = 13,  // every stored message says when it came and from whom
 };

@@ -153,7 +153,7 @@
     EACH(VALUE, ClusterStatus) EACH(VALUE, NodeList) EACH(VALUE, GroupList) EACH(VALUE, NodeDrain) \
     EACH(VALUE, NodeUndrain) EACH(VALUE, NodeDecommission) EACH(VALUE, NodeForget) \
     EACH(VALUE, UserList) EACH(VALUE, UserPut) EACH(VALUE, UserRemove) EACH(VALUE, AclList) \
-    EACH(VALUE, UserSetPassword) \
+    EACH(VALUE, UserSetPassword) EACH(VALUE, RetainedDeleteMatching) \
     EACH(VALUE, AclGet) EACH(VALUE, AclPut) EACH(VALUE, AclRemove) EACH(VALUE, AclTest) \
     EACH(VALUE, ClientList) EACH(VALUE, ClientShow) EACH(VALUE, ClientDisconnect) \
     EACH(VALUE, TopicExplain) EACH(VALUE, TraceTail) EACH(VALUE, NodeFiguresList) \

@@ -88,7 +88,7 @@ Status ShardLook::read(const std::function<Status(const ShardRunner&)>& look) co
     return on_leader([&] { return look(shard_); });
 }
 
-Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
+Result<uint64_t> ShardLook::commit(std::span<const CommandBody> bodies) const {
     // style-exempt(shared_ptr): as in read().
     const auto applied = std::make_shared<std::promise<Result<uint64_t>>>();
     auto answer = applied->get_future();
@@ -111,7 +111,7 @@ Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
                 applied->set_value(undecided());
             }
         };
-        if (shard_.order(body, done)) return {};
+        if (shard_.order(bodies, done)) return {};
         return Error{ErrorCode::NotLeader, "another change to the shard is in progress; try again"};
     });
     if (!asked.ok()) return asked.error();

@@ -10,7 +10,10 @@
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "cluster/group/worker.h"
 #include "cluster/worker/leader/shard_runner.h"
@@ -24,6 +27,15 @@ enum class Effect : uint8_t { Real, DryRun };
 struct Removal {
     uint64_t removed = 0;
     uint64_t kept = 0;  // in a queue: they may have been sent, or came meanwhile
+};
+
+// One step through the retained messages that match a filter.
+struct RetainedStep {
+    static constexpr std::size_t kTopicsMax = 500;
+    static constexpr std::size_t kTopicBytesMax = 256U << 10U;  // of all; the last may exceed it
+
+    std::vector<std::string> topics;
+    std::string next;  // empty: that was all
 };
 
 class ShardLook {
@@ -56,13 +68,19 @@ class ShardLook {
                                                     TakeDeadLetters command, Effect effect) const;
     // Subscribers are not told.
     [[nodiscard]] Result<Removal> remove_retained(std::string_view topic, Effect effect) const;
+    // The same for the first that match after the cursor. Requires: a valid filter.
+    [[nodiscard]] Result<RetainedStep> remove_matching(std::string_view filter,
+                                                       std::string_view after, Effect effect) const;
 
   private:
     // Not valid: the shard is not led here.
     [[nodiscard]] std::shared_future<bool> confirm() const;
     [[nodiscard]] Status on_leader(const std::function<Status()>& work) const;
     // Answers how many messages it has purged or redriven.
-    [[nodiscard]] Result<uint64_t> commit(const CommandBody& body) const;
+    [[nodiscard]] Result<uint64_t> commit(std::span<const CommandBody> bodies) const;
+    [[nodiscard]] Result<uint64_t> commit(const CommandBody& body) const {
+        return commit(std::span(&body, 1));
+    }
 
     Worker& worker_;
     ShardRunner& shard_;

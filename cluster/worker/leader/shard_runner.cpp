@@ -517,10 +517,11 @@ void ShardRunner::settle_expired() {
     expired_.clear();
 }
 
-bool ShardRunner::order(const CommandBody& body, OrderDone done) {
+bool ShardRunner::order(std::span<const CommandBody> bodies, OrderDone done) {
     if (order_done_) return false;
     order_done_ = std::move(done);
-    propose_own(body, kOrderToken);
+    for (const CommandBody& body : bodies)
+        propose_own(body, &body == &bodies.back() ? kOrderToken : 0);
     return true;
 }
 

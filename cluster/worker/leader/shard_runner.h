@@ -89,9 +89,10 @@ class ShardRunner final : public GroupRunnerBase {
 
     // Proposes what an administrator asks for. `done` is called once: when it is applied, or with
     // nothing when this leader ends before, and it may yet be. False: another one is under way.
-    // Requires: serving().
+    // Several commands are applied in their order, and `done` tells of the last.
+    // Requires: serving(), and at least one command.
     using OrderDone = std::function<void(std::optional<AnswerCode>)>;
-    [[nodiscard]] bool order(const CommandBody& body, OrderDone done);
+    [[nodiscard]] bool order(std::span<const CommandBody> bodies, OrderDone done);
     void drop_kept_qos0(SessionId session) { kept_qos0_.drop(session); }
     // What expiry is compared with. Requires: serving().
     [[nodiscard]] ClusterTime time() const { return group_->time(); }
