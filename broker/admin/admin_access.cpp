@@ -23,7 +23,7 @@ namespace {
 
 constexpr std::size_t kFileBytesMax = 1U << 20U;
 constexpr std::size_t kTokenBytesMax = 4096;
-constexpr std::array<std::string_view, 3> kRoles{"read", "operate", "admin"};
+constexpr std::array<std::string_view, 4> kRoles{"read", "inspect", "operate", "admin"};
 constexpr std::string_view kBearer = "Bearer ";
 
 std::optional<AdminRole> role_of(std::string_view text) {
@@ -82,7 +82,7 @@ Result<std::string> make_token(IssuedToken& record) {
     if (!is_name(record.name) || !role_of(record.role)) {
         return Error{ErrorCode::InvalidArgument,
                      "a token needs a name without colons or spaces, and the role read, "
-                     "operate or admin"};
+                     "inspect, operate or admin"};
     }
     std::array<unsigned char, 32> random{};
     if (::RAND_bytes(random.data(), static_cast<int>(random.size())) != 1)
@@ -103,7 +103,7 @@ Result<AdminTokens> AdminTokens::parse(std::string_view text, const std::string&
         if (!is_name(name))
             return line.error("expected a name of 1 to 128 ASCII characters without spaces");
         const auto role = role_of(lower_case(take_token_field(rest)));
-        if (!role) return line.error("expected the role read, operate or admin");
+        if (!role) return line.error("expected the role read, inspect, operate or admin");
         Line made{{std::string(name), *role}, {}};
         if (!read_hash(take_token_field(rest), made.hash)) {
             return line.error(
@@ -231,10 +231,11 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
                 "the token is unknown, expired or revoked; check admin.tokens_file "
                 "and `quoratectl token list`");
         who = "token " + holder->name;
-        if (holder->role >= needed) return grpc::Status::OK;
+        if (includes(holder->role, needed)) return grpc::Status::OK;
         return {grpc::StatusCode::PERMISSION_DENIED,
                 fmt::format("token {} has the role {}, but this request requires the role {}",
-                            holder->name, to_string(holder->role), to_string(needed))};
+                            holder->name, to_string(holder->role),
+                            needed == AdminRole::Inspect ? "admin or inspect" : to_string(needed))};
     }
     if (metadata.count(kConsoleMetadata) != 0) return unknown("the console requires a token");
     if (context.peer().starts_with("unix:")) {

@@ -35,12 +35,17 @@ class Status;
 
 namespace quorate::broker {
 
-// Each may do what those before it may.
+// Operate and Inspect each add to Read, and neither includes the other.
 enum class AdminRole : uint8_t {
     Read,     // look
+    Inspect,  // also at payloads
     Operate,  // what can be taken back: drain a node, disconnect a client
     Admin,    // everything, also what shows or changes secrets
 };
+
+[[nodiscard]] constexpr bool includes(AdminRole held, AdminRole needed) {
+    return held == needed || held == AdminRole::Admin || needed == AdminRole::Read;
+}
 
 [[nodiscard]] std::string_view to_string(AdminRole role);
 
@@ -92,7 +97,7 @@ class AdminAccess {
 
     // Those of before count no longer.
     void use(AdminTokens tokens);
-    // Ok, and for the log who it is; UNAUTHENTICATED, or PERMISSION_DENIED below the role.
+    // Ok, and for the log who it is; UNAUTHENTICATED, or PERMISSION_DENIED without the role.
     [[nodiscard]] grpc::Status admit(const grpc::ServerContext& context, AdminRole needed,
                                      std::string& who) const;
     // Nothing: the token is unknown, expired or revoked.

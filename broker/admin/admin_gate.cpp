@@ -20,7 +20,7 @@ grpc::Status AdminGate::may_look(const grpc::ServerContext& context, AdminRole n
 
 AdminTokens::Holder AdminGate::caller(const grpc::ServerContext& context) const {
     AdminTokens::Holder out;
-    for (const AdminRole role : {AdminRole::Operate, AdminRole::Admin}) {
+    for (const AdminRole role : {AdminRole::Inspect, AdminRole::Operate, AdminRole::Admin}) {
         if (access_.admit(context, role, out.name).ok()) out.role = role;
     }
     return out;

@@ -10,7 +10,7 @@ SCALARS = {Field.TYPE_BOOL: "boolean", Field.TYPE_DOUBLE: "number", Field.TYPE_F
            Field.TYPE_UINT32: "number", Field.TYPE_INT32: "number"}
 HEAD = """declare const Chart: any;
 declare namespace v1 {
-type Role = "read" | "operate" | "admin";
+type Role = "read" | "inspect" | "operate" | "admin";
 type Request<T> = T extends (infer E)[] ? Request<E>[]
   : T extends object ? {[K in keyof T]?: Request<T[K]>} : T;
 """

@@ -172,7 +172,7 @@ class ConnectorService final : public v1::Connectors::Service {
     grpc::Status DeadLetterShow(grpc::ServerContext* context,
                                 const v1::DeadLetterShowRequest* request,
                                 v1::DeadLetterShowReply* reply) override {
-        return gate_.perform(*context, AdminRole::Admin, "connector dead-letters show",
+        return gate_.perform(*context, AdminRole::Inspect, "connector dead-letters show",
                              request->name(), [&] {
                                  return show_dead_letter({target_, *context}, *request, *reply);
                              });

@@ -151,7 +151,7 @@ class ShardService final : public v1::Shards::Service {
                            v1::PeekReply* reply) override {
         v1::NodeQuestion question = of(client_shard(request->client_id()));
         *question.mutable_shard()->mutable_peek() = *request;
-        return gate_.perform(*context, AdminRole::Admin, "queue peek", request->client_id(),
+        return gate_.perform(*context, AdminRole::Inspect, "queue peek", request->client_id(),
                              [&] { return look(question, *reply); });
     }
     grpc::Status QueuePurge(grpc::ServerContext* context, const v1::RemoveRequest* request,
@@ -180,7 +180,7 @@ class ShardService final : public v1::Shards::Service {
                              v1::RetainedGetReply* reply) override {
         v1::NodeQuestion question = of(topic_shard(request->name()));
         question.mutable_shard()->set_retained_topic(request->name());
-        return gate_.perform(*context, AdminRole::Admin, "retained get", request->name(),
+        return gate_.perform(*context, AdminRole::Inspect, "retained get", request->name(),
                              [&] { return look(question, *reply); });
     }
     grpc::Status RetainedDelete(grpc::ServerContext* context, const v1::RemoveRequest* request,
@@ -206,7 +206,8 @@ class ShardService final : public v1::Shards::Service {
             return grpc::Status::OK;
         };
         if (request->payloads())
-            return gate_.perform(*context, AdminRole::Admin, "topic tree", request->prefix(), list);
+            return gate_.perform(*context, AdminRole::Inspect, "topic tree", request->prefix(),
+                                 list);
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return list();
     }
@@ -223,14 +224,14 @@ class ShardService final : public v1::Shards::Service {
             grpc::Status status;
             const Status ended = watch_topics(target_, *request, [&](const auto& reply) {
                 // Its token may be revoked, or expire.
-                status = gate_.may_look(*context, AdminRole::Admin);
+                status = gate_.may_look(*context, AdminRole::Inspect);
                 if (status.ok() && (context->IsCancelled() || !writer->Write(reply)))
                     status = cancelled();
                 return status.ok();
             });
             return ended.ok() ? status : status_of(ended.error());
         };
-        return gate_.perform(*context, AdminRole::Admin, "topic tree --watch", request->prefix(),
+        return gate_.perform(*context, AdminRole::Inspect, "topic tree --watch", request->prefix(),
                              watch);
     }
 

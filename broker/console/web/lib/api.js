@@ -6,7 +6,6 @@
 
 // Cookies are shared among the ports of a host, and local storage is not.
 const CSRF_KEY = "csrf";
-const ROLES = ["read", "operate", "admin"];
 const CALL_TIMEOUT_MS = 75_000;
 
 export class ApiError extends Error {
@@ -151,9 +150,9 @@ export async function logOut() {
   await sent.catch(() => undefined);
 }
 
-/** Whether the user has at least this role. The server decides. @param {v1.Role} role */
+/** Whether the user's role includes this one. The server decides. @param {v1.Role} role */
 export function hasRole(role) {
-  return ROLES.indexOf(user?.role ?? "") >= ROLES.indexOf(role);
+  return user ? user.role === role || user.role === "admin" || role === "read" : false;
 }
 
 /** @param {unknown} error */

@@ -116,13 +116,13 @@ function messageTable({ client_id: id, queued }, entries) {
     { title: "QoS", numeric: true, optional: true, cell: (entry) => entry.qos },
     { title: "Size", numeric: true, cell: (entry) => bytes(entry.bytes) },
   ];
-  if (hasRole("admin")) {
+  if (hasRole("inspect")) {
     columns.push({ title: "Payload", numeric: true, cell: (entry) => h("button",
       { type: "button", class: "small", onclick: () => showPayload(id, entry) }, "Show") });
   }
   const notes = [
     Number(queued) > entries.length && `The oldest ${entries.length} of ${count(queued)} messages.`,
-    !hasRole("admin") && "Reading payloads needs the role admin."].filter(Boolean);
+    !hasRole("inspect") && "Reading payloads needs the role admin or inspect."].filter(Boolean);
   return [table({ columns, rows: entries, key: (entry) => entry.number,
     empty: "No messages are queued." }),
   entries.length > 0 && notes.length > 0 && h("small", {}, notes.join(" "))];

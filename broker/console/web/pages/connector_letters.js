@@ -119,7 +119,7 @@ function letterTable(name, rows, done) {
         h("div", { class: "last-error" }, h("div", {}, literal(cause))) },
       { title: "Size", numeric: true, optional: true, cell: (letter) => bytes(letter.bytes) },
       { title: "Actions", cell: (letter) => h("div", { class: "row" },
-        hasRole("admin") && showButton(name, letter),
+        hasRole("inspect") && showButton(name, letter),
         letter.kind !== "partial" && redriveButton(name, [letter.id], done),
         purgeButton(name, [letter.id], done)) },
     ],

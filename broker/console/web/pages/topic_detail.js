@@ -97,10 +97,10 @@ export class TopicDetail {
     update(this.#actions, h("a", { class: "button small",
       href: href("trace", { topic: node.hasChildren ? `${node.topic}/#` : node.topic }) },
     node.hasChildren ? "Trace this subtree" : "Trace this topic"),
-    hasRole("admin") && node.hasChildren && feed.scope !== scope && h("button",
+    hasRole("inspect") && node.hasChildren && feed.scope !== scope && h("button",
       { type: "button", class: "small", onclick: () => feed.narrow(scope) },
       "Watch only this subtree"));
-    if (!hasRole("admin")) return;
+    if (!hasRole("inspect")) return;
     const messages = Math.max(node.messages, Number(node.live?.messages));
     update(this.#live, node.live
       ? [h("h3", {}, "Last live message"), ...valueView(node.live,
@@ -116,13 +116,13 @@ export class TopicDetail {
   async #loadRetained(signal) {
     const { node } = this;
     const { topic } = node;
-    const admin = hasRole("admin");
+    const payloads = hasRole("inspect");
     try {
       // A prefix that ends with an empty level does not stand for the topic itself.
       const level = topic.endsWith("/") ? null : await call("Shards/TopicTree",
-        { prefix: topic, limit: 1, payloads: admin && SPARKPLUG.test(topic) }, signal);
+        { prefix: topic, limit: 1, payloads: payloads && SPARKPLUG.test(topic) }, signal);
       let value = level ? level.parent?.retained : node.retained;
-      if (admin && (!level || (value && !value.sparkplug))) {
+      if (payloads && (!level || (value && !value.sparkplug))) {
         const problem = value?.problem ?? "";
         value = await wholeRetained(topic, signal);
         value &&= { ...value, problem };
@@ -154,7 +154,8 @@ export class TopicDetail {
         "quoratectl retained get prints more.")
         : h("p", { class: "muted" }, missing.length > 0 ? "No retained message is known."
           : "This topic has no retained message."),
-      value && !hasRole("admin") && h("p", { class: "muted" }, "The payload needs the role admin."),
+      value && !hasRole("inspect") &&
+        h("p", { class: "muted" }, "The payload needs the role admin or inspect."),
       certificate && [h("h3", {}, "Birth certificate"), ...valueView(certificate, [])]);
   }
 

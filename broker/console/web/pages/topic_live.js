@@ -137,9 +137,9 @@ export class LiveFeed {
 
   /** Starts and stops the watches to fit the selection, and shows their state. */
   draw() {
-    if (!hasRole("admin")) {
-      update(this.notices, notice("info", "Payloads and live values need the role admin. " +
-        "This tree has the names and sizes of the retained messages."));
+    if (!hasRole("inspect")) {
+      update(this.notices, notice("info", "Payloads and live values need the role admin or " +
+        "inspect. This tree has the names and sizes of the retained messages."));
       return;
     }
     const { selected } = this.store;

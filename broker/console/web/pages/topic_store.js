@@ -231,7 +231,7 @@ export class TopicStore {
     const limit = more ? PAGE_SIZE : Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE, level.count));
     try {
       const reply = await call("Shards/TopicTree", { prefix: node.prefix, limit,
-        after: more ? level.next : "", payloads: payloads && hasRole("admin") }, this.signal);
+        after: more ? level.next : "", payloads: payloads && hasRole("inspect") }, this.signal);
       this.#addPage(node, reply, more);
       Object.assign(level, { error: "", missing: reply.missing });
       if (payloads && !more) level.payloadsAt = Date.now();
