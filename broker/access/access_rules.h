@@ -54,7 +54,11 @@ struct AccessRule {
     std::vector<AddressRange> addresses;
     std::vector<std::string> listeners;  // their URLs
     bool plain_names = false;            // see OwnNames::plain()
-    uint32_t line = 0;                   // in its file or list
+    // These two are of mosquitto-go-auth's files, where what one back end denies another may allow.
+    // A deny that a token or the auth hook overrules. It refuses only subscriptions that it covers.
+    bool yields = false;
+    bool subscribe_only = false;  // it allows a subscription, but none of its messages
+    uint32_t line = 0;            // in its file or list
     std::string file{};
     std::string text{};  // as it is told to people
 };

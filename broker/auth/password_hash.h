@@ -5,6 +5,8 @@
 //                                             can be compared with it as well
 //   $7$ITERATIONS$SALT$KEY                    mosquitto_passwd: PBKDF2 with HMAC-SHA-512
 //   $6$SALT$KEY                               mosquitto_passwd of old: SHA-512, once
+//   PBKDF2$sha512$ITERATIONS$SALT$KEY         mosquitto-go-auth, also with sha256; in files only
+//   $2a$COST$SALTKEY                          bcrypt, also $2b$ and $2y$; in files only
 //
 // Thread: any; a value. Errors: parse() gives nothing for what is malformed or costs too much to
 // check. Spec: RFC 9106 (Argon2), RFC 8018 §5.2 (PBKDF2).
@@ -25,6 +27,8 @@ class PasswordHash {
     static constexpr uint32_t kMemoryKibMax = 64 << 10;
 
     [[nodiscard]] static std::optional<PasswordHash> parse(std::string_view text);
+    // The forms that the cluster does not store, because older releases cannot read them.
+    [[nodiscard]] static std::optional<PasswordHash> parse_go_auth(std::string_view text);
     // A new one with a salt of its own: some 20 ms and 19 MiB, as OWASP recommends.
     [[nodiscard]] static std::string make(std::string_view password);
 
@@ -43,7 +47,7 @@ class PasswordHash {
     [[nodiscard]] std::string renewed(std::string_view password) const;
 
   private:
-    enum class Kind : uint8_t { Argon2id, Scram, Pbkdf2Sha512, Sha512 };
+    enum class Kind : uint8_t { Argon2id, Scram, Pbkdf2Sha512, Sha512, GoAuthPbkdf2, Bcrypt };
 
     [[nodiscard]] static std::optional<PasswordHash> parse_argon2id(std::string_view text);
     [[nodiscard]] static std::optional<PasswordHash> parse_scram(std::string_view text,
@@ -54,6 +58,7 @@ class PasswordHash {
     // Empty when the library fails: for want of memory.
     [[nodiscard]] std::string derive(std::string_view password) const;
     [[nodiscard]] std::string derive_argon2id(std::string_view password) const;
+    [[nodiscard]] bool matches_go_auth(std::string_view password) const;
 
     Kind kind_ = Kind::Argon2id;
     uint32_t passes_ = 0;      // Argon2id: t; others: iterations
@@ -61,7 +66,7 @@ class PasswordHash {
     uint32_t lanes_ = 0;       // Argon2id
     std::string salt_;
     std::string key_;
-    ScramHash scram_hash_ = ScramHash::Sha256;  // Scram
+    ScramHash scram_hash_ = ScramHash::Sha256;  // Scram, GoAuthPbkdf2
     std::string server_key_;                    // Scram
 };
 

@@ -21,6 +21,8 @@ namespace quorate::broker {
 struct TokenAccess {
     std::vector<std::string> publish;
     std::vector<std::string> subscribe;
+    bool everything = false;  // that no rule denies, whatever the lists say
+    bool exclusive = false;   // no rule allows more than the lists do
 };
 
 enum class AuthMethod : uint8_t { Certificate, ClusterUsers, PasswordFile, Jwt, Scram, Hook };

@@ -352,6 +352,11 @@ struct JwtConfig {
     std::string ca;  // PEM; verifies the server of a JWKS URL. Empty: the system's CAs
 };
 
+enum class HookFormatOption : uint8_t { Quorate, Emqx, GoAuth };
+enum class HookMethodOption : uint8_t { Post, Put, Get };
+enum class HookEncodingOption : uint8_t { Json, Form };
+enum class HookResponseOption : uint8_t { Status, Json, Text };
+
 // A service of the operator's that says who may connect.
 struct HookConfig {
     std::string target;
@@ -360,6 +365,24 @@ struct HookConfig {
     std::string key;
     Milliseconds timeout{2'000};
     Milliseconds remember{60'000};
+    // Over HTTP, in place of `target`:
+    std::string url;
+    HookFormatOption format = HookFormatOption::Quorate;
+    bool allow_plain_http = false;
+    bool verify = true;
+    HookMethodOption method = HookMethodOption::Post;
+    HookEncodingOption encoding = HookEncodingOption::Json;
+    HookResponseOption response = HookResponseOption::Status;
+    std::string body;
+    std::string headers_file;
+    std::string user_agent;
+    std::string acl_url;
+    std::string superuser_url;
+    Milliseconds acl_remember{30'000};
+    ByteSize acl_cache_bytes = mib(32);
+
+    [[nodiscard]] bool checks_access() const { return !acl_url.empty() || !superuser_url.empty(); }
+    [[nodiscard]] bool over_http() const { return !url.empty() || checks_access(); }
 };
 
 // What follows for a client whose PUBLISH access rules deny.
@@ -376,6 +399,7 @@ struct AuthConfig {
     uint32_t password_workers = 0;
     JwtConfig jwt;
     HookConfig hook;
+    bool go_auth_files = false;
     std::string ban_file;
     std::string client_ids;
     bool allow_empty_client_id = true;

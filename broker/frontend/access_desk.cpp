@@ -194,6 +194,10 @@ void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t ve
     rules_version_.store(version, std::memory_order_release);
 }
 
+void AccessDesk::resume(Client& client) {
+    loop_.after_event(client);
+}
+
 void AccessDesk::on_address_changed(Client& client) {
     if (!rules(client).names_addresses()) return;
     cache_.forget();

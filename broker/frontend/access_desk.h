@@ -16,6 +16,7 @@
 
 #include "broker/access/access_rules.h"
 #include "broker/access/verdict_cache.h"
+#include "broker/frontend/hook_acl.h"
 #include "broker/frontend/loop_context.h"
 
 namespace quorate::broker {
@@ -68,6 +69,21 @@ class AccessDesk {
         const bool whole = !client.session.durable && !client.subscriptions.partly && !looks_again_;
         return whole || may_receive(client, topic);
     }
+
+    // The auth hook decides what the rules leave open for this client. The functions above then
+    // know its cached answers only, so those below come first. Its channel checks each delivery.
+    [[nodiscard]] bool asks_hook(const Client& client) const {
+        return !loop_.options.hook_acl_at.empty() && on_hook_listener(client);
+    }
+    // True: the hook is being asked, and the client is resumed by its answer.
+    [[nodiscard]] bool awaits_publish(const Client& client, const mqtt::MessageView& message);
+    [[nodiscard]] bool awaits_subscription(const Client& client, const SubscribeEntry& entry);
+    // See ChannelHost::clear().
+    [[nodiscard]] Clearance clear(const Client& client, std::string_view topic, bool next);
+    // After the options have changed.
+    void reconfigure();
+    void tick() { hook_.tick(); }
+
     // Its topic may be another one afterwards, whose text is in `place`.
     [[nodiscard]] ContentOutcome judge_content(Client& client, mqtt::MessageView& message,
                                                std::string& place);
@@ -87,6 +103,14 @@ class AccessDesk {
     void look_again(Client& client);
     [[nodiscard]] const AccessRules& rules(const Client& client) const;
     [[nodiscard]] bool ask(const Client& client, AccessKinds kinds, std::string_view topic);
+    [[nodiscard]] bool on_hook_listener(const Client& client) const;
+    // By the rules alone; Unknown: they leave it to the hook.
+    [[nodiscard]] Clearance by_rules(const Client& client, AccessKinds kinds,
+                                     std::string_view topic);
+    [[nodiscard]] Clearance clear_topic(const Client& client, std::string_view topic, bool next);
+    // Completes a verdict of the rules.
+    void add_hook(const Client& client, const SubscribeEntry& entry, AccessVerdict& verdict);
+    void resume(Client& client);
     bool count(AclResult allowed, AclResult denied, bool verdict);
     void note_denied(const Client& client, std::string_view act, std::string_view topic) const;
 
@@ -97,6 +121,7 @@ class AccessDesk {
     SubscriptionDesk& subscriptions_;
     std::shared_ptr<const AccessRules> rules_;
     VerdictCache cache_;
+    HookAcl hook_{loop_, [this](Client& client) { resume(client); }};
     std::atomic<uint64_t> rules_version_{0};
     std::size_t look_at_ = 0;  // the slot that look_again() goes on with
     bool looks_again_ = false;

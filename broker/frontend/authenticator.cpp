@@ -178,7 +178,8 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     if (decision.kind == AuthDecision::Kind::Check) {
         return check_password(client, std::move(attempt), std::move(*decision.check));
     }
-    if (decision.kind == AuthDecision::Kind::Ask) return ask_hook(client, attempt, request);
+    if (decision.kind == AuthDecision::Kind::Ask)
+        return ask_hook(client, attempt, request.password.value_or(""));
     if (!decision.unknown_key_id.empty() && loop_.options.key_url != nullptr) {
         return await_keys(client, {std::move(attempt), SecretText(request.password.value_or(""))},
                           std::move(decision.unknown_key_id));
@@ -414,11 +415,11 @@ void Authenticator::settle(ClientKey who, const AuthOutcome& outcome) {
 }
 
 AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
-                                    const AuthenticateRequest& request) {
+                                    std::string_view password) {
     HookClient asked;
     asked.client_id = attempt.client_id;
     asked.username = attempt.username;
-    asked.password = SecretText(request.password.value_or(std::string_view()));
+    asked.password = SecretText(password);
     asked.address = attempt.peer.host();
     asked.listener = loop_.listener_url(attempt.listener);
     const TlsPeer* const peer = client.transport() != nullptr ? client.transport()->tls() : nullptr;

@@ -49,6 +49,7 @@ class Authenticator {
         const char* why = "";
         LoopTime since{0};
         AttemptMark mark;
+        bool wrong_password = false;  // by the file, and the hook is asked nevertheless
     };
     struct WaitingToken {
         Attempt attempt;
@@ -78,7 +79,8 @@ class Authenticator {
     void on_password_checked(ClientKey who, const Attempt& attempt,
                              std::unique_ptr<const Proof> proof);
     [[nodiscard]] AuthOutcome ask_hook(Client& client, const Attempt& attempt,
-                                       const AuthenticateRequest& request);
+                                       std::string_view password);
+    void on_password_wrong(ClientKey who, Attempt attempt, const SecretText& password);
     void on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict);
     // The token names a key that the issuer may have published since the last fetch.
     [[nodiscard]] AuthOutcome await_keys(Client& client, WaitingToken waiting, std::string key_id);

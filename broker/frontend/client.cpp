@@ -247,6 +247,14 @@ const char* Client::quota_cause() {
     return front_end_.context().status.disk_full() ? kDiskIsFull : nullptr;
 }
 
+Clearance Client::clear(std::string_view, bool) {
+    return Clearance::Allowed;
+}
+
+bool Client::awaits_will(const mqtt::MessageView&) {
+    return false;
+}
+
 bool Client::may_receive(std::string_view topic) {
     return front_end_.access().may_receive(*this, topic);
 }

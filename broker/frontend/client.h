@@ -223,6 +223,8 @@ class Client : public ChannelHost {
     uint32_t on_sampled(const mqtt::MessageView& message) override;
     void on_direct(const DirectMessage& message) override;
     bool may_receive(std::string_view topic) override;
+    Clearance clear(std::string_view topic, bool next) override;
+    bool awaits_will(const mqtt::MessageView& will) override;
     void on_filter_refused(std::string_view filter) override;
     const char* quota_cause() override;
 

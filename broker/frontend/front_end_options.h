@@ -87,6 +87,10 @@ struct FrontEndOptions {
     AuditLog* audit = nullptr;              // null: none is kept
     AuthHook* hook = nullptr;               // null: no chain asks it
     KeyUrl* key_url = nullptr;              // null: keys of tokens are not fetched
+    // By listener, and empty if it is so on none: the hook is asked about what no rule decides; it
+    // is asked after a wrong password.
+    std::vector<bool> hook_acl_at;
+    std::vector<bool> hook_follows_at;
     std::shared_ptr<const ContentRules> content;    // null: messages may be what they like
     std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.

@@ -60,6 +60,8 @@ class SessionDesk {
     void on_deliveries(const cluster::DeliveryBatch& batch);
     void on_let_go(const cluster::LetGoRequest& request);
     void on_credit();
+    // The auth hook has answered: a delivery that has waited for it is asked for again.
+    void on_cleared(Client& client);
     // What its leader had sent, or was asked for, may be lost.
     void on_moved(ShardId shard);
 

@@ -121,8 +121,8 @@ SubscriptionDesk::Slice SubscriptionDesk::slice_from(const Request& request, std
 bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request) {
     const std::vector<SubscribeEntry>& entries = request.entries;
     const Slice slice = slice_from(request, request.taken);
+    if (request.subscribe && !judge(client, request, slice)) return false;
     request.taken = slice.end;
-    if (request.subscribe) judge(client, request, slice);
     // Only their number is limited per client, and long filters can fill the memory.
     if (request.subscribe && loop_.overloaded(2)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::Memory);

@@ -66,6 +66,8 @@ class SubscriptionDesk {
     void on_shown(uint64_t token);
     // Lanes may have room for memberships that have ended.
     void on_credit();
+    // The auth hook has answered: a SUBSCRIBE that has waited for it goes on.
+    void on_cleared(const Client& client);
     // What waits longer than `limit` is refused: 0x83 for each filter (version 3: 0x80; an
     // UNSUBSCRIBE, whose answer has no codes there, ends the connection). Subscriptions that the
     // refused SUBSCRIBE makes after all are ended when that is known, unless the client has named
@@ -86,6 +88,7 @@ class SubscriptionDesk {
         std::vector<cluster::ReplayId> replays;  // of durable ones
         std::vector<uint64_t> holds;             // until a replay takes them over; see LiveHolds
         std::size_t taken = 0;                   // entries of the slices so far
+        std::size_t judged = 0;                  // entries that have their verdict
         uint32_t awaited = 0;
         uint64_t rules = 0;  // the version that judged it
         LoopTime since{0};
@@ -150,8 +153,8 @@ class SubscriptionDesk {
     void note_refused(Client& client, bool groups);
     [[nodiscard]] static std::string whole_filter(const std::string& share_name,
                                                   const std::string& filter);
-    // Entries that access rules deny have their code then.
-    void judge(Client& client, Request& request, Slice slice);
+    // Entries that access rules deny have their code then. False: one waits for the auth hook.
+    [[nodiscard]] bool judge(Client& client, Request& request, Slice slice);
     // Of a durable session: what it is subscribed to, as far as this loop knows.
     void note_held(Client& client, const Request& request);
     void subscribe_durable(Client& client, uint64_t id, Request& request, Slice slice);
@@ -208,6 +211,7 @@ class SubscriptionDesk {
     std::unordered_map<uint32_t, Naming> naming_;
     // By the slot of their client, until it detaches:
     std::map<uint32_t, std::deque<uint64_t>> backlog_;  // requests with slices left, in order
+    std::set<uint32_t> asking_;                         // the first of them waits for the auth hook
     std::map<uint32_t, Review> reviews_;
     std::unordered_map<uint32_t, std::map<std::string, mqtt::QoS>> held_;  // see note_held()
     uint32_t last_served_ = 0;  // of backlog_, whose clients take turns

@@ -29,7 +29,7 @@ void log_revoked(const Log& log, const Client& client, std::string_view filter) 
 
 }  // namespace
 
-void SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
+bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const AccessVerdict verdict = access_.may_subscribe(client, request.entries[i]);
         if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
@@ -37,6 +37,7 @@ void SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
         client.subscriptions.partly = client.subscriptions.partly || verdict.partly;
     }
     loop_.look_at_time();
+    return true;
 }
 
 void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {

@@ -1,12 +1,13 @@
-// Who a client is, as a service of the operator's says: quorate.v1.AuthHook over gRPC.
+// Who a client is, as a service of the operator's says: quorate.v1.AuthHook over gRPC, or an HTTP
+// endpoint, which may also say what the client may do.
 //
 //     ask() ──► remembered answer ───────────────► then()
-//          └──► gRPC, at most `timeout` ──► answer, or Unavailable
+//          └──► call, at most `timeout` ──► answer, or Unavailable
 //
 // Whoever was let in is remembered for a while, so that a storm of reconnects does not reach the
 // service, and goes on while it is away. Everybody else is refused then.
 //
-// Thread: ask() any; `then` runs on one of gRPC's, or in ask(), and may not block. Owner: the
+// Thread: ask() any; `then` runs on one of the hook's, or in ask(), and may not block. Owner: the
 // broker, which stops it before what `then` refers to is gone. Errors: open() says what the
 // operator has to change. Bounded: kAskedMax questions under way, kKnownMax answers. Spec:
 // proto/quorate/v1/hook.proto.
@@ -19,39 +20,39 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
-#include "broker/auth/principal.h"
-#include "broker/auth/secret.h"
+#include "broker/hook/hook_question.h"
 #include "broker/hook/service_channel.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker {
 
+enum class HookFormat : uint8_t { Quorate, Emqx, GoAuth };
+// How an endpoint of mosquitto-go-auth says yes.
+enum class HookResponse : uint8_t { Status, Json, Text };
+
+// As the options below auth.hook.
+struct HookEndpoint {
+    std::string url{};  // empty: it lets nobody in
+    std::string acl_url{};
+    std::string superuser_url{};
+    HookFormat format = HookFormat::Quorate;
+    std::string method = "POST";
+    bool form = false;  // in place of JSON
+    HookResponse response = HookResponse::Status;
+    std::string body{};
+    std::string headers{};  // the text of the file
+    std::string user_agent{};
+    bool verify = true;
+};
+
 struct HookOptions : ServiceAddress {
     std::chrono::milliseconds timeout{2'000};
     std::chrono::milliseconds remember{60'000};  // 0: nobody
-};
-
-// As in hook.proto.
-struct HookClient {
-    std::string client_id;
-    std::string username;
-    SecretText password;
-    std::string address;
-    std::string listener;
-    bool certificate = false;  // it showed one, with these:
-    std::string common_name;
-    std::string fingerprint_sha256;
-    std::vector<std::string> dns_names;
-    std::vector<std::string> uris;
-    std::vector<std::string> emails;
-};
-
-struct HookVerdict {
-    bool answered = false;               // false: the service is not there
-    std::unique_ptr<const Proof> proof;  // null: refused
+    HookEndpoint http{};                         // counts if there is no target
+    std::chrono::milliseconds acl_remember{30'000};
+    std::size_t acl_cache_bytes = std::size_t{32} << 20U;  // of each loop
 };
 
 class AuthHook {
@@ -72,8 +73,15 @@ class AuthHook {
 
     // False, and nothing will happen, when too many wait or it has stopped.
     [[nodiscard]] bool ask(const HookClient& client, Then then);
+    // Never cached here, and not bounded: the caller does both. `then` runs unless it has stopped.
+    void ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then);
     // Everybody is asked about again.
     void forget();
+    // Counts the calls of forget(): an ACL answer of an earlier generation is void.
+    [[nodiscard]] uint64_t generation() const;
+    [[nodiscard]] const HookOptions& options() const;
+    // Puts these in place of HookEndpoint::headers, unless they are faulty.
+    [[nodiscard]] Status set_headers(const std::string& headers);
     // The last question had no answer, or the service has fallen silent since.
     [[nodiscard]] bool failing() const;
     // Once it returns no `then` runs.

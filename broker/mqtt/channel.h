@@ -171,6 +171,8 @@ class Channel {
     void on_unsubscribed(PacketId packet_id, std::span<const mqtt::ReasonCode> codes);
     // acknowledge(number, Pubrec) is committed: PUBREL leaves. In the order of those calls.
     void on_ack_committed(MessageNumber number);
+    // A right that was unknown is known now: what has waited for one asks again.
+    void on_cleared(LoopTime now);
 
     // the server's own will
     // another connection takes the session; v5 is told `reason` (0x8E, or 0x98 by an
@@ -183,6 +185,10 @@ class Channel {
     // messages to the client
     DeliverResult deliver(const Delivery& delivery);
     OfferResult offer(LoopTime now, const Offer& offer);
+    // From now on each offer needs ChannelHost::clear(), and waits for it in the pending queue.
+    void check_deliveries() { checks_deliveries_ = true; }
+    // Retained messages of QoS 0 wait there, which a newer value must not pass (G4).
+    [[nodiscard]] bool retained_waits() const;
     // After OfferResult::Queued: how long the message's publisher shall be held, in ms (G11).
     // Without a message: the hold of those who fill the queue.
     [[nodiscard]] uint16_t pace(LoopTime now, const mqtt::MessageView* message = nullptr);
@@ -297,6 +303,7 @@ class Channel {
     void judge(const AuthOutcome& outcome, const mqtt::Connect* connect);
     void judge_again(const AuthOutcome& outcome);
     void start_attach(const mqtt::Connect& connect, std::string_view identity);
+    [[nodiscard]] bool waits_for_will(const mqtt::Connect& connect, std::string_view identity);
     void on_auth(const mqtt::Frame& frame);
     void send_auth(mqtt::ReasonCode reason, std::string_view data);
     void send_connack(const AttachOutcome& outcome);
@@ -343,6 +350,12 @@ class Channel {
     OfferResult keep(LoopTime now, const Offer& offer);
     void pump(LoopTime now);
     void return_shared();
+
+    // clearance.cpp: messages that wait for the right to them
+    // Nothing: it is allowed, and nothing waits before it.
+    [[nodiscard]] std::optional<OfferResult> screen(LoopTime now, const Offer& offer);
+    OfferResult keep_qos0(LoopTime now, const Offer& offer);
+    void pump_checked(LoopTime now);
 
     // backlog.cpp: a subscriber that falls behind
     SubscriberFlow& own_flow();
@@ -409,6 +422,8 @@ class Channel {
     bool subscribing_ : 1 = false;  // Operations::waiting is not empty
     bool left_ : 1 = false;         // LettingGo: its client had left before, see unread_farewell(),
     bool left_expiry_ : 1 = false;  // and has set session_expiry_
+    bool checks_deliveries_ : 1 = false;
+    bool awaits_will_ : 1 = false;  // Authenticating: accepted, see ChannelHost::awaits_will()
     bool adapts_ : 1 = false;       // the window
     bool window_watched_ : 1 = false;
     bool unread_counted_ : 1 = false;  // in ChannelCounters::paced_input_bytes

@@ -203,6 +203,9 @@ struct DirectMessage {
     std::span<const uint32_t> subscription_ids{};
 };
 
+// Whether a message may be sent to a client. After Unknown, Channel::on_cleared() follows.
+enum class Clearance : uint8_t { Allowed, Denied, Unknown };
+
 class ChannelHost {
   public:
     virtual ~ChannelHost() = default;
@@ -284,6 +287,12 @@ class ChannelHost {
     virtual void on_direct(const DirectMessage& /*message*/) {}
     // Whether a message that was taken before access rules changed may still be sent.
     [[nodiscard]] virtual bool may_receive(std::string_view /*topic*/) { return true; }
+    // Asked for each offer after Channel::check_deliveries(). `next`: no message waits before it.
+    [[nodiscard]] virtual Clearance clear(std::string_view /*topic*/, bool /*next*/) {
+        return Clearance::Allowed;
+    }
+    // True: attach() is put off until Channel::on_cleared(), since the right to it is unknown.
+    [[nodiscard]] virtual bool awaits_will(const mqtt::MessageView& /*will*/) { return false; }
     // Why a PUBLISH is refused with 0x97 now, as a static text; null if the host cannot say.
     [[nodiscard]] virtual const char* quota_cause() { return nullptr; }
     // A filter of a SUBSCRIBE breaks a limit and is not passed on.

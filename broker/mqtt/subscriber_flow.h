@@ -15,9 +15,10 @@ struct SubscriberFlow {
     std::optional<MemoryQueueLimits> limits;  // by a rule; none: those of ChannelLimits
     QueuePacer pacer;                         // of the pending queue
     uint64_t acknowledged = 0;
-    uint64_t dropped = 0;       // by limits, on this connection
-    uint64_t burst_bytes = 0;   // of output, up to the end of the last QoS 0 message of a burst
-    uint64_t burst_copied = 0;  // the part of it that is not shared
+    uint64_t dropped = 0;        // by limits, on this connection
+    uint64_t burst_bytes = 0;    // of output, up to the end of the last QoS 0 message of a burst
+    uint64_t burst_copied = 0;   // the part of it that is not shared
+    uint32_t retained_qos0 = 0;  // in the pending queue
     bool evicted = false;
 };
 

@@ -131,6 +131,8 @@
     VALUE(SubscribeAllowed, "subscribe,allowed") VALUE(SubscribeDenied, "subscribe,denied") \
     VALUE(DeliverAllowed, "deliver,allowed") VALUE(DeliverDenied, "deliver,denied") \
     VALUE(WillAllowed, "will,allowed") VALUE(WillDenied, "will,denied")
+#define QUORATE_LABEL_HOOK_ACL_RESULT(VALUE) \
+    VALUE(Allowed, "allowed") VALUE(Denied, "denied") VALUE(Unavailable, "unavailable")
 #define QUORATE_LABEL_SECURITY_FILE(VALUE) \
     VALUE(Certificates, "certificates") VALUE(Passwords, "password_file") \
     VALUE(TokenKeys, "jwt_keys") VALUE(Bans, "ban_file") VALUE(Acl, "acl") \
@@ -231,6 +233,7 @@
     LABEL(TlsFailure, "reason", QUORATE_LABEL_TLS_FAILURE) \
     LABEL(AuthResult, "method,result", QUORATE_LABEL_AUTH_RESULT) \
     LABEL(AclResult, "action,result", QUORATE_LABEL_ACL_RESULT) \
+    LABEL(HookAclResult, "result", QUORATE_LABEL_HOOK_ACL_RESULT) \
     LABEL(SecurityFile, "file", QUORATE_LABEL_SECURITY_FILE) \
     LABEL(ContentCheck, "check", QUORATE_LABEL_CONTENT_CHECK) \
     LABEL(RaftRoleLabel, "role", QUORATE_LABEL_RAFT_ROLE) \
@@ -349,6 +352,10 @@
            "Duration of auth hook requests, until the response or the timeout.") \
     METRIC(AuthHookFailing, GaugeSet, None, "quorate_auth_hook_failing", NoLabel, \
            "1 while the auth hook does not respond and clients that are not cached are refused.") \
+    METRIC(AuthHookAcl, Counter, None, "quorate_auth_hook_acl_total", HookAclResult, \
+           "ACL checks that were sent to the auth hook, by result.") \
+    METRIC(AuthHookAclCache, Gauge, Bytes, "quorate_auth_hook_acl_cache_bytes", NoLabel, \
+           "Memory of the cached ACL answers of the auth hook.") \
     METRIC(ContentRefused, Counter, None, "quorate_content_refused_total", ContentCheck, \
            "Client messages that content rules refused, dropped or redirected.") \
     METRIC(AdminRequests, Counter, None, "quorate_admin_requests_total", AdminCall, \

@@ -1,0 +1,50 @@
+// What the auth hook is asked, and what it answers, whichever way it is reached.
+//
+// Thread: any; values.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/auth/principal.h"
+#include "broker/auth/secret.h"
+
+namespace quorate::broker {
+
+// As in hook.proto, which has neither `port` nor `subject`.
+struct HookClient {
+    std::string client_id;
+    std::string username;
+    SecretText password;
+    std::string address;
+    uint16_t port = 0;
+    std::string listener;
+    bool certificate = false;  // it showed one, with these:
+    std::string common_name;
+    std::string subject;
+    std::string fingerprint_sha256;
+    std::vector<std::string> dns_names;
+    std::vector<std::string> uris;
+    std::vector<std::string> emails;
+};
+
+struct HookVerdict {
+    bool answered = false;               // false: the service is not there, or makes no sense
+    std::unique_ptr<const Proof> proof;  // null: refused
+};
+
+// The numbers are mosquitto's, and are sent.
+enum class HookAct : uint8_t { Receive = 1, Publish = 2, Subscribe = 4 };
+
+struct HookAclQuestion {
+    std::string username;
+    std::string client_id;
+    std::string topic;  // or a filter, with its "$share/name/"
+    HookAct act = HookAct::Publish;
+};
+
+enum class HookAclAnswer : uint8_t { Allowed, Denied, Unavailable };
+
+}  // namespace quorate::broker
