@@ -103,6 +103,26 @@ class DocumentedOptions(Sample):
                         {**reference, "README.md": "See `mqtt.max_qoss`.\n"}, "mqtt.max_qoss")
 
 
+class Manual(Sample):
+    def test_a_quoted_default_is_the_default(self):
+        reference = {"docs/reference/options.md": "| `a.size` | size | `3MiB` |\n"
+                     "| `a.count` | count | `1000` |\n| `a.time` | duration | `30m` |\n"}
+        self.assert_good(rules.documented_defaults, {
+            **reference, "docs/a.md": "`a.size` (3 MiB), `a.count` (1,000), `a.time` (30 minutes), "
+                                      "twice or 16 times `a.time` (8 hours)\n"})
+        self.assert_bad(rules.documented_defaults,
+                        {**reference, "docs/a.md": "`a.size`\n(1 MiB)\n"}, "is 3MiB")
+
+    def test_levels_and_commits_stay_on_their_pages(self):
+        formats = {"docs/formats.md": "| 0.2.0 | 46a31caa | 8 |\n"}
+        self.assert_good(rules.present_manual, {
+            **formats, "docs/upgrading.md": "Below feature level 9\n",
+            "docs/a.md": "It shows the feature level. 0.2.0 was tried.\n"})
+        for text in ("Below feature level 9", "It needs [feature\nlevel](upgrading.md) 7."):
+            self.assert_bad(rules.present_manual, {**formats, "docs/a.md": text}, "upgrading.md")
+        self.assert_bad(rules.present_manual, {**formats, "README.md": "46a31caa"}, "version")
+
+
 class Lengths(Sample):
     def test_a_function_above_70_lines(self):
         body = "    f();\n" * 69

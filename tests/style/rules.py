@@ -137,6 +137,11 @@ HOT = ("proto/mqtt", "cluster", "broker/mqtt")
 FOREIGN_IN_HEADERS = re.compile(
     r"<(rocksdb/|grpc|google/protobuf|spdlog/|fmt/|uv\.h|openssl/|yaml-cpp/|prometheus/|wslay/"
     r"|boost/|CLI/|xxhash|nlohmann/(?!json_fwd))")
+LEVEL_CAVEAT = r"(?i)feature\slevel(\]\([^)]*\))?\s(is\s|of\s)?\d"
+MAY_NAME_LEVELS = ("docs/upgrading.md", "docs/formats.md", "docs/membership.md",
+                   "docs/replication-rules.md")
+# A measurement names the commit that it was taken on.
+MAY_NAME_COMMITS = ("docs/formats.md", "docs/performance.md", "docs/sizing.md")
 TOP_LEVEL = {".ci", ".clang-format", ".clang-tidy", ".flake8", ".github", ".gitignore", ".mypy.ini",
              ".shellcheckrc", "CMakeLists.txt", "LICENSE", "README.md", "SECURITY.md", "bench",
              "broker", "cluster", "deploy", "docs", "helm", "proto", "storage", "tests"}
@@ -376,6 +381,39 @@ def documented_options(tree):
             if match.group(1) not in known and not re.search(r"\.(h|py|proto)$", match.group(1))]
 
 
+def documented_defaults(tree):
+    """A quantity in parentheses behind an option, as in `mqtt.max_qos` (2), is its default."""
+    defaults = dict(re.findall(r"^\| `([a-z_0-9.]+)` \| [^|]* \| `([^|]*)` \|",
+                               tree.read("docs/reference/options.md"), re.MULTILINE))
+    pattern = r"(?<!times )`([a-z_0-9.]+)`\s\((\d[\d,]*(?: \w+)?)\)"
+    return [f"{path}:{line}: the default of {match[1]} is {defaults[match[1]]}, not {match[2]}"
+            for path in tree.files if path.endswith(".md") and path != "docs/upgrading.md"
+            for line, match in matches(tree.read(path), pattern)
+            if match[1] in defaults and defaults[match[1]] != as_option_value(match[2])]
+
+
+def as_option_value(quantity):
+    """1,000 as 1000, 3 MiB as 3MiB, and 30 minutes as 30m."""
+    return re.sub(r"[, ]", "", re.sub(r" (s|m|h|d)(econd|inute|our|ay)s?$", r"\1", quantity))
+
+
+def present_manual(tree):
+    """The manual describes this version: no caveats about feature levels, no commits as names."""
+    commits = re.findall(r"\| ([0-9a-f]{7})[0-9a-f]* \|", tree.read("docs/formats.md"))
+    out = []
+    for path in tree.files:
+        if not path.endswith(".md") or not path.startswith(("README", "docs/")):
+            continue
+        text = tree.read(path)
+        if path not in MAY_NAME_LEVELS:
+            out += [f"{path}:{line}: what depends on a feature level belongs in docs/upgrading.md"
+                    for line, _ in matches(text, LEVEL_CAVEAT)]
+        if commits and path not in MAY_NAME_COMMITS:
+            out += [f"{path}:{line}: {match[0]}: name the release by its version"
+                    for line, match in matches(text, "|".join(commits))]
+    return out
+
+
 def markdown_links(tree):
     """Every relative link in a Markdown file leads to a tracked file or folder, and its anchor."""
     known = {"."}
@@ -430,5 +468,5 @@ def formatted(tree):
 
 
 RULES = (include_direction, foreign_headers, header_form, function_length, line_length, readme,
-         forbidden_words, sleeps, one_definition, documented_options, markdown_links, catch_shim,
-         top_level, formatted)
+         forbidden_words, sleeps, one_definition, documented_options, documented_defaults,
+         present_manual, markdown_links, catch_shim, top_level, formatted)
