@@ -269,6 +269,14 @@ void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& 
     metrics.add<Metric::SessionTakeovers>(ScopeLabel::Remote,
                                           now.taken_remote - reported.taken_remote);
     metrics.add<Metric::WillsPublished>(now.wills_published - reported.wills_published);
+    const auto event = [&](ClientEventLabel label, uint64_t cluster::ShardCounters::*counter) {
+        metrics.add<Metric::ClientEvents>(label, now.*counter - reported.*counter);
+    };
+    event(ClientEventLabel::Connected, &cluster::ShardCounters::events_connected);
+    event(ClientEventLabel::Disconnected, &cluster::ShardCounters::events_disconnected);
+    event(ClientEventLabel::SessionEnded, &cluster::ShardCounters::events_session_ended);
+    metrics.add<Metric::ClientEventsSkipped>(EventSkipLabel::Backlog,
+                                             now.events_skipped - reported.events_skipped);
     reported = now;
 }
 

@@ -29,6 +29,11 @@ void set_shared_group_metrics(const cluster::ShardCounts& counts, MetricsShard& 
     shard.set<Metric::SharedQueued>(counts.group_messages);
 }
 
+void set_pending_metrics(const cluster::ShardCounts& counts, MetricsShard& shard) {
+    shard.set<Metric::WillsPending>(counts.wills_pending);
+    shard.set<Metric::ClientEventsPending>(counts.events_pending);
+}
+
 }  // namespace
 
 void MetricsCollector::open(cluster::Cluster& cluster, const CredentialStore& credentials) {
@@ -94,7 +99,7 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     shard.set<Metric::Sessions>(SessionStateLabel::Offline, offline);
     shard.set<Metric::Subscriptions>(counts.shards.subscriptions);  // the loops add theirs
     set_shared_group_metrics(counts.shards, shard);
-    shard.set<Metric::WillsPending>(counts.shards.wills_pending);
+    set_pending_metrics(counts.shards, shard);
     shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
     shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);
     shard.set<Metric::OldestQueued>(counts.shards.oldest_queued_s * std::nano::den);

@@ -98,7 +98,10 @@ Status Importer::add_shard(const ShardShare& share, storage::StateView store) {
     OfflineShard& shard = *shards_.emplace_back(
         std::make_unique<OfflineShard>(identity, shard_options, std::move(store)));
     // Without them the small stored defaults would apply until a leader has proposed its own.
-    shard.apply(SetLimits{data_.limits});
+    SetLimits first{data_.limits};
+    // The connections by which sessions are imported are nobody's.
+    first.limits.client_events = first.limits.online_events = false;
+    shard.apply(first);
     std::string flat;
     for (const uint32_t each : share.retained) {
         mqtt::MessageView message = data_.messages[each];

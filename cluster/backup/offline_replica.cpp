@@ -32,6 +32,7 @@ Status OfflineMachine::apply_command(ClusterTime time, std::string_view command,
 
 Status OfflineMachine::apply(const CommandEntry& entry, storage::StateBatch& batch) {
     CommandReader reader = entry.commands;
+    if (shard_) shard_->begin_entry(reader.wall_ms());
     while (const auto command = reader.next()) {
         if (Status applied = apply_command(entry.time, *command, batch); !applied.ok())
             return applied;

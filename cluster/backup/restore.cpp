@@ -128,9 +128,13 @@ Status Restorer::settle_shard(ShardId shard) {
     if (Status loaded = state.load(store); !loaded.ok()) return loaded;
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
+    state.drop_online_messages(batch);
+    if (Status written = store.write(batch); !written.ok()) return written;
+    batch.clear();
     Actions actions;
     for (auto gone = state.attached_incarnations(); !gone.empty();
          gone = state.attached_incarnations()) {
+        state.begin_entry(options_.wall_ms);
         for (const Incarnation each : gone) {
             std::string command;
             encode_command(command, of_a_leader(each), NodeDown{each});

@@ -28,6 +28,7 @@ struct RestoreOptions {
     ShardOptions shard;
     uint64_t cluster_id = 0;  // of the new cluster
     std::string node_name;    // of its only node
+    uint64_t wall_ms = 0;     // now, for the events of the connections that it ends
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

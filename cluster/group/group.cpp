@@ -265,7 +265,12 @@ void Group::seal_pending() {
         lead_stamp_ = time();
         const uint32_t count = commands.count();
         const std::size_t bytes = commands.command_bytes();
-        const Result<EntryId> id = raft_->propose(commands.seal(lead_stamp_));
+        std::optional<uint64_t> wall_ms;
+        if (machine_.wants_wall_time()) {
+            const int64_t wall = context_.clock.wall() / std::chrono::milliseconds(1);
+            wall_ms = static_cast<uint64_t>(std::max<int64_t>(wall, 0));
+        }
+        const Result<EntryId> id = raft_->propose(commands.seal(lead_stamp_, wall_ms));
         ASSERT(id.ok(), "a leader refused a proposal");
         in_flight_.push_back(InFlight{id->index, bytes, count, context_.clock.now()});
         if (!sealed_.empty()) sealed_.pop_front();

@@ -411,8 +411,9 @@ Status Cluster::backup(const std::string& version,
 }
 
 Status restore_backup(const ClusterOptions& options, const std::string& file) {
+    const auto wall_ms = static_cast<uint64_t>(SystemClock().wall() / std::chrono::milliseconds(1));
     return restore({options.host.storage, options.layout, options.shard,
-                    std::max<uint64_t>(options.seed, 1), options.node.name},
+                    std::max<uint64_t>(options.seed, 1), options.node.name, wall_ms},
                    file);
 }
 
@@ -591,6 +592,15 @@ bool Cluster::disk_full() const {
 
 storage::DiskState Cluster::disk_state() const {
     return impl_->host->disk_watch().last_state();
+}
+
+void Cluster::set_client_events(bool clients, bool online) {
+    for (const auto& shard : impl_->shards) {
+        impl_->host->worker(shard->services().id())
+            .post_reserved([runner = shard.get(), clients, online] {
+                runner->set_client_events(clients, online);
+            });
+    }
 }
 
 void Cluster::set_disk_marks(storage::DiskMarks marks) {

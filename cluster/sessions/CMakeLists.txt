@@ -1,5 +1,5 @@
 quorate_library(quorate_sessions
     SOURCES dead_letters.cpp message_store.cpp outbox.cpp outbox_source.cpp packet_ids.cpp queue.cpp repeat_filter.cpp
-            replay_holds.cpp session.cpp
+            client_facts.cpp replay_holds.cpp session.cpp
             session_index.cpp session_table.cpp shared_dispatcher.cpp shared_groups.cpp subscription_index.cpp
     DEPS quorate_base quorate_mqtt quorate_storage quorate_topics)

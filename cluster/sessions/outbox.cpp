@@ -25,6 +25,7 @@ void write_entry(RecordWriter& out, const OutboxTarget& target, OutboxNumber num
     out.text(entry.group);
     entry.member.write(out);
     if (entry.granted) out.u8(static_cast<uint8_t>(*entry.granted));
+    if (entry.event) out.u8(1);
 }
 
 bool is_will(const OutboxEntry& entry) {
@@ -58,6 +59,7 @@ void Outbox::Usage::count(const OutboxEntry& entry, bool added) {
 void Outbox::account(const OutboxEntry& entry, bool added) {
     all_.count(entry, added);
     if (entry.member.kind == DestinationKind::Connection) for_connections_.count(entry, added);
+    if (entry.event) events_.count(entry, added);
     if (entry.awaited == AwaitKey()) return;
     if (is_will(entry)) wills_.count(entry, added);
     if (added) {
@@ -68,7 +70,11 @@ void Outbox::account(const OutboxEntry& entry, bool added) {
 }
 
 bool Outbox::exceeds(uint64_t bytes, uint64_t parts) const {
-    const Usage exempt = reserves_ ? for_connections_ : Usage();
+    Usage exempt = reserves_ ? for_connections_ : Usage();
+    if (!mutated(RuleMutant::EventsFillOutbox)) {
+        exempt.entries += events_.entries;
+        exempt.bytes += events_.bytes;
+    }
     const uint64_t used = all_.bytes - exempt.bytes;
     return (all_.entries - exempt.entries) * parts >= limits_.entries_max ||
            (used > 0 && (used + bytes) * parts > limits_.bytes_max);
@@ -211,6 +217,10 @@ Status Outbox::load_entry(std::string_view key, std::string_view value, MessageS
         entry.granted = static_cast<mqtt::QoS>(in.u8());
         if (entry.granted > mqtt::QoS::ExactlyOnce) in.fail();
     }
+    if (name.kind == OutboxTargetKind::Topic && !in.failed() && !in.rest().empty()) {
+        entry.event = true;
+        if (in.u8() != 1 || entry.member.kind == DestinationKind::Connection) in.fail();
+    }
     const auto target = targets_.find(name);
     if (!in.finished() || version != kVersion || entry.qos > 2 || number.value() == 0 ||
         target == targets_.end() || number >= target->second.next ||
@@ -247,6 +257,7 @@ void Outbox::index_loaded(const storage::StateStore& store, const MessageStore& 
     for (auto& [name, target] : targets_) {
         if (name.kind != OutboxTargetKind::Topic) continue;
         for (auto& [number, entry] : target.entries) {
+            if (entry.event) continue;
             const auto flat = bodies.read(entry.body, store, scratch);
             const auto message = flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
             if (!message || (message->author.empty() && !message->retain)) continue;

@@ -1,5 +1,5 @@
 // What this shard owes to others and has promised already: QoS 2 publishes after PUBREC, wills that
-// are due, picks of shared groups and what comes back from them.
+// are due, client events, picks of shared groups and what comes back from them.
 //
 // Entries are numbered per target from 1. The leader drives them in order within a window and
 // reports each done; nothing else removes them, except that a whole node is down. Entries belong to
@@ -49,6 +49,9 @@ struct OutboxEntry {
     Destination member;  // of Session and Node
     AwaitKey awaited{};  // not stored: load() derives it from the body
     std::optional<mqtt::QoS> granted{};  // of Node, with Feature::StoredGroups
+    // Of Topic, with Feature::ClientEvents: it takes none of the others' room, and nobody awaits
+    // it.
+    bool event = false;
 };
 
 class Outbox {
@@ -109,6 +112,9 @@ class Outbox {
 
     [[nodiscard]] uint64_t size() const { return all_.entries; }
     [[nodiscard]] uint64_t bytes() const { return all_.bytes; }
+    // The part of these two that is client events.
+    [[nodiscard]] uint64_t events() const { return events_.entries; }
+    [[nodiscard]] uint64_t event_bytes() const { return events_.bytes; }
     [[nodiscard]] Generation generation() const { return generation_; }
     void set_generation(Generation generation) { generation_ = generation; }
     [[nodiscard]] uint64_t digest() const;
@@ -149,6 +155,7 @@ class Outbox {
     Usage all_;
     Usage for_connections_;
     Usage wills_;
+    Usage events_;
     bool reserves_ = false;
 };
 

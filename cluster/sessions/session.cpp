@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/mutants.h"
+#include "cluster/sessions/client_facts.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/publisher.h"
@@ -59,7 +60,8 @@ void write_waiting(RecordWriter& out, const WaitingAttach& waiting) {
     out.u64(waiting.token);
     out.u8(static_cast<uint8_t>(waiting.version));
     out.u8(static_cast<uint8_t>((waiting.clean_start ? 1U : 0U) | (waiting.will ? 2U : 0U) |
-                                (waiting.queue_limits ? 4U : 0U) | (waiting.gateway ? 8U : 0U)));
+                                (waiting.queue_limits ? 4U : 0U) | (waiting.gateway ? 8U : 0U) |
+                                (waiting.facts.empty() ? 0U : 16U)));
     out.u32(waiting.expiry_s);
     out.u16(waiting.receive_maximum);
     write_connection(out, waiting.connection);
@@ -67,6 +69,7 @@ void write_waiting(RecordWriter& out, const WaitingAttach& waiting) {
     if (waiting.will) write_will(out, *waiting.will);
     if (waiting.queue_limits) waiting.queue_limits->write(out);
     if (waiting.gateway) waiting.gateway->write(out);
+    out.raw(waiting.facts);
 }
 
 WaitingAttach read_waiting(RecordReader& in) {
@@ -79,7 +82,7 @@ WaitingAttach read_waiting(RecordReader& in) {
     waiting.token = in.u64();
     waiting.version = read_version(in);
     const uint8_t flags = in.u8();
-    if (flags > 15) in.fail();
+    if (flags > 31) in.fail();
     waiting.clean_start = (flags & 1U) != 0;
     waiting.expiry_s = in.u32();
     waiting.receive_maximum = in.u16();
@@ -89,8 +92,16 @@ WaitingAttach read_waiting(RecordReader& in) {
     if ((flags & 2U) != 0) waiting.will = read_will(in);
     if ((flags & 4U) != 0) waiting.queue_limits = QueueLimits::read(in);
     if ((flags & 8U) != 0) waiting.gateway = GatewayRequest::read(in);
+    if ((flags & 16U) != 0) {
+        RecordWriter facts(waiting.facts);
+        ClientFacts::read(in).write(facts);
+    }
     return waiting;
 }
+
+// The last two flags of an attachment need Feature::ClientEvents.
+constexpr unsigned kAnnounced = 8;
+constexpr unsigned kListedOnline = 16;
 
 void write_gateway(RecordWriter& out, const GatewayState& gateway) {
     out.u8(static_cast<uint8_t>((gateway.sleeping ? 1U : 0U) | (gateway.transient ? 2U : 0U) |
@@ -213,12 +224,16 @@ void write_session(RecordWriter& out, const Session& session) {
     out.id(session.expires_at);
     out.id(session.will_due_at);
     if (session.attachment) {
+        const uint64_t announced_as = session.attachment->announced_as;
         write_connection(out, session.attachment->connection);
         out.u64(session.attachment->token);
         out.u8(static_cast<uint8_t>((session.attachment->session_present ? 1U : 0U) |
                                     (session.attachment->replaced_will ? 2U : 0U) |
-                                    (session.attachment->earlier_will ? 4U : 0U)));
+                                    (session.attachment->earlier_will ? 4U : 0U) |
+                                    (announced_as != 0 ? kAnnounced : 0U) |
+                                    (session.attachment->listed_online ? kListedOnline : 0U)));
         out.u16(session.attachment->receive_maximum);
+        if (announced_as != 0) out.u64(announced_as);
     }
     if (session.will) write_will(out, *session.will);
     if (session.waiting) write_waiting(out, *session.waiting);
@@ -251,6 +266,10 @@ std::unique_ptr<Session> read_session(SessionId id, std::string_view value) {
         attachment.earlier_will = (answered & 4U) != 0;
         attachment.receive_maximum = in.u16();
         if (attachment.receive_maximum == 0) in.fail();
+        attachment.listed_online = (answered & kListedOnline) != 0;
+        if ((answered & kAnnounced) != 0) attachment.announced_as = in.u64();
+        if ((answered & (kAnnounced | kListedOnline)) != 0 && attachment.announced_as == 0)
+            in.fail();
         session->attachment = attachment;
     }
     if ((flags & kHasWill) != 0) session->will = std::make_unique<Will>(read_will(in));

@@ -69,19 +69,24 @@ struct WaitingAttach {
     std::optional<QueueLimits> queue_limits;
     std::optional<GatewayRequest> gateway;
     ClusterTime deadline;
+    std::string facts;  // as ClientFacts::write; empty: none
 
     [[nodiscard]] bool wakes() const { return gateway && gateway->wake; }
 };
 
+// It fills a size class of 48 bytes.
 struct Attachment {
-    ConnectionRef connection;
-    uint64_t token = 0;            // of the Attach, to answer it again
-    bool session_present = false;  // as answered
+    [[no_unique_address]] ConnectionRef connection;  // the next five fit into its padding
     uint16_t receive_maximum = 0;
-    bool replaced_will = false;  // as answered
-    bool earlier_will = false;   // the session's will is the one that was cancelled: it counts
-                                 // only if this client turns out to have been refused
-    uint64_t acknowledged = 0;   // messages. Memory only: apply() decides nothing by it
+    bool session_present : 1 = false;  // as answered
+    bool replaced_will : 1 = false;    // as answered
+    // The session's will is the one that was cancelled: it counts only if this client turns out to
+    // have been refused.
+    bool earlier_will : 1 = false;
+    bool listed_online : 1 = false;  // it has a message below $events/online/
+    uint64_t token = 0;              // of the Attach, to answer it again
+    uint64_t announced_as = 0;       // the `sequence` of its `connected` event; 0: it has none
+    uint64_t acknowledged = 0;       // messages. Memory only: apply() decides nothing by it
 };
 
 struct Subscription {

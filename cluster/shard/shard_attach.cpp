@@ -10,6 +10,38 @@
 #include "storage/state_store.h"
 
 namespace quorate::cluster {
+namespace {
+
+// For a node that names none, as before Feature::ClientEvents.
+DisconnectCause usual_cause(DetachHow how) {
+    switch (how) {
+        case DetachHow::Normal:
+        case DetachHow::WithWill:
+            return DisconnectCause::Disconnect;
+        case DetachHow::Lost:
+            return DisconnectCause::ConnectionLost;
+        case DetachHow::TakenOver:
+            return DisconnectCause::TakenOver;
+        case DetachHow::Kicked:
+            return DisconnectCause::Kicked;
+        case DetachHow::Refused:
+            return DisconnectCause::Refused;
+        case DetachHow::Asleep:
+            return DisconnectCause::Asleep;
+    }
+    return DisconnectCause::ConnectionLost;
+}
+
+DisconnectCause cause_of(const Session& session, DetachHow how,
+                         std::optional<DisconnectCause> named) {
+    if (how == DetachHow::Asleep) return DisconnectCause::Asleep;
+    const DisconnectCause cause = named.value_or(usual_cause(how));
+    // Its node is only told to let go, also when an administrator deletes the session.
+    const bool deleted = session.end_on_detach && cause == DisconnectCause::TakenOver;
+    return deleted ? DisconnectCause::Kicked : cause;
+}
+
+}  // namespace
 
 // Timers may be due that no Tick has run yet: what they would have done comes first.
 Session* ShardState::Impl::bring_up_to_now(Session* session) {
@@ -49,6 +81,10 @@ WaitingAttach ShardState::Impl::request_of(const Attach& body, const mqtt::Messa
     asked.connection = body.connection;
     asked.queue_limits = body.queue_limits;
     asked.gateway = body.gateway;
+    if (body.facts) {
+        RecordWriter facts(asked.facts);
+        body.facts->write(facts);
+    }
     if (will != nullptr) asked.will = add_will(*body.will, *will);
     return asked;
 }
@@ -88,7 +124,7 @@ void ShardState::Impl::on(const Attach& body) {
     WaitingAttach asked = request_of(body, will ? &*will : nullptr);
     if (wakes && !may_wake(session)) return wake(session, asked);
     if (session != nullptr && session->attached() && mutated(RuleMutant::AttachAtOnce)) {
-        detach(*session, DetachHow::TakenOver, std::nullopt, std::nullopt);
+        detach(*session, {DetachHow::TakenOver, DisconnectCause::TakenOver});
         session = sessions_.find(body.client_id);
     }
     if (session != nullptr && session->attached()) {
@@ -161,8 +197,13 @@ void ShardState::Impl::complete_attach(Session* session, const std::string& clie
 void ShardState::Impl::finish_attach(Session& session, const WaitingAttach& asked,
                                      AttachResult& result, bool earlier_will) {
     ++session.epoch;
-    sessions_.attach(session, {asked.connection, asked.token, result.session_present,
-                               asked.receive_maximum, result.replaced_will, earlier_will});
+    sessions_.attach(session, {.connection = asked.connection,
+                               .receive_maximum = asked.receive_maximum,
+                               .session_present = result.session_present,
+                               .replaced_will = result.replaced_will,
+                               .earlier_will = earlier_will,
+                               .token = asked.token});
+    announce_start(session, asked);
     if (session.durable) {
         SessionQueue& queue = session.durable->queue;
         purge_queue(session, queue.span());
@@ -196,19 +237,21 @@ void ShardState::Impl::on(const Detached& body) {
     // Now, because the session ends before the waiting Attach is completed.
     const bool transient = session->gateway() != nullptr && session->gateway()->transient;
     if (session->waiting && transient) release_association(*session);
-    detach(*session, how, body.new_expiry_s, body.highest_written);
+    detach(*session,
+           {how, cause_of(*session, how, body.cause), body.new_expiry_s, body.highest_written});
     answer(AnswerCode::Applied, DetachedResult{actions_->ended.size() > ended});
 }
 
-void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uint32_t> new_expiry_s,
-                              std::optional<MessageNumber> highest_written) {
-    if (new_expiry_s && session.durable) session.expiry_s = *new_expiry_s;
+void ShardState::Impl::detach(Session& session, const Parting& parting) {
+    const DetachHow how = parting.how;
+    announce_end(session, parting.cause);
+    if (parting.new_expiry_s && session.durable) session.expiry_s = *parting.new_expiry_s;
     const bool cancelled = session.attachment->earlier_will && how != DetachHow::Refused;
     sessions_.detach(session);
     const bool sleeps = sleeps_after(session, how);
     if (session.durable && (how == DetachHow::Normal || how == DetachHow::Asleep))
         session.durable->flow.confirm_report();
-    if (session.durable) detach_queue(session, highest_written);
+    if (session.durable) detach_queue(session, parting.highest_written);
     if (session.durable) settle_dead_letters(session);
     release_held(session);  // limits, budgets and administrators see only the queue
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
@@ -278,6 +321,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         holds_.erase(session.id, *batch_);
         dead_letters_.erase(session.id, bodies_, *batch_);
         return_shared(session, 0);
+        announce_session_end(session, cause);
         counters_.session_ended += durable.queue.messages();
         queued_messages_ -= durable.queue.messages();
         queued_bytes_ -= durable.queue.bytes();
@@ -366,7 +410,7 @@ void ShardState::Impl::on(const NodeDown& body) {
         Session& session = *sessions_.find(id);
         // Who waited for it may have ended as well: the leader looks again.
         if (session.waiting) actions_->work_left = true;
-        detach(session, DetachHow::Lost, std::nullopt, std::nullopt);
+        detach(session, {DetachHow::Lost, DisconnectCause::NodeDown});
     }
     if (budget > 0) budget = node_down_topics(body.incarnation, budget);
     if (budget > 0) budget = node_down_groups(body.incarnation, budget);

@@ -22,6 +22,7 @@
 #include "cluster/sessions/shared_groups.h"
 #include "cluster/sessions/subscription_index.h"
 #include "cluster/sessions/timers.h"
+#include "cluster/shard/client_events.h"
 #include "cluster/shard/producers.h"
 #include "cluster/shard/queue_ages.h"
 #include "cluster/shard/shard_state.h"
@@ -75,6 +76,7 @@ class ShardState::Impl {
     ClusterTime flow_control_since_;
     ReplayHolds holds_;
     DeadLetters dead_letters_;
+    ClientEvents events_;
     MessageClock clock_;
     uint64_t expected_downtime_ms_ = 0;  // for reads only
 
@@ -102,6 +104,11 @@ class ShardState::Impl {
     [[nodiscard]] QueueLimits limits_of(const SharedGroup& group) const;
     [[nodiscard]] QueueStatus status_of(const Session& session) const;
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
+
+    // In shard_events.cpp.
+    [[nodiscard]] bool has_room_for_events() const;
+    // Whether it has a connection without all that the options ask for.
+    [[nodiscard]] bool lacks_announcement(const Session& session) const;
 
     // In shard_dead_letters.cpp.
     [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
@@ -135,6 +142,14 @@ class ShardState::Impl {
         bool promoted = false;  // see Enqueue
         std::span<const SessionId> sleepers{};
         bool replayed = false;
+    };
+
+    // How a connection ends.
+    struct Parting {
+        DetachHow how = DetachHow::Lost;
+        DisconnectCause cause = DisconnectCause::ConnectionLost;
+        std::optional<uint32_t> new_expiry_s{};
+        std::optional<MessageNumber> highest_written{};  // none: not known
     };
 
     // In shard_state.cpp: answering.
@@ -207,8 +222,7 @@ class ShardState::Impl {
                          const std::string& identity, const WaitingAttach& asked);
     void finish_attach(Session& session, const WaitingAttach& asked, AttachResult& result,
                        bool earlier_will);
-    void detach(Session& session, DetachHow how, std::optional<uint32_t> new_expiry_s,
-                std::optional<MessageNumber> highest_written);
+    void detach(Session& session, const Parting& parting);
     void go_away(Session& session);
     void end_session(Session& session, SessionEndCause cause);
     void set_will(Session& session, const std::optional<Will>& will);
@@ -218,6 +232,15 @@ class ShardState::Impl {
     [[nodiscard]] uint32_t node_down_topics(Incarnation incarnation, uint32_t budget);
     [[nodiscard]] uint32_t node_down_groups(Incarnation incarnation, uint32_t budget);
     void run_timer(const Timer& timer);
+
+    // In shard_events.cpp.
+    void put_event(const Session& about, const EventMessage& event);
+    // Requires: lacks_announcement(). `start`: null if it is late.
+    void announce(Session& session, const ConnectionStart* start);
+    // Right after every attach, and right before every detach.
+    void announce_start(Session& session, const WaitingAttach& asked);
+    void announce_end(Session& session, DisconnectCause cause);
+    void announce_session_end(const Session& session, SessionEndCause cause);
 
     // In shard_gateway.cpp.
     [[nodiscard]] static bool may_wake(const Session* session);

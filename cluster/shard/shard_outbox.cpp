@@ -6,6 +6,7 @@
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
+#include "proto/mqtt/origin.h"
 #include "storage/state_store.h"
 
 namespace quorate::cluster {
@@ -140,7 +141,8 @@ void ShardState::Impl::on(const Retain& body) {
     if (retained_.superseded(*view) && !mutated(RuleMutant::OlderWriterRetained))
         return answer(AnswerCode::Applied, RetainResult{mqtt::ReasonCode::SessionTakenOver});
     RetainResult result;
-    const bool room = view->payload.empty() || retained_.has_room(view->topic, body.message.size());
+    const bool room =
+        view->payload.empty() || retained_.has_room(*view, mqtt::counted_size(body.message));
     const bool refused = body.refusal == Retain::Refusal::Decided ||
                          (body.refusal == Retain::Refusal::Lasts && !room);
     if (body.source && !take_retained(*body.source, refused)) return;

@@ -309,10 +309,6 @@ void ShardState::Impl::on(const Void& body) {
     answer(body.refused ? AnswerCode::LimitExceeded : AnswerCode::Applied);
 }
 
-void ShardState::Impl::on(const AnnounceClients& /*body*/) {
-    answer(AnswerCode::Applied);
-}
-
 void ShardState::Impl::on(const SetLimits& body) {
     // By a leader that had not yet heard of the feature level.
     if ((options_.flow_control && !body.limits.flow_control) ||
@@ -374,7 +370,9 @@ void ShardState::Impl::end_entry(storage::StateBatch& batch) {
         out.id(subscriptions_.last_serial());
         out.id(outbox_.generation());
         out.u64(groups_.next_id());
+        events_.write(out);
     });
+    events_.set_wall_time(std::nullopt);
 }
 
 std::optional<ClusterTime> ShardState::Impl::next_deadline() const {
@@ -402,6 +400,7 @@ Status ShardState::Impl::load_header(const storage::StateStore& store) {
     subscriptions_.set_last_serial(in.id<RouteSerial>());
     outbox_.set_generation(in.id<Generation>());
     groups_.set_next_id(in.u64());
+    events_.read(in);
     if (in.finished() && version == kVersion) return {};
     return corrupt_record("shard", key.view());
 }
@@ -437,6 +436,7 @@ Status ShardState::Impl::load_clock(const storage::StateStore& store) {
 void ShardState::Impl::count_after_load() {
     for (const Session* session : sessions_.ordered(SessionId(), sessions_.size())) {
         if (session->will_due_at.value() != 0) ++wills_pending_;
+        if (session->attached()) events_.attached(*session);
         if (!session->durable) continue;
         queued_messages_ += session->durable->queue.messages();
         queued_bytes_ += session->durable->queue.bytes();
@@ -494,6 +494,7 @@ uint64_t ShardState::Impl::digest() const {
     if (!holds_.empty()) out.u64(holds_.digest());
     if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
     if (clock_.term != Term()) clock_.write(out);
+    events_.write(out);
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {
         out.text(filter);
         route.write(out);
@@ -523,6 +524,8 @@ ShardCounts ShardState::Impl::counts() const {
     counts.outbox = outbox_.size();
     counts.outbox_bytes = outbox_.bytes();
     counts.lanes = producers_.lanes();
+    counts.events_pending = outbox_.events();
+    counts.retained_exempt = retained_.exempt();
     return counts;
 }
 

@@ -6,6 +6,7 @@
 #include "cluster/topics/state_key.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/publisher.h"
 #include "proto/mqtt/topic.h"
 #include "storage/state_store.h"
@@ -72,12 +73,13 @@ RetainedTable::~RetainedTable() {
         count(retained, -1);
 }
 
-bool RetainedTable::has_room(std::string_view topic, std::size_t bytes) const {
-    const auto found = topics_.find(topic);
-    if (found == topics_.end())
-        return topics_.size() < limits_.topics_max && bytes_ + bytes <= limits_.bytes_max;
-    return bytes <= found->second.bytes ||
-           bytes_ - found->second.bytes + bytes <= limits_.bytes_max;
+bool RetainedTable::has_room(const mqtt::MessageView& view, std::size_t bytes) const {
+    if (view.exempt) return true;
+    const uint64_t used = bytes_ - exempt_bytes_;
+    const auto found = topics_.find(view.topic);
+    if (found == topics_.end() || found->second.exempt)
+        return topics_.size() - exempt_ < limits_.topics_max && used + bytes <= limits_.bytes_max;
+    return bytes <= found->second.bytes || used - found->second.bytes + bytes <= limits_.bytes_max;
 }
 
 bool RetainedTable::superseded(const mqtt::MessageView& view) const {
@@ -89,18 +91,17 @@ bool RetainedTable::superseded(const mqtt::MessageView& view) const {
 
 bool RetainedTable::put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,
                         storage::StateBatch& batch) {
-    if (!has_room(view.topic, message.size())) return false;
-    Retained retained;
-    retained.bytes = static_cast<uint32_t>(message.size());
-    retained.user = mqtt::publishing_user(view.publisher);
+    const uint32_t bytes = mqtt::counted_size(message);
+    if (!has_room(view, bytes)) return false;
+    ClusterTime expires_at;
     if (view.message_expiry_s) {
-        retained.expires_at = ClusterTime(now.value() + uint64_t{*view.message_expiry_s} * 1000);
+        expires_at = ClusterTime(now.value() + uint64_t{*view.message_expiry_s} * 1000);
     }
     if (const auto found = topics_.find(view.topic); found != topics_.end()) forget(found);
-    add(view, retained);
+    add(view, expires_at, bytes);
     batch.put_with(StateKey(Family::Retained).last_text(view.topic).view(), [&](RecordWriter& out) {
         out.u8(kVersion);
-        out.id(retained.expires_at);
+        out.id(expires_at);
         out.raw(message);
     });
     return true;
@@ -111,6 +112,15 @@ void RetainedTable::remove(std::string_view topic, storage::StateBatch& batch) {
     if (found == topics_.end()) return;
     forget(found);
     batch.remove(StateKey(Family::Retained).last_text(topic).view());
+}
+
+void RetainedTable::remove_exempt(storage::StateBatch& batch) {
+    for (auto at = topics_.begin(); exempt_ > 0;) {
+        const auto each = at++;
+        if (!each->second.exempt) continue;
+        batch.remove(StateKey(Family::Retained).last_text(each->first).view());
+        forget(each);
+    }
 }
 
 uint32_t RetainedTable::purge(ClusterTime now, uint32_t max, storage::StateBatch& batch) {
@@ -128,7 +138,14 @@ std::optional<ClusterTime> RetainedTable::next_expiry() const {
     return expiring_.begin()->first;
 }
 
-void RetainedTable::add(const mqtt::MessageView& view, const Retained& retained) {
+void RetainedTable::add(const mqtt::MessageView& view, ClusterTime expires_at, uint32_t bytes) {
+    Retained retained{expires_at, bytes};
+    retained.user = mqtt::publishing_user(view.publisher) & 0xFFFFFFU;
+    retained.exempt = view.exempt;
+    if (retained.exempt) {
+        ++exempt_;
+        exempt_bytes_ += retained.bytes;
+    }
     const std::string_view topic = view.topic;
     if (const auto writer = RetainedWriter::of(view.origin)) writers_.emplace(topic, *writer);
     topics_.emplace(topic, retained);
@@ -139,6 +156,10 @@ void RetainedTable::add(const mqtt::MessageView& view, const Retained& retained)
 
 void RetainedTable::forget(Topics::iterator at) {
     bytes_ -= at->second.bytes;
+    if (at->second.exempt) {
+        --exempt_;
+        exempt_bytes_ -= at->second.bytes;
+    }
     count(at->second, -1);
     if (at->second.expires_at.value() != 0) expiring_.erase({at->second.expires_at, at->first});
     writers_.erase(at->first);
@@ -256,16 +277,13 @@ uint64_t RetainedTable::digest() const {
 Status RetainedTable::load_record(std::string_view key, std::string_view value) {
     RecordReader in(value);
     const uint8_t version = in.u8();
-    Retained retained;
-    retained.expires_at = in.id<ClusterTime>();
+    const auto expires_at = in.id<ClusterTime>();
     const auto message = mqtt::decode_message(in.rest());
     if (version != kVersion || in.failed() || !message || key.empty() ||
         message->topic != key.substr(1) || topics_.contains(message->topic)) {
         return corrupt_record("retained message", key);
     }
-    retained.bytes = static_cast<uint32_t>(in.rest().size());
-    retained.user = mqtt::publishing_user(message->publisher);
-    add(*message, retained);
+    add(*message, expires_at, mqtt::counted_size(in.rest()));
     return {};
 }
 

@@ -1,7 +1,8 @@
 // The retained messages of one shard's topics: an index in memory, the messages in the store.
 //
 // A message whose time has passed is hidden by reads and removed by `purge`, so that all replicas
-// remove it at the same command. Time is cluster time.
+// remove it at the same command. Time is cluster time. The limits neither count nor refuse a
+// message that is exempt.
 //
 // Thread: the shard's worker. Owner: ShardState.
 // Errors: put answers false at a limit; reads answer Corrupt with the key.
@@ -46,8 +47,8 @@ class RetainedTable {
     RetainedTable(const RetainedTable&) = delete;
     RetainedTable& operator=(const RetainedTable&) = delete;
 
-    // Whether put() would take a message of so many bytes.
-    [[nodiscard]] bool has_room(std::string_view topic, std::size_t bytes) const;
+    // Whether put() would take the message, which counts as so many bytes.
+    [[nodiscard]] bool has_room(const mqtt::MessageView& view, std::size_t bytes) const;
     // Whether the message names its writer, and the stored one names a newer one.
     [[nodiscard]] bool superseded(const mqtt::MessageView& view) const;
     // Stores or replaces; `message` decodes to `view`, whose payload is not empty. False: at a
@@ -55,6 +56,7 @@ class RetainedTable {
     bool put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,
              storage::StateBatch& batch);
     void remove(std::string_view topic, storage::StateBatch& batch);
+    void remove_exempt(storage::StateBatch& batch);
     // Removes up to `max` expired messages; answers how many.
     uint32_t purge(ClusterTime now, uint32_t max, storage::StateBatch& batch);
     [[nodiscard]] std::optional<ClusterTime> next_expiry() const;
@@ -77,6 +79,8 @@ class RetainedTable {
 
     [[nodiscard]] uint64_t size() const { return topics_.size(); }
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
+    // How many of size() are exempt.
+    [[nodiscard]] uint64_t exempt() const { return exempt_; }
     [[nodiscard]] uint64_t digest() const;
 
     [[nodiscard]] Status load(const storage::StateStore& store);
@@ -86,7 +90,8 @@ class RetainedTable {
     struct Retained {
         ClusterTime expires_at;  // 0: never
         uint32_t bytes = 0;
-        uint32_t user = 0;  // mqtt::publishing_user
+        uint32_t user : 24 = 0;  // mqtt::publishing_user
+        bool exempt : 1 = false;
     };
     using Topics = std::map<std::string, Retained, std::less<>>;
 
@@ -95,7 +100,7 @@ class RetainedTable {
     // The next topic that may match, after one that does not.
     [[nodiscard]] Topics::const_iterator skip(Topics::const_iterator at,
                                               std::string_view filter) const;
-    void add(const mqtt::MessageView& view, const Retained& retained);
+    void add(const mqtt::MessageView& view, ClusterTime expires_at, uint32_t bytes);
     void forget(Topics::iterator at);
     void count(const Retained& retained, int difference);
     Result<bool> read(Topics::const_iterator at, ClusterTime now, const storage::StateStore& store,
@@ -107,6 +112,8 @@ class RetainedTable {
     std::set<std::pair<ClusterTime, std::string>> expiring_;
     std::map<std::string, RetainedWriter, std::less<>> writers_;  // of the messages that name one
     uint64_t bytes_ = 0;
+    uint64_t exempt_ = 0;
+    uint64_t exempt_bytes_ = 0;
 };
 
 }  // namespace quorate::cluster

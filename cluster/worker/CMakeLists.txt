@@ -11,6 +11,6 @@ quorate_library(quorate_worker
             publish/transfer_drain.cpp leadership_rounds.cpp retained_replayer.cpp
             services/body_cache.cpp services/lane_pacer.cpp survey_responder.cpp
             services/worker_lanes.cpp standalone_worker.cpp worker_mode.cpp worker_nodes.cpp
-            worker_router.cpp
+            worker_router.cpp leader/client_announcer.cpp
     DEPS quorate_exchange quorate_meta quorate_steward
     PRIVATE_DEPS fmt::fmt)

@@ -39,7 +39,7 @@ void WorkerMode::give(const Unconfirmed& what) {
 
 bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
     const WorkerServices::Context& context = services_.context();
-    if (context.retained == nullptr) return true;
+    if (context.retained == nullptr || message.exempt) return true;
     const ShardRunner* runner =
         runners_.leading_shard(shard_of_topic(message.topic, context.layout));
     if (runner == nullptr) return false;  // another node took it for a topic of another shard

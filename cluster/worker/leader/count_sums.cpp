@@ -25,6 +25,8 @@ void add(ShardCounts& sum, const ShardCounts& part) {
     sum.oldest_queued_s = std::max(sum.oldest_queued_s, part.oldest_queued_s);
     sum.oldest_offline_s = std::max(sum.oldest_offline_s, part.oldest_offline_s);
     sum.pacing_queues += part.pacing_queues;
+    sum.events_pending += part.events_pending;
+    sum.retained_exempt += part.retained_exempt;
 }
 
 void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& since) {
@@ -50,6 +52,10 @@ void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& sin
     sum.commands_duplicate += part.commands_duplicate - since.commands_duplicate;
     sum.commands_gap += part.commands_gap - since.commands_gap;
     sum.commands_stale += part.commands_stale - since.commands_stale;
+    sum.events_connected += part.events_connected - since.events_connected;
+    sum.events_disconnected += part.events_disconnected - since.events_disconnected;
+    sum.events_session_ended += part.events_session_ended - since.events_session_ended;
+    sum.events_skipped += part.events_skipped - since.events_skipped;
 }
 
 }  // namespace quorate::cluster

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/mutants.h"
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "proto/base/assert.h"
@@ -23,6 +24,11 @@ constexpr uint64_t kStampEvery_ms = 10'000;
 uint64_t into_period_ms(const Clock& clock, uint64_t period_ms) {
     return static_cast<uint64_t>(clock.now() / std::chrono::milliseconds(1)) % period_ms;
 }
+
+uint64_t wall_ms_of(const Clock& clock) {
+    return static_cast<uint64_t>(clock.wall() / std::chrono::milliseconds(1));
+}
+
 constexpr uint64_t kRetainedPageBytes = 256U << 10;
 constexpr uint32_t kRetainedSteps = 256;  // topics looked at for one page of this shard
 // Picks of shared groups count from 1. One is enough: a leader has applied all orders of earlier
@@ -102,10 +108,18 @@ void ShardRunner::unloaded() {
     services_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
 }
 
+// A shard with events proves the level to a leader that has not yet heard of it.
+bool ShardRunner::wants_wall_time() const {
+    return limits_.client_events || services_.mode().has(Feature::ClientEvents);
+}
+
 Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch) {
     // A drop is counted by the node that proposed its entry, also if it no longer leads by now.
     if (entry.id.term > term()) stop_counting(counted_, before_term_, state_.get());
     CommandReader reader = entry.commands;
+    state_->begin_entry(reader.wall_ms());
+    if (mutated(RuleMutant::EventsByOwnClock) && services_.clock() != nullptr)
+        state_->begin_entry(wall_ms_of(*services_.clock()));
     while (const auto command = reader.next()) {
         const std::size_t first = actions_.answers.size();
         if (Status status = state_->apply(entry.time, *command, batch, actions_); !status.ok()) {
@@ -164,6 +178,7 @@ void ShardRunner::applied(LogIndex) {
         if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
             supervisor_.applied(*state_, actions_, group_->time());
         gate_.acknowledged(actions_.acknowledged);
+        announcer_.log_skipped(*state_);
         send_answers();
         for (const LetGo& request : actions_.let_go)
             let_gos_.ask(request);
@@ -298,8 +313,9 @@ void ShardRunner::send_kept(const Want& want) {
 }
 
 void ShardRunner::count_retained() {
-    const uint64_t now = state_->counts().retained;
-    services_.retained_changed(shard_, retained_count_, now);
+    const ShardCounts counts = state_->counts();
+    const uint64_t now = counts.retained - counts.retained_exempt;
+    services_.retained_changed(shard_, retained_count_, now, counts.retained_exempt);
     retained_count_ = now;
 }
 
@@ -320,6 +336,8 @@ void ShardRunner::send_answers() {
                          answer.lane.incarnation == services_.incarnation();
         if (own && answer.token == kOrderToken) {
             if (order_done_) std::exchange(order_done_, nullptr)(answer.code);
+        } else if (own && answer.token == ClientAnnouncer::kToken) {
+            announcer_.answered();
         } else if (own && PromotionBudget::owns(answer.token)) {
             promotions_.release(answer.token);
             if (answer.code != AnswerCode::Applied) ++counted_.offline_qos0;
@@ -379,6 +397,7 @@ void ShardRunner::begin_leading() {
     presence_dirty_ = state_->limits().flow_control;  // groups wait to hear of their members' room
     stop_counting(counted_, before_term_, state_.get());
     before_term_ = state_->counters();
+    announcer_.start(*state_);
     count_retained();
     count_sessions();
     routes_.start(term());
@@ -478,13 +497,12 @@ void ShardRunner::report_done() {
 }
 
 bool ShardRunner::has_work() const {
-    const bool awaits_level = options_.flow_control && !limits_.level12;
-    return leading() && (awaits_level || !gate_.open() || !shared_.idle() || !feed_.idle() ||
-                         outbox_.has_work());
+    return leading() && (limits_unsettled() || !gate_.open() || !shared_.idle() || !feed_.idle() ||
+                         outbox_.has_work() || announcer_.has_work(*state_));
 }
 
 void ShardRunner::work() {
-    if (options_.flow_control && !limits_.level12 && wanted_limits() != limits_) {
+    if (limits_unsettled() && wanted_limits() != limits_) {
         propose_limits();
         set_clock();
         presence_dirty_ = true;
@@ -492,6 +510,7 @@ void ShardRunner::work() {
     if (!gate_.open()) open_gate();
     schedule_flow();
     if (!held_) deal_with_others();
+    if (announcer_.has_work(*state_)) announce_clients();
     if (shared_.idle() && feed_.idle()) return;
     const ClusterTime now = group_->time();
     if (announced_ && !held_) {
@@ -501,6 +520,12 @@ void ShardRunner::work() {
     settle_expired();
     schedule_flow();
     if (feed_.waits()) schedule_feed();
+}
+
+void ShardRunner::announce_clients() {
+    if (const auto command = announcer_.next(*state_))
+        return propose_own(*command, ClientAnnouncer::kToken);
+    if (announcer_.in_mid_search()) schedule_feed();  // for the turn that it brings
 }
 
 // Nothing tells when a loop or a link has caught up, so the worker needs a turn to look.
@@ -751,10 +776,19 @@ void ShardRunner::schedule_flow() {
             .ok();
 }
 
+bool ShardRunner::limits_unsettled() const {
+    return (options_.flow_control && !limits_.level12) ||
+           options_.client_events != limits_.client_events ||
+           (options_.client_events && options_.online_events != limits_.online_events);
+}
+
 ShardLimits ShardRunner::wanted_limits() const {
-    if (!limits_.flow_control && !services_.mode().has(Feature::FlowControl))
-        return without_flow_control(options_, limits_);
     ShardLimits wanted = options_;
+    wanted.client_events = wanted.client_events &&
+                           (limits_.client_events || services_.mode().has(Feature::ClientEvents));
+    wanted.online_events = wanted.online_events && wanted.client_events;
+    if (!limits_.flow_control && !services_.mode().has(Feature::FlowControl))
+        return without_flow_control(wanted, limits_);
     wanted.level9 =
         wanted.flow_control && (limits_.level9 || services_.mode().has(Feature::StoredGroups));
     wanted.level12 =
@@ -769,8 +803,7 @@ void ShardRunner::propose_limits() {
 
 void ShardRunner::set_clock() {
     if (!limits_.level9 || worker_ == nullptr) return;
-    const auto wall_ms =
-        static_cast<uint64_t>(worker_->clock().wall() / std::chrono::milliseconds(1));
+    const uint64_t wall_ms = wall_ms_of(worker_->clock());
     const auto update =
         downtime_.update(state_->clock(), {term(), group_->time(), wall_ms}, first_term_);
     if (!update) return;

@@ -24,6 +24,7 @@
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/leader/client_announcer.h"
 #include "cluster/worker/leader/downtime_meter.h"
 #include "cluster/worker/leader/group_runner_base.h"
 #include "cluster/worker/leader/home_reports.h"
@@ -53,6 +54,7 @@ class ShardRunner final : public GroupRunnerBase {
     Status apply(const CommandEntry& entry, storage::StateBatch& batch) override;
     void applied(LogIndex index) override;
     void unloaded() override;
+    bool wants_wall_time() const override;
     std::vector<DirectoryOp> table_ops() const override;
     void tables_shown(Term term) override;
     void moved(GroupId group) override;
@@ -79,6 +81,13 @@ class ShardRunner final : public GroupRunnerBase {
     // Outbox targets for which this leader keeps a position.
     [[nodiscard]] std::size_t outbox_positions() const { return outbox_.positions(); }
     void group_answered(uint32_t token, const Answer& answer);
+
+    // In place of those of the options that it was made with.
+    void set_client_events(bool clients, bool online) {
+        options_.client_events = clients;
+        options_.online_events = online;
+        schedule_work();
+    }
 
     // For a backup: while held it sends other shards nothing, and commits nothing of what they
     // answer. What follows from that waits in the state.
@@ -123,6 +132,9 @@ class ShardRunner final : public GroupRunnerBase {
     // This node's limits, as far as the cluster's feature level allows them.
     void propose_limits();
     [[nodiscard]] ShardLimits wanted_limits() const;
+    // Whether wanted_limits() may differ from what was proposed, now or at a higher feature level.
+    [[nodiscard]] bool limits_unsettled() const;
+    void announce_clients();
     void set_clock();
     // True when the command is a CONNECT whose will has no room, and its refusal was proposed.
     [[nodiscard]] bool refuse_will(std::string_view command);
@@ -168,6 +180,7 @@ class ShardRunner final : public GroupRunnerBase {
     OutboxWatch outbox_watch_{services_};
     SharedLeader shared_;
     OutboxDriver outbox_{shard_, services_, shared_};
+    ClientAnnouncer announcer_{shard_, log_};
     DowntimeMeter downtime_;
     MemberRooms rooms_;
     HomeReports home_reports_;
@@ -188,7 +201,7 @@ class ShardRunner final : public GroupRunnerBase {
     // Positions in actions_.answers of those that wait for routes, and for which.
     std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
     std::vector<SessionFeed::Expired> expired_;
-    uint64_t retained_count_ = 0;  // as last told to the worker
+    uint64_t retained_count_ = 0;  // as last told to the worker, without the exempt ones
     uint64_t session_count_ = 0;   // the same
     // Other nodes know who leads. What they answer to this shard's leader found nobody before.
     bool announced_ = !policy().announces;
