@@ -29,6 +29,7 @@ using namespace quorate::cluster;  // NOLINT
 
 // Of the first byte's upper five bits: the commands of spread groups are among the plausible ones.
 constexpr uint8_t kSpreadChoice = 20;
+constexpr uint8_t kEventsChoice = 21;  // the same for those of client events
 
 ShardState::Identity identity() {
     ShardState::Identity out;
@@ -40,6 +41,7 @@ ShardOptions options() {
     ShardOptions out;
     out.queue_messages_max = 8;
     out.step_limit = 3;
+    out.events_pending_max = 16;
     out.tail_cache_bytes = 256;
     return out;
 }
@@ -48,6 +50,7 @@ void apply(ShardState& state, storage::MemoryStateStore& store, uint64_t now,
            std::string_view command) {
     storage::StateBatch batch;
     Actions actions;
+    state.begin_entry(now % 7 == 0 ? std::nullopt : std::optional(now * now % 100'000));
     state.apply(ClusterTime(now), command, batch, actions).ignore_because("any bytes are allowed");
     state.end_entry(batch);
     ASSERT(store.write(batch).ok(), "a store in memory");
@@ -64,6 +67,8 @@ void read_everything(const ShardState& state) {
             .ignore_because("as above");
     }
     (void)state.wanted_routes(RouteSerial(), 100);
+    SessionId after;
+    (void)state.unannounced(after);
     (void)state.digest();
 }
 
@@ -87,11 +92,18 @@ void run_commands(RecordReader& in) {
     check_restart(state, store);
 }
 
-void run_plausible(RecordReader& in, bool spread) {
+testing::RandomCommands plausible_commands(RecordReader& in, uint8_t extras) {
+    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; },
+                                     extras == kSpreadChoice);
+    if (extras == kEventsChoice) commands.add_events();
+    return commands;
+}
+
+void run_plausible(RecordReader& in, uint8_t extras) {
     storage::MemoryStateStore store;
     ShardState state(identity(), options());
     ASSERT(state.load(store).ok(), "an empty store");
-    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; }, spread);
+    testing::RandomCommands commands = plausible_commands(in, extras);
     uint64_t now = 1;
     while (!in.rest().empty()) {
         now += in.u8() * 10U;
@@ -113,11 +125,11 @@ void damage(RecordReader& in, std::string& command) {
     }
 }
 
-void run_damaged(RecordReader& in, bool spread) {
+void run_damaged(RecordReader& in, uint8_t extras) {
     storage::MemoryStateStore store;
     ShardState state(identity(), options());
     ASSERT(state.load(store).ok(), "an empty store");
-    testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; }, spread);
+    testing::RandomCommands commands = plausible_commands(in, extras);
     uint64_t now = 1;
     while (!in.rest().empty()) {
         now += in.u8() * 10U;
@@ -152,6 +164,8 @@ const storage::MemoryStateStore& sound() {
         Attach partition = attach;
         partition.client_id = "p";
         partition.queue_limits = {8, 1U << 20U, QueuePolicy::Reject, 1, 3};
+        newest.client_events = newest.online_events = true;
+        partition.facts = ClientFacts{"n", "a", "l", 1};
         const CommandBody bodies[] = {
             attach,
             Subscribe{SessionId(1), Epoch(1), {{"t", mqtt::QoS::AtLeastOnce}}},
@@ -166,6 +180,7 @@ const storage::MemoryStateStore& sound() {
                   RouteSerial(1)},
             SetLimits{newest},
             partition,
+            partition,  // it waits
             Subscribe{SessionId(2), Epoch(1), {{"u", mqtt::QoS::AtLeastOnce}}},
             Route{"u", Destination::to_shard(ShardId(1)), mqtt::QoS::AtLeastOnce, false,
                   RouteSerial(2), 0, Selector::of_partition(1, 3)},
@@ -270,7 +285,7 @@ void run_meta(RecordReader& in) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
     RecordReader in({reinterpret_cast<const char*>(data), size});
     const uint8_t choice = in.u8();
-    const bool spread = choice / 8 == kSpreadChoice;
+    const auto extras = static_cast<uint8_t>(choice / 8);
     switch (choice % 4) {
         case 0:
             run_commands(in);
@@ -279,11 +294,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
             run_record(in);
             break;
         case 2:
-            run_plausible(in, spread);
+            run_plausible(in, extras);
             break;
         default:
             if (choice % 8 == 3) {
-                run_damaged(in, spread);
+                run_damaged(in, extras);
             } else {
                 run_meta(in);
             }

@@ -110,7 +110,8 @@ void read_commands(std::string_view bytes) {
     while (const auto command = reader.next()) {
         again.add(*command);
     }
-    if (reader.finished()) ASSERT(again.seal(time).text() == bytes, "an entry reads back");
+    if (!reader.finished()) return;
+    ASSERT(again.seal(time, reader.wall_ms()).text() == bytes, "an entry reads back");
 }
 
 void inspect(std::string_view bytes) {

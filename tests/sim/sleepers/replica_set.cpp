@@ -4,13 +4,14 @@
 
 namespace quorate::sim::sleepers {
 
-ReplicaSet::ReplicaSet(Random& random) : random_(random) {
+ReplicaSet::ReplicaSet(Random& random, const cluster::ShardOptions& options)
+    : random_(random), options_(options) {
     for (Replica& replica : replicas_)
         load(replica);
 }
 
 void ReplicaSet::load(Replica& replica) {
-    cluster::ShardOptions options;
+    cluster::ShardOptions options = options_;
     options.flow_control = true;
     options.tail_cache_bytes = 256;
     options.outbox_window = 10'000;  // wills stay in the outbox, where they are counted
@@ -23,14 +24,15 @@ cluster::Actions ReplicaSet::apply_next(Replica& replica) {
     const Entry& entry = log_[replica.applied++];
     storage::StateBatch batch;
     cluster::Actions actions;
+    replica.state->begin_entry(entry.wall_ms);
     const Status applied = replica.state->apply(entry.time, entry.command, batch, actions);
     replica.state->end_entry(batch);
     if (!applied.ok() || !replica.store.write(batch).ok()) fault_ = "an entry cannot be applied";
     return actions;
 }
 
-cluster::Actions ReplicaSet::commit(ClusterTime now) {
-    log_.push_back({now, std::move(proposed_.front())});
+cluster::Actions ReplicaSet::commit(ClusterTime now, std::optional<uint64_t> wall_ms) {
+    log_.push_back({now, wall_ms, std::move(proposed_.front())});
     proposed_.pop_front();
     return apply_next(replicas_[leader_]);
 }

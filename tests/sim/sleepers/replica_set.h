@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,12 +23,12 @@ namespace quorate::sim::sleepers {
 
 class ReplicaSet {
   public:
-    explicit ReplicaSet(Random& random);
+    explicit ReplicaSet(Random& random, const cluster::ShardOptions& options = {});
 
     void propose(std::string command) { proposed_.push_back(std::move(command)); }
     [[nodiscard]] bool idle() const { return proposed_.empty(); }
     // Commits the oldest proposal, and returns what the leader is to do. Requires: !idle().
-    [[nodiscard]] cluster::Actions commit(ClusterTime now);
+    [[nodiscard]] cluster::Actions commit(ClusterTime now, std::optional<uint64_t> wall_ms = {});
     void let_a_follower_catch_up();
     // True: it was the leader, and another has been elected.
     [[nodiscard]] bool crash_a_replica();
@@ -39,6 +40,7 @@ class ReplicaSet {
   private:
     struct Entry {
         ClusterTime time;
+        std::optional<uint64_t> wall_ms;
         std::string command;
     };
     struct Replica {
@@ -52,6 +54,7 @@ class ReplicaSet {
     void catch_up(Replica& replica);
 
     Random& random_;
+    cluster::ShardOptions options_;
     std::array<Replica, 3> replicas_;
     std::size_t leader_ = 0;
     std::vector<Entry> log_;

@@ -2,7 +2,7 @@
 # that of broker/net: this library comes before quorate_net on the line of the linker.
 quorate_library(quorate_whole_sim
     SOURCES checkers/access.cpp checkers/conservation.cpp checkers/expiry.cpp checkers/ledger.cpp
-            checkers/flow.cpp checkers/full_disk.cpp checkers/order.cpp
+            checkers/flow.cpp checkers/full_disk.cpp checkers/order.cpp checkers/presence.cpp
             checkers/wrap.cpp changes.cpp node/process_copies.cpp
             backlog/events.cpp backlog/mistakes.cpp backlog/workload.cpp
             checkers/account.cpp checkers/backlog.cpp checkers/replay.cpp
@@ -11,7 +11,7 @@ quorate_library(quorate_whole_sim
             counters.cpp edge/disk.cpp edge/event_loop.cpp edge/links.cpp faults.cpp node/loops.cpp
             node/process.cpp node/process_wires.cpp node/questions.cpp node/rights.cpp node/site.cpp
             node/worker_thread.cpp plan.cpp runs/campaign.cpp simulation.cpp stage.cpp
-    DEPS quorate_server quorate_runtime quorate_sim_kernel
+    DEPS quorate_server quorate_runtime quorate_sim_kernel quorate_event_checker
     PRIVATE_DEPS quorate_sim_commit fmt::fmt)
 # mold also takes the real event loop out of its archive, and then finds each symbol twice.
 target_link_options(quorate_whole_sim INTERFACE -fuse-ld=bfd)

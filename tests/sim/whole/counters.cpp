@@ -103,6 +103,7 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "accounted: QoS 2 that ended with a clean member",
     "retained values replayed beside live traffic",
     "retained values that came live instead",
+    "connections whose events were checked",
     "copies found asleep",
 };
 

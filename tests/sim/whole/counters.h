@@ -107,6 +107,7 @@ enum class Count : uint8_t {
     AccountedWithMember,
     ReplayedBeforeLive,
     LiveNotReplayed,
+    ClientEvents,
     GroupsAsleep,
 };
 constexpr uint32_t kCounts = static_cast<uint32_t>(Count::GroupsAsleep) + 1;

@@ -76,6 +76,8 @@ void draw_features(Plan& plan) {
     plan.mqtt3 = plan.seed % 19 < 10;
     plan.large = plan.seed % 13 == 1;
     plan.paced = is_paced(plan.seed);
+    // Rules would deny its monitor, and budgets evict it.
+    plan.events = plan.seed % 29 >= 14 && plan.seed % 29 < 20 && !plan.rules && !plan.flow;
 }
 
 // With one shard a group would have no part but its home.
@@ -113,7 +115,7 @@ void draw_changes(Plan& plan) {
 
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
-    plan.expiry = plan.wrap = plan.flow = plan.mqtt3 = plan.paced = false;
+    plan.expiry = plan.wrap = plan.flow = plan.mqtt3 = plan.paced = plan.events = false;
     plan.large = plan.mistake == Mistake::Corrupted;
     plan.ordered = plan.mistake == Mistake::Unordered;
     plan.order_story =
@@ -226,14 +228,14 @@ std::string describe(const Plan& plan) {
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
         "{} up to {}, break every {} us, MQTT 3 {}, large messages {}, {} zones, spread period {} "
-        "ms",
+        "ms, events {}",
         plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
         plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
         plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
         plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3, plan.large,
-        plan.zones, plan.limits.spread_period_ms);
+        plan.zones, plan.limits.spread_period_ms, plan.events);
 }
 
 }  // namespace quorate::sim::whole

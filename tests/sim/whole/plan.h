@@ -131,6 +131,7 @@ struct Plan {
     bool ordered = false;      // the clients' topics are in mqtt.ordered_topics
     bool order_story = false;  // see checkers/order.h
     bool full_disk = false;    // see checkers/full_disk.h
+    bool events = false;       // see checkers/presence.h
     bool mqtt3 = false;        // most clients speak MQTT 3.1.1 or 3.1
     bool large = false;        // some payloads have 3 to 8 MiB, and memory is short at times
     bool paced = false;        // FanOutLimits so low that every message is paced and shared

@@ -19,6 +19,7 @@
 #include "tests/sim/whole/checkers/full_disk.h"
 #include "tests/sim/whole/checkers/ledger.h"
 #include "tests/sim/whole/checkers/order.h"
+#include "tests/sim/whole/checkers/presence.h"
 #include "tests/sim/whole/checkers/replay.h"
 #include "tests/sim/whole/checkers/wrap.h"
 #include "tests/sim/whole/clients/lines.h"
@@ -80,6 +81,7 @@ class Simulation {
     AccessCheck access_;
     Faults faults_;
     Changes changes_;
+    std::unique_ptr<EventMonitor> monitor_;  // null: events stay off
 };
 
 Simulation::Simulation(const Plan& plan, const Trace& trace)
@@ -112,6 +114,10 @@ Simulation::Simulation(const Plan& plan, const Trace& trace)
         clients_.back()->begin();
     }
     if (plan.rules) access_.begin();
+    if (plan.events) {
+        monitor_ = std::make_unique<EventMonitor>(stage_, lines_, sites_);
+        monitor_->vary_options();
+    }
     faults_.begin();
 }
 
@@ -183,6 +189,7 @@ void Simulation::lose_zone(std::vector<uint32_t>& nodes) {
 void Simulation::live() {
     stage_.note("everything is healed");
     faults_.heal();
+    if (monitor_) monitor_->keep_options({true, true});
     std::vector<uint32_t> all;
     for (uint32_t node = 0; node < stage_.plan.nodes; ++node)
         all.push_back(node);
@@ -200,6 +207,7 @@ void Simulation::live() {
     ledger_.judge();
     if (stage_.plan.zone_lost) faults_.heal();
     if (!stage_.broken()) conserve();
+    if (monitor_) stage_.counts[Count::ClientEvents] += monitor_->seen().count("connected");
     play_epilogues();
 }
 
@@ -216,6 +224,10 @@ std::string Simulation::left_over() const {
         if (!client->settled()) return client->describe();
         known.push_back(client->known());
     }
+    if (monitor_) {
+        if (std::string what = monitor_->unsettled(); !what.empty()) return what;
+        known.push_back({EventMonitor::kId, true, 1});
+    }
     return difference(known, stage_.plan, nodes);
 }
 
@@ -230,7 +242,7 @@ void Simulation::conserve() {
         if (now_done != std::exchange(done, now_done)) by = stage_.now() + kIdle_us;
         what = left_over();
     }
-    if (!what.empty()) stage_.violate("M11: " + what);
+    if (!what.empty()) stage_.violate(what.starts_with("M16") ? what : "M11: " + what);
 }
 
 Site* Simulation::leader_of(GroupId group) const {

@@ -23,6 +23,12 @@ namespace quorate::sim::whole {
 using Work = std::function<void()>;
 using Trace = std::function<void(const std::string&)>;
 
+// The options `events.clients` and `events.online` of a node.
+struct EventOptions {
+    bool clients = false;
+    bool online = false;
+};
+
 class Stage {
   public:
     Stage(const Plan& drawn, Trace to);
@@ -103,6 +109,7 @@ class Stage {
 
     const Plan plan;
     Counts counts;
+    std::array<EventOptions, kNodesMax> events{};
     bool budgets_enforced = false;  // the nodes' queue budgets are too small for the other clients
 
   private:

@@ -32,6 +32,7 @@ class RecordedShard {
         CHECK(lines.back().bytes == bytes);
         storage::StateBatch batch;
         actions.clear();
+        state.begin_entry(wall_ms);
         REQUIRE(state.apply(ClusterTime(1000), bytes, batch, actions).ok());
         state.end_entry(batch);
         REQUIRE(store.write(batch).ok());
@@ -51,6 +52,7 @@ class RecordedShard {
     ShardState state;
     GoldenLines lines;
     Actions actions;
+    std::optional<uint64_t> wall_ms;  // of the entries
 
   private:
     uint64_t number_ = 0;

@@ -12,7 +12,8 @@ Session full_session() {
     session.identity = "user";
     session.expiry_s = 60;
     session.epoch = Epoch(3);
-    session.attachment = Attachment{{Incarnation(1), LoopId(2), 3, 4}, 5, true, 6, true};
+    session.attachment =
+        Attachment{{Incarnation(1), LoopId(2), 3, 4}, 6, true, true, false, false, 5};
     session.will = std::make_unique<Will>(Will{BodyId(8), 9, 10, ShardId(1), 11, 2});
     session.waiting = std::make_unique<WaitingAttach>();
     session.waiting->receive_maximum = 12;

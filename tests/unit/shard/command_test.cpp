@@ -33,9 +33,11 @@ std::vector<CommandBody> examples() {
     attach.given_up = true;
     attach.will = WillRequest{"message", 5};
     attach.connection = connection;
+    attach.facts = ClientFacts{"n", "a", "l", 60};
     Subscribe subscribe{SessionId(1), Epoch(2), {{"a/b", mqtt::QoS::ExactlyOnce, true, true}}, 7};
     Detached detached;
     detached.new_expiry_s = 9;
+    detached.cause = DisconnectCause::KeepAlive;
     return {attach,
             detached,
             subscribe,
@@ -79,7 +81,8 @@ std::vector<CommandBody> examples() {
                     7,
                     {{Destination::to_connection(connection), mqtt::QoS::AtLeastOnce,
                       RouteSerial(3), 20}}},
-            ReturnBacklog{"g/t", 256}};
+            ReturnBacklog{"g/t", 256},
+            AnnounceClients{{SessionId(1), SessionId(2)}}};
 }
 
 TEST_CASE("A replay's last page names no next one") {
@@ -112,6 +115,18 @@ TEST_CASE("What an outbox has retained is read with its name") {
     encode_command(lasting, header(), Retain{"message", source, Retain::Refusal::Decided});
     CHECK(std::get<Retain>(decode_command(lasting).value().body).refusal ==
           Retain::Refusal::Decided);
+}
+
+TEST_CASE("Facts of any length give a command that every replica reads") {
+    const std::string text(1000, 'x');
+    Attach attach;
+    attach.facts = ClientFacts{text, text, text, 1};
+    std::string bytes;
+    encode_command(bytes, header(), attach);
+    const auto read = decode_command(bytes);
+    REQUIRE(read.ok());
+    CHECK(std::get<Attach>(read->body).facts.value().listener.size() ==
+          ClientFacts::kListenerBytesMax);
 }
 
 TEST_CASE("Every command is read as it was written") {

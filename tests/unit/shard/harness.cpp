@@ -31,6 +31,7 @@ void Harness::apply(const CommandHeader& header, const CommandBody& body, bool c
 void Harness::apply_bytes(std::string_view command, bool checked) {
     actions.clear();
     storage::StateBatch batch;
+    state_->begin_entry(wall_ms);
     REQUIRE(state_->apply(now, command, batch, actions).ok());
     state_->end_entry(batch);
     REQUIRE(store_.write(batch).ok());
@@ -39,6 +40,7 @@ void Harness::apply_bytes(std::string_view command, bool checked) {
 
     Actions ignored;
     storage::StateBatch twin_batch;
+    twin_->begin_entry(wall_ms);
     REQUIRE(twin_->apply(now, command, twin_batch, ignored).ok());
     twin_->end_entry(twin_batch);
     REQUIRE(twin_store_.write(twin_batch).ok());

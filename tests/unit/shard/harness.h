@@ -41,6 +41,7 @@ class Harness {
     [[nodiscard]] storage::MemoryStateStore& store() { return store_; }
 
     ClusterTime now{1000};
+    std::optional<uint64_t> wall_ms;  // of the entries
     Actions actions;
     std::function<void(const storage::StateBatch&)> on_batch;  // of the first replica
     std::map<Lane, CommandNumber> numbers;

@@ -23,9 +23,13 @@ class RandomCommands {
     explicit RandomCommands(std::function<uint64_t(uint64_t)> below, bool spread = false)
         : below_(std::move(below)), spread_(spread) {}
 
+    // From now on those of client events too.
+    void add_events() { events_ = true; }
+
     // The encoded next command.
     [[nodiscard]] std::string next() {
-        const CommandBody body = spread_ && below_(4) == 0 ? of_spread_group() : this->body();
+        CommandBody body = spread_ && below_(4) == 0 ? of_spread_group() : this->body();
+        if (events_) add_events_to(body);
         CommandHeader header;
         const bool leader =
             std::holds_alternative<Tick>(body) || std::holds_alternative<NodeDown>(body) ||
@@ -259,6 +263,21 @@ class RandomCommands {
         }
     }
 
+    void add_events_to(CommandBody& body) {
+        if (below_(12) == 0) body = AnnounceClients{{session(), session()}};
+        if (below_(25) == 0) body = SetLimits{};
+        if (auto* set = std::get_if<SetLimits>(&body)) {
+            set->limits.client_events = below_(5) > 0;
+            set->limits.online_events = below_(3) > 0;
+        } else if (auto* connect = std::get_if<Attach>(&body)) {
+            if (below_(3) > 0) connect->facts = ClientFacts{"n", "\xFF", "", 1};
+            if (below_(3) == 0) connect->gateway = GatewayRequest{.wake = below_(2) == 0};
+        } else if (auto* detached = std::get_if<Detached>(&body)) {
+            if (below_(2) == 0) detached->cause = static_cast<DisconnectCause>(below_(12));
+            if (below_(4) == 0) detached->how = DetachHow::Asleep;
+        }
+    }
+
     [[nodiscard]] CommandBody rare() {
         switch (below_(7)) {
             case 0: {
@@ -288,6 +307,7 @@ class RandomCommands {
 
     std::function<uint64_t(uint64_t)> below_;
     bool spread_;
+    bool events_ = false;
     std::map<Lane, CommandNumber> numbers_;
     std::map<uint32_t, uint32_t> starts_;
     std::string message_;

@@ -165,6 +165,8 @@ void Process::make_machines() {
     if (world_.stage.plan.large) options.queue_bytes_max = cluster::kDefaultQueueLimits.bytes_max;
     if (options.flow_control) options.queue_full = cluster::QueuePolicy::Pace;
     if (world_.stage.plan.flow_mistake == FlowMistake::NeverPaces) options.pace_delay_max = {};
+    options.client_events = world_.stage.events.at(world_.node).clients;
+    options.online_events = world_.stage.events.at(world_.node).online;
     const NodeLimits& limits = world_.stage.plan.limits;
     options.outbox_window = limits.outbox_window;
     options.outbox_entries_max = limits.outbox_entries;
@@ -276,6 +278,15 @@ void Process::count_routes() {
         if (lease.until().count() == 0 || lease.valid(other->world_.clock.now())) continue;
         ++world_.stage.counts[Count::RouteWhileFenced];
         return;
+    }
+}
+
+void Process::follow_event_options() {
+    for (const auto& each : shards_) {
+        worker_of(each->group_id())
+            .post_reserved([runner = each.get(), wanted = world_.stage.events.at(world_.node)] {
+                runner->set_client_events(wanted.clients, wanted.online);
+            });
     }
 }
 

@@ -99,6 +99,8 @@ class Process final : public LinkEnds,
     void lease_arrived(NodeId from, const std::string& item);
     void propose_to_meta(const std::string& command);
 
+    // As Cluster::set_client_events, with what the stage has for this node.
+    void follow_event_options();
     // As an operator does. `answered` is called if this node leads `meta` and gets it done in time.
     void put_rules(const std::string& name, const std::string& text, const Work& answered);
 

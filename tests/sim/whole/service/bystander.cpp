@@ -20,14 +20,6 @@ bool tells() {
     return std::getenv("QUORATE_SIM_TRACE") != nullptr;
 }
 
-Plan plan_of(uint64_t seed) {
-    Plan plan;
-    plan.seed = seed;
-    plan.shards = 6;
-    plan.workers = 2;
-    return plan;
-}
-
 Trace to_standard_error() {
     if (!tells()) return nullptr;
     return [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
@@ -45,8 +37,16 @@ std::unique_ptr<Logger> open_logger() {
 
 }  // namespace
 
-Bystander::Bystander(uint64_t seed, const Prepare& prepare)
-    : stage_(plan_of(seed), to_standard_error()),
+Plan Bystander::plan_of(uint64_t seed) {
+    Plan plan;
+    plan.seed = seed;
+    plan.shards = 6;
+    plan.workers = 2;
+    return plan;
+}
+
+Bystander::Bystander(const Plan& plan, const Prepare& prepare)
+    : stage_(plan, to_standard_error()),
       logger_(open_logger()),
       links_(stage_),
       lines_(stage_, [this](uint32_t node) {

@@ -28,7 +28,10 @@ class Bystander {
     // Three nodes that have run long enough to be where they belong. `prepare` writes to each
     // disk before its node first starts.
     using Prepare = std::function<void(const Plan& plan, uint32_t node, NodeDisk& disk)>;
-    explicit Bystander(uint64_t seed, const Prepare& prepare = {});
+    explicit Bystander(uint64_t seed, const Prepare& prepare = {})
+        : Bystander(plan_of(seed), prepare) {}
+    explicit Bystander(const Plan& plan, const Prepare& prepare = {});
+    [[nodiscard]] static Plan plan_of(uint64_t seed);
     ~Bystander();
 
     void pass(Micros time);
@@ -44,6 +47,7 @@ class Bystander {
     [[nodiscard]] Lines& lines() { return lines_; }
     [[nodiscard]] Stage& stage() { return stage_; }
     [[nodiscard]] Site& site(uint32_t node) { return *sites_[node]; }
+    [[nodiscard]] const Sites& sites() const { return sites_; }
     // Who leads it and may act for it; kNobody: nobody.
     [[nodiscard]] uint32_t leader(GroupId group) const;
     // Until that node leads the group.
