@@ -91,6 +91,7 @@ trap 'rm -rf "$socket_dir"' EXIT
 command=("$build_dir/bin/quorate"
     --set "node.data_dir=$data_dir"
     --set "listeners=[$tcp, $ws]"
+    --set events.clients=true --set events.online=true --set events.notices=true
     --set "admin.socket=$socket_dir/admin.sock"
     --set "console.listen=127.0.0.1:$(trial_console_port 9642 0)"
     --set "metrics.listen=127.0.0.1:$metrics_port")
@@ -134,6 +135,8 @@ Try it, in two other terminals:
   mosquitto_pub -h 127.0.0.1 -p $mqtt_port -t hello/world -m 'first message'
 A session that survives a restart of the broker:
   mosquitto_sub -h 127.0.0.1 -p $mqtt_port -i me -c -q 2 -t 'hello/#' -v
+Who is online, then who comes and goes:
+  mosquitto_sub -h 127.0.0.1 -p $mqtt_port -t '\$events/online/+' -v
 "
 if $detach; then
     disown "$pid"

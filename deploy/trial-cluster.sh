@@ -67,6 +67,7 @@ for ((k = 0; k < nodes; ++k)); do
     setsid "$binary" \
         --set "node.name=n$((k + 1))" --set "node.data_dir=$home" \
         --set "listeners=[$tcp, $ws]" \
+        --set events.clients=true --set events.online=true --set events.notices=true \
         --set "metrics.listen=127.0.0.1:$((metrics_port + k))" \
         --set "admin.listen=127.0.0.1:$((admin_port + k))" \
         --set "console.listen=127.0.0.1:$(trial_console_port 9651 "$k")" \

@@ -337,6 +337,10 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
         problems.push_back(
             {"node.zone", "expected at most 128 letters, digits, dots, hyphens and underscores"});
     }
+    if (config.events.online && !config.events.clients) {
+        problems.push_back(
+            {"events.online", "expected events.clients to be true as well", "events.clients"});
+    }
     check_admin(config.admin, problems);
     check_console(config.console, problems);
     check_pair(config.tracing.cert, config.tracing.key, "tracing", problems);

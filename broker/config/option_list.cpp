@@ -355,6 +355,17 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "its members, so that more nodes carry more. 0: this node spreads no group, and sends "
            "all messages of a spread group to the group's own shard."),
 
+    OPTION(events.clients, 0, 0, Live,
+           "Publish an event on `$events/client/ID` when a client connects or disconnects, and when "
+           "a durable session ends (docs/events.md). While any `events` option is on, only the "
+           "broker can publish below `$events/`. Set it alike on all nodes."),
+    OPTION(events.online, 0, 0, Live,
+           "Keep a retained message on `$events/online/ID` while a client is connected. Requires "
+           "events.clients. Set it alike on all nodes."),
+    OPTION(events.notices, 0, 0, Live,
+           "Publish subscriptions on `$events/subscription/ID` and refused connects on "
+           "`$events/refused`, at QoS 0. A node sends at most 1,000 and 10 of them a second."),
+
     OPTION(sparkplug.aware, 0, 0, Restart,
            "Act as a Sparkplug 3.0 aware broker: retain the latest NBIRTH and DBIRTH of each edge "
            "node and device below `$sparkplug/certificates/`, where clients cannot publish "

@@ -1,7 +1,7 @@
 quorate_library(quorate_frontend
     SOURCES access_desk.cpp admission.cpp auth_failures.cpp authenticator.cpp client.cpp
             client_event_recorder.cpp client_history.cpp
-            client_rates.cpp cluster_publisher.cpp front_end.cpp
+            client_rates.cpp cluster_publisher.cpp end_reason.cpp event_notices.cpp front_end.cpp
             front_end_metrics.cpp gateway_desk.cpp
             limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp

@@ -6,6 +6,7 @@
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/event_format.h"
 #include "proto/sparkplug/topic.h"
 
 namespace quorate::broker {
@@ -34,6 +35,10 @@ const AccessRules& AccessDesk::rules(const Client& client) const {
 
 bool AccessDesk::guards_certificates(std::string_view topic) const {
     return loop_.options.sparkplug_aware && topic.starts_with(kSparkplugRoot);
+}
+
+bool AccessDesk::guards_events(std::string_view topic) const {
+    return loop_.options.events.reserved && topic.starts_with(mqtt::kEventPrefix);
 }
 
 bool AccessDesk::free(const Client& client) const {
@@ -178,6 +183,7 @@ ContentOutcome AccessDesk::judge_content(Client& client, mqtt::MessageView& mess
 
 bool AccessDesk::may_leave_will(Client& client, const mqtt::MessageView& will) {
     if (will.topic.starts_with("$SYS/") || guards_certificates(will.topic)) return false;
+    if (guards_events(will.topic)) return false;
     const AccessKinds kind = publish_kind(will.qos, will.retain);
     if (!may_leave_will(client, will.topic, kind)) return false;
     client.extras().will_topic = will.topic;

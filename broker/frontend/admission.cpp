@@ -53,6 +53,7 @@ bool Admission::take_large(Client& client, std::size_t bytes) {
     // The waiting packets may themselves hold the memory that they wait for. One goes each second.
     if (loop_.now - *large_refused_since_ >= loop_.options.publish_timeout) {
         *large_refused_since_ += kPause;
+        client.note_end(cluster::DisconnectCause::Server);
         loop_.ending.push_back({client.key(), mqtt::ReasonCode::QuotaExceeded,
                                 "the server has no memory for this message"});
     }
@@ -344,6 +345,7 @@ void Admission::shed(uint64_t bytes) {
         if (given_up >= bytes) return;
         given_up += holder.bytes;
         Client& client = *loop_.clients[holder.slot];
+        client.note_end(cluster::DisconnectCause::Server);
         client.channel().disconnect(mqtt::ReasonCode::QuotaExceeded, "the server is out of memory");
         // Who does not read will not read the reason either, and its output is what fills memory.
         ClientTransport* transport = client.transport();

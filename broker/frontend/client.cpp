@@ -1,5 +1,6 @@
 #include "broker/frontend/client.h"
 
+#include "broker/frontend/end_reason.h"
 #include "broker/frontend/front_end.h"
 #include "broker/frontend/limit_events.h"
 #include "proto/base/assert.h"
@@ -118,7 +119,9 @@ void Client::await_drain() {
     if (transport_ != nullptr) transport_->await_drain();
 }
 
-void Client::on_ending(const CloseCause& /*cause*/, DetachHow /*how*/) {}
+void Client::on_ending(const CloseCause& cause, DetachHow how) {
+    lifecycle.end_cause = cause_of_end(*this, cause, how);
+}
 
 void Client::close(const CloseCause& cause) {
     front_end_.close(*this, cause);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/frontend/end_reason.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/socket_client.h"
 #include "broker/mqtt/bridge_state.h"
@@ -112,7 +113,7 @@ void FrontEnd::adopt(AcceptedSocket accepted) {
 
 bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) const {
     const std::string_view topic = message.topic;
-    if (access_.guards_certificates(topic)) return true;
+    if (access_.guards_certificates(topic) || access_.guards_events(topic)) return true;
     // The broker's own statistics are not for clients to write.
     return topic.starts_with("$SYS/") &&
            !(client.policy().trusted && is_connector_state(topic, message.payload)) &&
@@ -125,6 +126,8 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         // A bridge that is disconnected for it would come back and send it again, for ever.
         if (client.channel().bridge() || topic.starts_with(kBridgeStatePrefix))
             return access_.refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
+        // An earlier connection may have had it accepted before its topic was reserved.
+        access_.free_identifier(client, publish);
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
     }
     if (sparkplug_.active() && !sparkplug_.before_publish(client, topic)) [[unlikely]] {
@@ -422,6 +425,7 @@ void FrontEnd::on_closed(Connection& connection, EndCause cause) {
             {{"peer", connection.peer().text()}, {"cause", to_string(cause)}, {"detail", detail}});
     }
     client_events_.socket_ended(client, cause);
+    client.note_end(cause_of_socket_end(cause));
     on_transport_closed(client);
 }
 
@@ -499,6 +503,7 @@ void FrontEnd::end_turn() {
         memory_queues_.report_copied(connections_.pool().bytes_in_use()));
     sessions_.end_turn();
     sparkplug_.end_turn(*publishes_);
+    notices_.end_turn(*publishes_);
     retained_.end_turn();
     port_->flush();
     order_.end_turn();

@@ -65,6 +65,7 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
         }
         if (!fits) [[unlikely]] {
             // As shedding would, but before the copy is made.
+            client->note_end(cluster::DisconnectCause::Server);
             loop_.ending.push_back(
                 {client->key(), mqtt::ReasonCode::QuotaExceeded, "the server is out of memory"});
             continue;

@@ -10,6 +10,7 @@
 #include "broker/mqtt/bridge_state.h"
 #include "broker/security/will_rights.h"
 #include "proto/mqtt/dead_letter.h"
+#include "proto/mqtt/event_format.h"
 
 namespace quorate::broker {
 namespace {
@@ -76,12 +77,14 @@ bool connects_without_will(LoopContext& loop, Client& client, const mqtt::Messag
     if (!client.channel().bridge() && !will.topic.starts_with(kBridgeStatePrefix)) return false;
     const bool reserved = will.topic.starts_with("$SYS/") &&
                           !is_own_state(will.topic, will.payload, client.client_id());
+    const bool event = loop.options.events.reserved && will.topic.starts_with(mqtt::kEventPrefix);
+    const char* const otherwise = event ? "$events/ is reserved" : "the ACL denies the topic";
     loop.log.warn({"bridge_will_ignored", "bridge connects without its will"},
                   {{"client", client.client_id()},
                    {"topic", will.topic},
                    {"why", reserved ? "below $SYS/ a client may only write 0 or 1 to "
                                       "$SYS/broker/connection/CLIENT-ID/state"
-                                    : "the ACL denies the topic"}});
+                                    : otherwise}});
     return true;
 }
 
@@ -114,7 +117,7 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
         if (!client.policy().may_sleep && connects_without_will(loop_, client, will.message))
             return {};
         return {mqtt::ReasonCode::NotAuthorized,
-                "the ACL denies the will topic, or it is under $SYS/ or $sparkplug/"};
+                "the ACL denies the will topic, or it is under $SYS/, $events/ or $sparkplug/"};
     }
     mqtt::MessageView message = will.message;
     std::string place;
@@ -180,6 +183,14 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
                                                .deletes_will = request.will && will.empty()};
         // Durable whatever mqtt.session_expiry_max allows.
         body.session_expiry_s = std::max(body.session_expiry_s, 1U);
+    }
+    std::string address;
+    if (loop_.options.events.clients && internal == nullptr &&
+        loop_.port->has(cluster::Feature::ClientEvents)) {
+        address = client.transport()->peer().text();
+        body.facts = {loop_.options.events.node, address,
+                      loop_.listener_url(client.transport()->listener()),
+                      request.keep_alive_seconds};
     }
     const uint64_t token = begin(client, Attaching{});
     if (!loop_.port->command(client.session.shard, token, body)) {
@@ -293,6 +304,8 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     if (refused && !will_denied) body.how = cluster::DetachHow::Refused;
     if (client.policy().may_sleep && how == DetachHow::Disconnected) ask_for_sleep(client, body);
     if (client.policy().may_sleep) front_end_.gateways().on_detaching(client, body);
+    // Also while events are off here: the shard may have announced the connection.
+    if (loop_.port->has(cluster::Feature::ClientEvents)) body.cause = client.lifecycle.end_cause;
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),

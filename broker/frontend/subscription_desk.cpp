@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/frontend/event_notices.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
@@ -587,6 +588,7 @@ void SubscriptionDesk::answer(uint64_t id) {
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
         tell_sys_desk(*client, request);
+        if (loop_.options.events.notices) send_notices(*client, request);
         end_holds(*client, request);
         if (client->session.durable && client->session.attached) note_held(*client, request);
         loop_.after_event(*client);
@@ -601,6 +603,16 @@ void SubscriptionDesk::tell_sys_desk(Client& client, const Request& request) {
             sys_.subscribed(client, entry, request.subscription_id, request.is_new[i]);
         } else {
             sys_.unsubscribed(client, entry);
+        }
+    }
+}
+
+void SubscriptionDesk::send_notices(const Client& client, const Request& request) {
+    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+        if (request.subscribe) {
+            notices_.subscribed(client, request.entries[i], request.codes[i]);
+        } else {
+            notices_.unsubscribed(client, request.entries[i], request.codes[i]);
         }
     }
 }

@@ -174,7 +174,9 @@ void Channel::let_go(LoopTime now, ReasonCode reason) {
     answer_ready(mqtt::QoS::AtLeastOnce);
     answer_ready(mqtt::QoS::ExactlyOnce);
     last_packet_ = now;
-    host_.close({CloseKind::TakenOver, reason, "session taken over"});
+    const CloseCause cause{CloseKind::TakenOver, reason, "session taken over"};
+    host_.on_ending(cause, left_ ? DetachHow::Disconnected : DetachHow::LetGo);
+    host_.close(cause);
     if (unanswered_publishes() == 0) finish_letting_go();
 }
 
@@ -186,6 +188,7 @@ void Channel::finish_letting_go() {
 
 void Channel::end(const CloseCause& cause, DetachHow how, std::optional<uint32_t> new_expiry) {
     if (ended()) return;
+    host_.on_ending(cause, how);
     detach(how, new_expiry);
     state_ = State::Closed;
     host_.close(cause);

@@ -67,7 +67,7 @@ void Handshake::connect_to_broker(bool wakes) const {
         connect.will = will;
     }
     if (!mqtt::append_connect(context_.to_broker, connect))
-        context_.failure = "the CONNECT is too large";
+        context_.fail(cluster::DisconnectCause::ProtocolError, "the CONNECT is too large");
 }
 
 void set_will_topic(std::optional<GatewayWill>& will, const Message& message) {

@@ -11,6 +11,7 @@
 #include "broker/mqttsn/codec.h"
 #include "broker/mqttsn/refusal.h"
 #include "broker/mqttsn/settings.h"
+#include "cluster/sessions/client_facts.h"
 #include "proto/base/metrics.h"
 
 namespace quorate::broker::mqttsn {
@@ -56,7 +57,12 @@ struct PeerContext {
     LoopTime now{0};
     std::string to_broker{};        // MQTT packets that the channel has not consumed
     const char* failure = nullptr;  // static; set when the client has to be dropped
+    cluster::DisconnectCause failure_cause = cluster::DisconnectCause::ConnectionLost;
 
+    void fail(cluster::DisconnectCause cause, const char* text) {
+        failure = text;
+        failure_cause = cause;
+    }
     void refuse(const Refusal& refusal, std::string_view detail = {}) {
         link.on_refused(refusal, detail);
     }

@@ -152,7 +152,12 @@ void PeerTransport::close(Translator::Ending ending) {
     } else if (failure != nullptr) {
         on_refused(refused::kHandshakeFailed, failure);
     }
-    if (client_ != nullptr) host_.front_end().on_transport_closed(*std::exchange(client_, nullptr));
+    if (client_ != nullptr) {
+        const bool by_server = failure == nullptr && ending == Translator::Ending::Aborted;
+        client_->note_end(by_server ? cluster::DisconnectCause::Server
+                                    : translator_.failure_cause());
+        host_.front_end().on_transport_closed(*std::exchange(client_, nullptr));
+    }
     translator_.on_closed(now(), ending);
     loop.metrics.sub<Metric::Sockets>(label());
 }

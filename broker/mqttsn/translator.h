@@ -67,6 +67,7 @@ class Translator {
     [[nodiscard]] const std::string& to_broker() const { return context_.to_broker; }
     // Not null: the owner has to close the connection, for this reason.
     [[nodiscard]] const char* failure() const { return context_.failure; }
+    [[nodiscard]] cluster::DisconnectCause failure_cause() const { return context_.failure_cause; }
     [[nodiscard]] std::size_t queued_bytes() const { return outbound_.queued_bytes(); }
     // What a later connection of the session needs in order to recognise late copies.
     [[nodiscard]] CompletedRequests& completed() { return inbound_.completed(); }

@@ -518,6 +518,7 @@ void Connection::run_timers(Time now) {
         log_limit_on(loop(), *client_,
                      {"client_write_stalled", "connection closed: the client stopped reading"},
                      "limits.slow_reader_timeout");
+        client_->note_end(cluster::DisconnectCause::QuotaExceeded);
         abort();
         return close(kAborted, "the client stopped reading");
     }
@@ -584,6 +585,7 @@ void Connection::report(const Engine::Failure& failure) {
         loop().metrics.add<Metric::TlsHandshakeFailures>(reason);
     }
     if (detail.empty()) return;
+    if (client_ != nullptr) client_->note_end(cluster::DisconnectCause::ProtocolError);
     loop().metrics.add<Metric::ProtocolErrors>(ProtocolErrorLabel::Tls);
     loop().log.warn({"client_transport_error", "connection closed: transport error"},
                     {{"peer", path_.peer.text()},
@@ -648,6 +650,7 @@ bool Connection::finished() const {
 }
 
 void Connection::stop() {
+    if (client_ != nullptr) client_->note_end(cluster::DisconnectCause::Server);
     if (client_ != nullptr) close_after_flush();
     flush();
     close(aborted_ ? kAborted : kClosedInOrder, "the server is shutting down");

@@ -7,6 +7,7 @@
 
 #include "broker/mqtt/bridge_state.h"
 #include "broker/security/access_file.h"
+#include "proto/mqtt/event_format.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -89,6 +90,9 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
         !is_own_state_topic(topic, question.client_id)) {
         return AccessAnswer{false, "denied: only the broker may publish to $SYS/ topics"};
     }
+    if (question.publish && question.events_reserved && topic.starts_with(mqtt::kEventPrefix)) {
+        return AccessAnswer{false, "denied: $events/ is reserved while an events option is on"};
+    }
     if (rules == nullptr) {
         return AccessAnswer{true, "allowed: no ACL rules are configured"};
     }
@@ -127,8 +131,9 @@ Result<AccessQuestion> read_access_question(const std::vector<std::string>& word
 }
 
 ExitNow answer_access(const Config& config, const std::vector<std::string>& words) {
-    const auto question = read_access_question(words);
+    auto question = read_access_question(words);
     if (!question.ok()) return wrong(question.error().message);
+    question->events_reserved = config.events.any();
     const auto rules = load_access_rules(config);
     if (!rules.ok()) return wrong(rules.error().message);
     const auto answer = explain_access(listener_urls(config), rules->get(), *question);

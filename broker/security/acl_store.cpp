@@ -119,8 +119,9 @@ Result<cluster::MetaCode> AclStore::change_rules(const RulesOrder& order) {
 }
 
 Result<RulesVerdict> AclStore::test_rules(const std::vector<std::string>& words) const {
-    const auto question = read_access_question(words);
+    auto question = read_access_question(words);
     if (!question.ok()) return question.error();
+    question->events_reserved = events_reserved_.load();
     std::shared_ptr<const AccessRules> rules;
     {
         const std::lock_guard lock(rules_mutex_);

@@ -4,6 +4,7 @@
 // Thread: the main thread, but for check_rules(), change_rules() and test_rules().
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -27,7 +28,8 @@ class AclStore {
           cluster_(cluster),
           metrics_(metrics),
           log_(log),
-          listener_urls_(listener_urls(config)) {}
+          listener_urls_(listener_urls(config)),
+          events_reserved_(config.events.any()) {}
 
     // `carried`: used in place of the file; may be null. Requires: cluster_rules() is not null.
     [[nodiscard]] Status open(const AclFile* carried);
@@ -38,6 +40,9 @@ class AclStore {
     bool take_cluster_rules();
     // Joins those of the file and of the cluster as they were read last. False: the old ones stay.
     [[nodiscard]] bool renew_rules();
+
+    // After the options in force have changed.
+    void follow_options() { events_reserved_.store(config_.events.any()); }
 
     [[nodiscard]] const AclFile& file() const { return file_; }
     // Null until `meta` has reached this start of the node.
@@ -62,6 +67,7 @@ class AclStore {
     MetricsShard& metrics_;
     const Log log_;
     const std::vector<std::string> listener_urls_;  // as access rules name them
+    std::atomic<bool> events_reserved_;
     AclFile file_;
     std::shared_ptr<const cluster::MetaRules> cluster_rules_;  // what Cluster::rules() gave last
     mutable std::mutex rules_mutex_;

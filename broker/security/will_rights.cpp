@@ -8,6 +8,7 @@
 #include "broker/net/stages/tls_context.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/event_format.h"
 
 namespace quorate::broker {
 namespace {
@@ -63,6 +64,8 @@ bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
 // Why a will is not published. Null: it is.
 const char* fault(const WillRights::Known& known, const WillAuthor& author,
                   const mqtt::MessageView& will) {
+    if (known.events_reserved && will.topic.starts_with(mqtt::kEventPrefix))
+        return "$events/ is reserved while an events option is on";
     const bool banned =
         known.bans != nullptr &&
         known.bans->holds(author.username, author.client_id, author.peer, SystemClock().wall());

@@ -1,6 +1,6 @@
 quorate_library(quorate_server
     SOURCES admin_target.cpp broker.cpp connector_admin.cpp drainer.cpp listener_set.cpp loop_group.cpp
-            certificate_source.cpp certificate_watch.cpp link_diagnosis.cpp
+            certificate_source.cpp certificate_watch.cpp event_warnings.cpp link_diagnosis.cpp
             metrics_collector.cpp node_context.cpp node_health.cpp pid_file.cpp reconfigurer.cpp
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
             quorum_watch.cpp raft_summary.cpp sys_publisher.cpp watchdog.cpp salvage_command.cpp

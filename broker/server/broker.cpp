@@ -115,6 +115,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
         if (!node_.config.connectors.text.empty()) await_connectors(interrupted);
     }
     health_.set_serving(cluster_.get());
+    event_warnings_.supervise(*cluster_, acl_->rules().get());
     for (const std::string& url : listeners())
         node_.log.info({"listener_opened", "listening"}, {{"url", url}});
     node_.log.info({"server_ready", "ready"}, {{"after_ms", uptime_ms()}});
@@ -198,6 +199,7 @@ void Broker::supervise() {
     drainer_->follow_wish();
     reconfigurer_->follow_rights();
     reconfigurer_->follow_orders();
+    event_warnings_.supervise(*cluster_, acl_->rules().get());
     node_.logger.report_suppressed();
 }
 

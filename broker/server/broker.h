@@ -19,6 +19,7 @@
 #include "broker/inspect/inspector.h"
 #include "broker/metrics/http_server.h"
 #include "broker/server/drainer.h"
+#include "broker/server/event_warnings.h"
 #include "broker/server/metrics_collector.h"
 #include "broker/server/raft_summary.h"
 #include "broker/server/reconfigurer.h"
@@ -96,6 +97,7 @@ class Broker {
     NodeHealth health_{node_, loops_};
     OfflineQueueWatch offline_queues_{node_.log.as("mqtt")};
     RaftSummary raft_summary_;
+    EventWarnings event_warnings_{node_};
     std::unique_ptr<cluster::Cluster> cluster_;
     ListenerSet listeners_{node_, *carried_.certificates};
     AuditTrail audit_;

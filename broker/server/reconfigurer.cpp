@@ -226,6 +226,7 @@ void Reconfigurer::note_will_rights() {
     std::erase(known.tls, nullptr);
     known.among_others = node_.deployment.has_peers;
     known.awaits_keys = KeyUrl::is_url(node_.config.auth.jwt.keys) && auth.token_keys == nullptr;
+    known.events_reserved = node_.config.events.any();
     parts_.wills.set(std::move(known));
 }
 
@@ -271,6 +272,8 @@ void Reconfigurer::apply_limits() {
     }
     parts_.loops.post([options = loop_options()](FrontEnd& loop) { loop.reconfigure(options); });
     note_will_rights();
+    parts_.acl.follow_options();
+    parts_.cluster.set_client_events(node_.config.events.clients, node_.config.events.online);
 }
 
 }  // namespace quorate::broker

@@ -246,6 +246,8 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     options.ordered_topics = mqtt.ordered_topics;
     options.sparkplug_aware = config.sparkplug.aware;
     options.sparkplug_death_time = config.sparkplug.replace_death_time;
+    options.events = {config.events.any(), config.events.clients, config.events.notices,
+                      node_name(config)};
     options.server_reference = config.node.server_reference;
     set_rates(options, config.limits);
     options.retained_bytes_max = config.mqtt.retained_max_bytes.value;
@@ -306,6 +308,8 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     shard.queue_bytes_max = config.mqtt.max_queued_bytes.value;
     shard.queue_full = default_queue_limits(config).policy;
     shard.flow_control = true;
+    shard.client_events = config.events.clients;
+    shard.online_events = config.events.online;
     shard.pace_delay_max = config.mqtt.max_pace_delay;
     options.queue_disk_bytes = config.limits.queue_disk_bytes.value;
     options.queue_index_bytes = memory_budget(config, config.limits.queue_index_bytes);

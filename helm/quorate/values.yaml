@@ -53,6 +53,7 @@ auth:
 
 # Broker options, as in quorate.yaml. See docs/reference/options.md.
 # For a Sparkplug aware broker: {sparkplug: {aware: true}}
+# For client events and presence: {events: {clients: true, online: true}}
 config: {}
 
 # Connector definitions by name. See docs/connectors.md.

@@ -9,6 +9,7 @@
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "proto/base/assert.h"
+#include "proto/mqtt/event_format.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
@@ -34,6 +35,12 @@ constexpr uint32_t kRetainedSteps = 256;  // topics looked at for one page of th
 // Picks of shared groups count from 1. One is enough: a leader has applied all orders of earlier
 // terms before it serves.
 constexpr uint64_t kOrderToken = UINT64_MAX;
+
+// A retained message that a client stored before its topic was reserved for events (G12).
+bool poses_as_event(const mqtt::MessageView& message) {
+    return !message.exempt && (message.topic.starts_with(mqtt::kOnlineEventPrefix) ||
+                               message.topic.starts_with(mqtt::kClientEventPrefix));
+}
 
 bool waits(const CommandResult& result) {
     if (const auto* subscribe = std::get_if<SubscribeResult>(&result)) {
@@ -842,6 +849,7 @@ Result<bool> ShardRunner::retained(const RetainedQuery& query, uint32_t room, Re
     for (const SharedBytes& flat : page.messages)
         bytes += flat.size();
     const auto take = [&](const RetainedView& view) {
+        if (limits_.client_events && poses_as_event(view.message)) return true;
         std::string flat;
         mqtt::encode_message(flat, view.message);
         bytes += flat.size();

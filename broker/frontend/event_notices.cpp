@@ -1,0 +1,110 @@
+#include "broker/frontend/event_notices.h"
+
+#include <chrono>
+#include <utility>
+
+#include "broker/frontend/publish_desk.h"
+#include "proto/mqtt/cut_text.h"
+#include "proto/mqtt/event_format.h"
+#include "proto/mqtt/origin.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::string_view kSubscriptionNoticePrefix = "$events/subscription/";
+constexpr std::string_view kRefusedNoticeTopic = "$events/refused";
+constexpr std::size_t kClaimBytesMax = 256 - 3;  // cut_text() adds "..."
+
+// Of the whole node. Strangers cause refusals, so these have a small rate of their own.
+struct NoticeRate {
+    uint64_t key = 0;
+    uint32_t per_second = 0;
+};
+constexpr NoticeRate kSubscriptionNoticeRate{0, 1000};
+constexpr NoticeRate kRefusedNoticeRate{1, 10};
+
+bool within_notice_rate(LoopContext& loop, NoticeRate rate, ClientEventLabel event) {
+    if (!loop.status.notices.take(rate.key, rate.per_second, std::chrono::seconds(1), loop.now)) {
+        loop.metrics.add<Metric::ClientEventsSkipped>(EventSkipLabel::Rate);
+        return false;
+    }
+    loop.metrics.add<Metric::ClientEvents>(event);
+    return true;
+}
+
+// So that a connector's ${client_id} and ${user} name the client that the notice is about.
+mqtt::Origin notice_origin(std::string_view client_id, std::string_view user) {
+    const auto now = std::chrono::duration_cast<std::chrono::microseconds>(SystemClock().wall());
+    return {static_cast<uint64_t>(now.count()), client_id, user};
+}
+
+std::string encoded_notice_origin(const mqtt::Origin& origin) {
+    std::string bytes;
+    mqtt::encode_origin(bytes, origin);
+    return bytes;
+}
+
+}  // namespace
+
+bool EventNotices::wanted(const Client& client) const {
+    // Connectors and the publish API have no history either.
+    return loop_.options.events.notices && client.policy().has_history &&
+           loop_.port->has(cluster::Feature::ClientEvents);
+}
+
+void EventNotices::subscribed(const Client& client, const SubscribeEntry& entry,
+                              mqtt::ReasonCode code) {
+    if (!mqtt::is_failure(code)) note_subscription(client, entry, true, code);
+}
+
+void EventNotices::unsubscribed(const Client& client, const SubscribeEntry& entry,
+                                mqtt::ReasonCode code) {
+    if (code == mqtt::ReasonCode::Success) note_subscription(client, entry, false, code);
+}
+
+void EventNotices::note_subscription(const Client& client, const SubscribeEntry& entry,
+                                     bool subscribed, mqtt::ReasonCode code) {
+    const auto label = subscribed ? ClientEventLabel::Subscribed : ClientEventLabel::Unsubscribed;
+    if (!wanted(client) || !within_notice_rate(loop_, kSubscriptionNoticeRate, label)) return;
+    const mqtt::Origin origin = notice_origin(client.client_id(), client.principal().username);
+    mqtt::EventJson json(subscribed ? "subscribed" : "unsubscribed", origin.client_id, origin.user,
+                         origin.received_us / 1000);
+    json.text("node", loop_.options.events.node);
+    json.text("filter", entry.share_name.empty()
+                            ? entry.filter
+                            : "$share/" + entry.share_name + "/" + entry.filter);
+    json.number("qos", subscribed ? std::optional<uint64_t>(mqtt::number(code)) : std::nullopt);
+    waiting_.push_back({mqtt::event_topic(kSubscriptionNoticePrefix, origin.client_id),
+                        json.finish(), encoded_notice_origin(origin)});
+}
+
+void EventNotices::refused(const Client& client, std::string_view client_id, std::string_view user,
+                           const CloseCause& cause) {
+    // Other ends before CONNACK refuse nobody: the peer has left, or has not spoken MQTT.
+    const bool claimed = !client_id.empty() || !user.empty();
+    const bool told = cause.kind == CloseKind::ConnectRefused ||
+                      (cause.kind == CloseKind::ServerDisconnect && claimed);
+    if (!told || !wanted(client)) return;
+    if (!within_notice_rate(loop_, kRefusedNoticeRate, ClientEventLabel::Refused)) return;
+    const std::string cut_id = mqtt::cut_text(client_id, kClaimBytesMax);
+    const std::string cut_user = mqtt::cut_text(user, kClaimBytesMax);
+    const mqtt::Origin origin = notice_origin(cut_id, cut_user);
+    mqtt::EventJson json("refused", cut_id, cut_user, origin.received_us / 1000);
+    json.text("node", loop_.options.events.node);
+    json.text("address", client.transport() != nullptr ? client.transport()->peer().text() : "");
+    json.number("reason_code", mqtt::number(cause.reason));
+    waiting_.push_back(
+        {std::string(kRefusedNoticeTopic), json.finish(), encoded_notice_origin(origin)});
+}
+
+void EventNotices::publish(PublishDesk& publishes) {
+    for (const Notice& notice : std::exchange(waiting_, {})) {
+        mqtt::MessageView message;
+        message.topic = notice.topic;
+        message.payload = notice.payload;
+        message.origin = notice.origin;
+        publishes.publish_own(message);
+    }
+}
+
+}  // namespace quorate::broker
