@@ -355,10 +355,11 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "its members, so that more nodes carry more. 0: this node spreads no group, and sends "
            "all messages of a spread group to the group's own shard."),
 
-    OPTION(events.clients, 0, 0, Live,
-           "Publish an event on `$events/client/ID` when a client connects or disconnects, and when "
-           "a durable session ends (docs/events.md). While any `events` option is on, only the "
-           "broker can publish below `$events/`. Set it alike on all nodes."),
+    OPTION(
+        events.clients, 0, 0, Live,
+        "Publish an event on `$events/client/ID` when a client connects or disconnects, and when "
+        "a durable session ends (docs/events.md). While any `events` option is on, only the "
+        "broker can publish below `$events/`. Set it alike on all nodes."),
     OPTION(events.online, 0, 0, Live,
            "Keep a retained message on `$events/online/ID` while a client is connected. Requires "
            "events.clients. Set it alike on all nodes."),

@@ -304,10 +304,10 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     if (refused && !will_denied) body.how = cluster::DetachHow::Refused;
     if (client.policy().may_sleep && how == DetachHow::Disconnected) ask_for_sleep(client, body);
     if (client.policy().may_sleep) front_end_.gateways().on_detaching(client, body);
-    // Also while events are off here: the shard may have announced the connection.
-    if (loop_.port->has(cluster::Feature::ClientEvents)) body.cause = client.lifecycle.end_cause;
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
+    // Also while events are off here: the shard may have announced the connection.
+    if (loop_.port->has(cluster::Feature::ClientEvents)) body.cause = client.lifecycle.end_cause;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
                           loop_.now + kLeavingMax, client.order.under_way > 0};
     const bool waits = leaving.under_way || loop_.port->awaits_gone(leaving.publisher);

@@ -44,7 +44,8 @@ bool Inbound::absorb(const Request& request, bool dup) {
         if (!qos2 && first->fingerprint != request.fingerprint) return false;
         if (first->number <= cleaned_ && first->fingerprint != request.fingerprint) {
             // It would be acknowledged as a copy of a message from before the restart.
-            context_.fail(cluster::DisconnectCause::ConnectionLost, "the client restarted with CleanSession during a QoS 2 exchange");
+            context_.fail(cluster::DisconnectCause::ConnectionLost,
+                          "the client restarted with CleanSession during a QoS 2 exchange");
             return true;
         }
         if (first->awaits == Awaits::Pubrel) reply(*first, Type::Pubrec, ReturnCode::Accepted);
@@ -84,7 +85,9 @@ bool Inbound::has_quota() {
     const auto publishes = static_cast<std::size_t>(std::ranges::count_if(
         open_, [](const Request& each) { return each.kind <= RequestKind::Qos2; }));
     if (publishes < std::min<std::size_t>(receive_maximum_, kOpenMax)) return true;
-    if (idle()) context_.fail(cluster::DisconnectCause::ProtocolError, "too many QoS 2 messages were never released with PUBREL");
+    if (idle())
+        context_.fail(cluster::DisconnectCause::ProtocolError,
+                      "too many QoS 2 messages were never released with PUBREL");
     context_.refuse(refused::kTooManyRequests);
     return false;
 }

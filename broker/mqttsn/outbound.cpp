@@ -371,7 +371,8 @@ bool Outbound::tick(bool may_repeat) {
     if (repeats_++ >= context_.settings.retries) {
         ran_out_ = !std::exchange(in_reach_, false);
         if (ran_out_) {
-            context_.fail(cluster::DisconnectCause::ConnectionLost, "the client did not acknowledge a message; see mqttsn.retries");
+            context_.fail(cluster::DisconnectCause::ConnectionLost,
+                          "the client did not acknowledge a message; see mqttsn.retries");
             return false;
         }
         repeats_ = 1;

@@ -249,7 +249,9 @@ void Translator::on_packet(const mqtt::Frame& frame) {
             outbound_.release(ack.packet_id.value());
         }
     }
-    if (!ok) context_.fail(cluster::DisconnectCause::Server, "a packet for the client could not be translated");
+    if (!ok)
+        context_.fail(cluster::DisconnectCause::Server,
+                      "a packet for the client could not be translated");
 }
 
 void Translator::on_connack(const mqtt::Frame& frame) {
@@ -290,7 +292,8 @@ void Translator::on_stored(LoopTime now, uint64_t token, StoreResult result) {
     context_.now = now;
     if (state_ != State::Active) return;
     if (result == StoreResult::Unknown) {
-        context_.fail(cluster::DisconnectCause::Server, "a topic ID or a will was not committed in time");
+        context_.fail(cluster::DisconnectCause::Server,
+                      "a topic ID or a will was not committed in time");
         return;
     }
     const bool stored = result == StoreResult::Stored;
@@ -319,11 +322,14 @@ void Translator::tick(LoopTime now) {
     context_.now = now;
     inbound_.completed().tick(now);
     if (state_ == State::Prompting && now >= give_up_at_)
-        context_.fail(cluster::DisconnectCause::ConnectionLost, "the client did not send its will in time");
+        context_.fail(cluster::DisconnectCause::ConnectionLost,
+                      "the client did not send its will in time");
     if (state_ == State::Leaving && now >= give_up_at_)
-        context_.fail(cluster::DisconnectCause::Server, "the client's DISCONNECT was not committed in time");
+        context_.fail(cluster::DisconnectCause::Server,
+                      "the client's DISCONNECT was not committed in time");
     if (now >= address_expiry().value_or(LoopTime::max()))
-        context_.fail(cluster::DisconnectCause::ConnectionLost, "the client fell silent during a wake-up, and sleeps again");
+        context_.fail(cluster::DisconnectCause::ConnectionLost,
+                      "the client fell silent during a wake-up, and sleeps again");
     if (state_ != State::Active || ended_by_broker_ || context_.failure != nullptr) return;
     // A PINGREQ may be forged. A real sleeper repeats it, and that repeats the open request.
     if (outbound_.tick(!wakes() || spoke_ || address_proved_)) advance();

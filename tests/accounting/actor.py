@@ -69,6 +69,7 @@ class MqttActor(Actor):
                                       props={"session_expiry": 3600 * durable, **props})
         if connack.code:
             raise Closed(connack)
+        self.history.accepted.append(self.name)
         if self.has_session and not connack.session_present:
             raise AssertionError(f"n{self.node.number} does not know its session")
         self.has_session = durable

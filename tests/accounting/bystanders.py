@@ -28,6 +28,7 @@ def device(history, node, name, number):
             yield
             expect(wire.CONNACK)
             will.acknowledged = True
+            history.accepted.append(f"{name}-{number}")
             client.send(wire.publish(topic, message.payload(), qos=message.qos, packet_id=1))
             yield
             expect(wire.PUBACK if message.qos == 1 else wire.PUBREC)

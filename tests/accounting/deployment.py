@@ -12,6 +12,7 @@ from lib.cgroup import CgroupUnavailable, MemoryCgroup
 from lib.mqttsn import add_listeners
 from lib.nodes import Node, Nodes
 from lib.partition import Partition
+from lib.presence import EVENTS_ON
 from lib.volume import NoVolume, Volume
 
 DROPPED = re.compile(r'^quorate_publish_dropped_total\{reason="(\w+)"\} (\S+)', re.MULTILINE)
@@ -49,7 +50,8 @@ class Site(Nodes):
         self._readings = {}  # (time, rejoins) by process
 
     def make(self):
-        node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size})
+        events = EVENTS_ON if self.plan.presence else {}
+        node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size, **events})
         self.ever.append(add_listeners(node, {"sn": {}}))
         if self.plan.volume:
             # The pages of a tmpfs would count against the memory limit.

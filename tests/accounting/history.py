@@ -76,6 +76,7 @@ class History:
         self.counters_died = -NEVER  # the last time that a node took its counters with it
         self.released = NEVER  # from then on every reader is connected and fast
         self.refusals = []  # (time, text) for each client that had to be served and was not
+        self.accepted = []  # a client ID for each successful CONNACK
         self.faults = []  # what a client can judge by itself
         self.steps = []  # (time, text), for the report
 

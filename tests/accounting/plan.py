@@ -89,10 +89,12 @@ class Plan:
     events: tuple[Event, ...]
     volume: int = 0  # bytes of each node's file system; 0 for no limit
     memory: int = 0  # bytes of each node's memory cgroup; 0 for none
+    presence: bool = False  # client events are on
 
     def __str__(self):
         lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders, "
-                 f"volume {self.volume // MIB} MiB, memory {self.memory // MIB} MiB"]
+                 f"volume {self.volume // MIB} MiB, memory {self.memory // MIB} MiB, "
+                 f"client events {'on' if self.presence else 'off'}"]
         for each in self.subscriptions:
             lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
         return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
@@ -268,5 +270,6 @@ def draw(seed, nodes=None):
         sources += drawn[1]
     # A flood fills one shard of 64, in which some bystander has to be.
     plan = Plan(seed, nodes, 250 if flood else 30, tuple(subscriptions), tuple(sources),
-                draw_events(Dice(f"{seed} events"), nodes, victims))
+                draw_events(Dice(f"{seed} events"), nodes, victims),
+                presence=Dice(f"{seed} presence").chance(2 / 3))
     return with_limits(plan, Dice(f"{seed} limits"), homes, victims)

@@ -69,10 +69,11 @@ def passes(plan, options):
         report(trial, findings, options.logs)
     acknowledged = sum(each.acknowledged for each in trial.history.messages.values())
     spread = "" if trial.in_parts is None else f", a spread group with {trial.in_parts} in parts"
+    events = f", {len(trial.presence.monitor.events)} client events" if plan.presence else ""
     print(f"seed {plan.seed} {'failed' if findings else 'passed'} in "
           f"{time.monotonic() - began:.0f} s: {plan.nodes} nodes, "
           f"{' and '.join(each.kind for each in plan.events)}, {acknowledged} acknowledged, "
-          f"{trial.history.deliveries()} deliveries{spread}", flush=True)
+          f"{trial.history.deliveries()} deliveries{spread}{events}", flush=True)
     return not findings
 
 

@@ -12,6 +12,7 @@ from lib.nodes import CTL
 from lib.shared_group import group_status, queued_in_parts
 from lib.wait import DEADLINE, wait_until, wait_until_still
 from plan import Dice
+from presence import PresenceCheck
 from publishers import Publisher
 from receivers import Stage, readers_of
 
@@ -33,6 +34,7 @@ class Trial:
         self.readers = [reader for each in plan.subscriptions
                         for reader in readers_of(each, self.site, self.stage)]
         self.publishers = [Publisher(each, self.site) for each in plan.sources]
+        self.presence = PresenceCheck(self.site, self.readers + self.publishers)
         self.in_parts = None  # messages in the parts of the spread group, before the events
 
     def run(self):
@@ -41,7 +43,10 @@ class Trial:
             self.build_backlog()
             self.disturb()
             self.deliver()
-            return self.faults() + self.checker.findings(time.monotonic())
+            findings = self.checker.findings(time.monotonic())
+            if self.plan.presence:
+                findings += self.presence.findings(self.patience)
+            return self.faults() + findings
         except Exception:
             return self.faults() + [f"aborted: {traceback.format_exc()}"]
         finally:
@@ -49,6 +54,7 @@ class Trial:
             actors = self.readers + self.publishers
             for each in actors:
                 each.stopping = True
+            self.presence.monitor.stop()
             self.site.stop()
             for each in actors:
                 if each.ident:
@@ -67,6 +73,8 @@ class Trial:
         self.site.start().await_health()
         if self.plan.nodes > 1:
             self.site.await_balance()
+        if self.plan.presence:
+            self.presence.monitor.begin()
         for each in self.readers:
             each.start()
         self.await_readers()

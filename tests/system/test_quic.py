@@ -1,5 +1,6 @@
 """MQTT over QUIC: the stream, how connections end, address changes, loss and flow control."""
 
+import json
 import pathlib
 import random
 import re
@@ -421,6 +422,21 @@ class AddressRules(OwnBrokerCase):
         device.silence(0.1)
         device.stream.move("127.0.0.2")
         self.assertEqual(device.expect(wire.PINGRESP).kind, wire.PINGRESP)
+
+
+class ClientEvents(OwnBrokerCase):
+    def test_a_connection_has_its_facts_and_the_reason_for_its_end(self):
+        broker = self.own_broker({"events.clients": True}).start()
+        watcher = self.client(client_id="watcher", transport_name="tcp")
+        for reason, end in (("disconnect", lambda device: device.disconnect()),
+                            ("connection_lost", lambda device: device.abort()),
+                            ("protocol_error", lambda device: device.send(b"\0\0"))):
+            watcher.subscribe(f"$events/client/{reason}", qos=2)
+            end(self.client(client_id=reason))
+            first, last = (json.loads(each.payload) for each in watcher.messages(2))
+            self.assertEqual(first["listener"], f"quic://127.0.0.1:{broker.ports['quic']}")
+            self.assertRegex(first["address"], r"^127\.0\.0\.1:\d+$")
+            self.assertEqual(last["reason"], reason)
 
 
 class Manual(OwnBrokerCase):

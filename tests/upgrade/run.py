@@ -3,7 +3,7 @@
 
 Checks that no acknowledged message is lost or reordered and that no QoS 2 message is repeated,
 also for subscribers that stay connected while the feature level rises. A shared group keeps its
-backlog throughout, and spreads only when the last node is upgraded.
+backlog throughout, and spreads only when the last node is upgraded. Client events begin then too.
 Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 
@@ -19,12 +19,14 @@ import upgrade_load as load  # noqa: E402
 from lib.feature_level import level_of_build, level_of_cluster  # noqa: E402
 from lib.fixture_state import ask  # noqa: E402
 from lib.nodes import Node, Nodes  # noqa: E402
+from lib.presence import EVENTS_ON, Monitor  # noqa: E402
 from lib.shared_group import Group  # noqa: E402
 from lib.wait import NotInTime, let_pass, wait_until, wait_until_still  # noqa: E402
 from lib.workload import Publisher, Subscriber  # noqa: E402
 
 DEADLINE = 90.0
 SPREAD_LEVEL = 12
+EVENTS_LEVEL = 13
 SPREAD_SECONDS = 3  # a busy group spreads after two
 
 
@@ -54,6 +56,7 @@ class Upgrade:
         self.late = [load.LateSubscriber(service, "roaming", "load/#", self.publishers, True)]
         self.subscribers: list[Subscriber] = []
         self.workers = Group(self.nodes, "workers", ctl=self.ctl)
+        self.monitor = Monitor(lambda: service.ready)
 
     def say(self, text: str) -> None:
         acknowledged = sum(len(each.acknowledged) for each in self.publishers)
@@ -64,6 +67,7 @@ class Upgrade:
         """Returns the problems that it found."""
         level = level_of_build(self.ctl, self.binary)
         self.nodes.start()
+        self.monitor.begin()
         self.build_backlog(backlog)
         self.start_load()
         self.say(f"the old build runs at level {level_of_cluster(self.ctl, self.nodes[0])}")
@@ -78,6 +82,9 @@ class Upgrade:
                    for name, clean in (("staying-durable", False), ("staying-clean", True))]
         self.late += staying
         self.start_subscribers(staying)
+        events_wait = level_of_cluster(self.ctl, self.nodes[0]) < EVENTS_LEVEL
+        if events_wait and self.monitor.events:
+            raise AssertionError(f"an event beside an old node: {self.monitor.events[0]}")
         self.replace(self.nodes[-1])
         wait_until(lambda: all(level_of_cluster(self.ctl, node) == level for node in self.nodes),
                    f"the cluster has feature level {level}", DEADLINE)
@@ -90,6 +97,7 @@ class Upgrade:
         self.keep_load(seconds)
         self.finish_load()
         return (self.delivery_problems() + self.retained_problems() + self.replica_problems() +
+                self.event_problems(staying, events_wait) +
                 [f"{each.client_id} lost its connection" for each in staying if each.reconnects])
 
     def build_backlog(self, count: int) -> None:
@@ -157,6 +165,7 @@ class Upgrade:
             raise AssertionError(f"n{node.number} stopped with exit code {status}")
         node.binary = self.binary
         del node.options["cluster.feature_level"]
+        node.options.update(EVENTS_ON)
         self.nodes.await_ready([node.launch()])
         self.service.ready = list(self.nodes)
         self.say(f"n{node.number} runs the new build")
@@ -205,6 +214,15 @@ class Upgrade:
                     problems.append(f"{publisher.topic} retains the old message {number}")
         return problems
 
+    def event_problems(self, staying: list[load.LateSubscriber], late: bool) -> list[str]:
+        try:
+            firsts = [self.monitor.await_events(each.client_id, 1)[0] for each in staying]
+            self.monitor.wait(lambda: not self.monitor.problems(), self.monitor.problems)
+        except NotInTime as error:
+            return [f"client events: {error}"]
+        self.say(f"{len(self.monitor.events)} client events agree with the online list")
+        return [f"an event is not late: {each}" for each in firsts if late and not each["late"]]
+
     def replica_problems(self) -> list[str]:
         def compared() -> list[dict[str, str]]:
             groups = ask(self.ctl, self.nodes[0], "raft", "hash")["groups"]
@@ -216,6 +234,7 @@ class Upgrade:
     def stop(self) -> None:
         for worker in self.publishers + self.subscribers:
             worker.stop()
+        self.monitor.stop()
         self.workers.stop()
         self.nodes.stop()
 

@@ -1,0 +1,22 @@
+"""Client events and presence on three nodes; see lib/presence_cases.py."""
+
+import unittest
+
+from lib.presence_cases import Presence
+
+
+class Events(Presence.Events):
+    count = 3
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.nodes.await_balance()  # a notice can be lost while a leader moves
+
+
+class Changes(Presence.Changes):
+    count = 3
+
+
+if __name__ == "__main__":
+    unittest.main()
