@@ -15,7 +15,7 @@ quorate_library(quorate_admin
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp
             services/message_service.cpp tree/search.cpp
-            tree/tree_asker.cpp tree/values.cpp
+            tree/tree_asker.cpp tree/values.cpp services/queue_browser.cpp
             overview/certificate_problems.cpp
             overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
             overview/node_problems.cpp overview/problems.cpp services/overview_service.cpp

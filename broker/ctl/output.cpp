@@ -249,6 +249,10 @@ std::string cell_of(const std::string& field, const Json& entry, const Output& f
         is_one_of(field,
                   {"queue_messages_max", "queue_bytes_max", "dropped", "evicted", "pace_delay_ms"}))
         return "-";
+    // A message without an origin.
+    if (entry.value("received_at", "?").empty() && entry.value("client_id", "?").empty() &&
+        is_one_of(field, {"received_at", "client_id", "user"}))
+        return "unknown";
     if (value.is_number_unsigned()) return number_cell(field, value.get<uint64_t>(), entry, form);
     if (value.is_number_float()) return fmt::format("{}", value.get<double>());
     if (value.is_array() && is_one_of(field, {"nodes", "voters", "learners", "wanted"}))

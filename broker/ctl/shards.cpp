@@ -1,5 +1,6 @@
 #include "broker/ctl/shards.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <quorate/v1/shards.pb.h>
@@ -8,6 +9,7 @@
 
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "proto/base/hex.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
@@ -24,10 +26,37 @@ v1::ListRequest list_request(const Request& request) {
     return out;
 }
 
-Answer<ExitCode> show_message(const Request& request, const google::protobuf::Message& reply,
-                              const google::protobuf::Message& entry, const std::string& payload,
-                              uint64_t bytes) {
-    return show_message(request, reply, fields_of(entry, request.output), payload, bytes);
+void add_origin_columns(std::vector<std::string>& columns, const Output& form) {
+    if (form == OutputForm::Table)
+        columns.insert(columns.end(), {"received_at", "client_id", "user"});
+}
+
+void name_sender_column(Rows& rows) {
+    std::ranges::replace(rows.titles, std::string("CLIENT ID"), std::string("SENDER"));
+}
+
+Rows message_rows(const google::protobuf::Message& entry, const v1::MessageProperties& properties,
+                  const Output& form) {
+    Rows out = fields_of(entry, form);
+    std::erase(out.rows, std::vector<std::string>{"part", "-"});
+    for (std::vector<std::string>& row : out.rows) {
+        if (row.front() == "client id") row.front() = "sender";
+    }
+    const auto add = [&out](const char* label, const std::string& value) {
+        if (!value.empty()) out.rows.push_back({label, value});
+    };
+    add("payload format", properties.payload_is_utf8() ? "UTF-8" : "");
+    add("content type", properties.content_type());
+    add("response topic", properties.response_topic());
+    const std::string& correlation = properties.correlation_data();
+    const bool is_text =
+        std::ranges::all_of(correlation, [](char c) { return c >= ' ' && c <= '~'; });
+    add("correlation data", is_text ? correlation : "0x" + encode_hex(correlation));
+    for (const auto& each : properties.user_properties())
+        add("user property", each.name() + "=" + each.value());
+    if (const uint64_t omitted = properties.user_properties_omitted(); omitted != 0)
+        add("user property", fmt::format("({} more)", omitted));
+    return out;
 }
 
 Answer<ExitCode> show_message(const Request& request, const google::protobuf::Message& reply,

@@ -11,24 +11,28 @@
 
 namespace quorate::v1 {
 class ListRequest;
-}
+class MessageProperties;
+}  // namespace quorate::v1
 
 namespace quorate::ctl {
 
 // Of `request.clients`.
 [[nodiscard]] v1::ListRequest list_request(const Request& request);
-// `entry` describes a message of `bytes`; the reply may hold only the start of its payload.
-[[nodiscard]] Answer<ExitCode> show_message(const Request& request,
-                                            const google::protobuf::Message& reply,
-                                            const google::protobuf::Message& entry,
-                                            const std::string& payload, uint64_t bytes);
-// The same with the rows that describe it.
+// A row for each field of a queued or retained message, and for each of its properties.
+[[nodiscard]] Rows message_rows(const google::protobuf::Message& entry,
+                                const v1::MessageProperties& properties, const Output& form);
+// `rows` describe a message of `bytes`; the reply may hold only the start of its payload.
 [[nodiscard]] Answer<ExitCode> show_message(const Request& request,
                                             const google::protobuf::Message& reply, Rows rows,
                                             const std::string& payload, uint64_t bytes);
 // Of a session, a queue or a retained message.
 [[nodiscard]] Answer<ExitCode> remove_from_shard(const char* method, AdminClient& client,
                                                  const Request& request);
+
+// Tables get the time and the sender of each message; CSV keeps its columns.
+void add_origin_columns(std::vector<std::string>& columns, const Output& form);
+// "Client ID" would read as the client of the queue.
+void name_sender_column(Rows& rows);
 
 template <typename Reply>
 struct PagedList {
@@ -51,11 +55,11 @@ template <typename Reply, typename Asked>
     Reply all;
     Reply page;
     bool headers = request.headers;
+    bool read = true;
     const auto flush = [&] {
         Rows rows = whole ? Rows() : columns_of(all, list.columns, request.output);
         if (!whole && list.adjust) list.adjust(rows);
-        const bool read =
-            print(shown(all, std::move(rows), request.output, std::exchange(headers, false)));
+        read = print(shown(all, std::move(rows), request.output, std::exchange(headers, false)));
         Reply::GetReflection()->ClearField(&all, field);
         return read;
     };
@@ -72,7 +76,13 @@ template <typename Reply, typename Asked>
         all.set_next(page.next());
         return whole || entries(all) < batch || flush();
     };
-    auto refusal = client.call({list.method, {}, add, [&done] { return !done; }}, asked, page);
+    std::optional<Refusal> refusal;
+    std::string from;
+    // A server may end a call that has done much work before the list is complete.
+    do {
+        from = asked.after();
+        refusal = client.call({list.method, {}, add, [&done] { return !done; }}, asked, page);
+    } while (!refusal && !rejected && !done && read && asked.after() != from);
     if (rejected) return *rejected;
     if (done) refusal.reset();
     if (refusal && (whole || all.next().empty())) return *refusal;

@@ -174,8 +174,7 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         stamped.message.forward = unforged;
     }
     stamped.message.publisher = client.publisher();
-    if (loop_.options.origin_filters != nullptr) [[unlikely]]
-        stamp_origin(client, stamped.message);
+    stamp_origin(client, stamped.message);
     admission_.limit_expiry(stamped.message);
     if (stamped.message.retain && !stamped.message.payload.empty()) {
         const std::string_view id = client.channel().client_id();
@@ -201,13 +200,22 @@ bool FrontEnd::reads_as_dead_letter(std::string_view topic, std::string_view for
 void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
     bool wanted = false;
     bool decoded = false;
-    loop_.options.origin_filters->match(message.topic, [&](bool decodes) {
-        wanted = true;
-        decoded = decoded || decodes;
-    });
-    if (!wanted) return;
-    const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
-    message.origin = origins_.exact(client, birth);
+    const FrontEndOptions& options = loop_.options;
+    if (options.origin_filters != nullptr) [[unlikely]] {
+        options.origin_filters->match(message.topic, [&](bool decodes) {
+            wanted = true;
+            decoded = decoded || decodes;
+        });
+    }
+    if (wanted) [[unlikely]] {
+        const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
+        message.origin = origins_.exact(client, birth);
+        return;
+    }
+    const bool may_be_stored =
+        message.qos != mqtt::QoS::AtMostOnce || message.retain || options.origins_at_qos0;
+    if (may_be_stored && options.stamps && loop_.port->has(cluster::Feature::MessageOrigins))
+        message.origin = origins_.brief(client, loop_.now);
 }
 
 PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& publish) {

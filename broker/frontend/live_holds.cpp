@@ -5,6 +5,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -81,7 +82,8 @@ std::string_view LiveHolds::exceeded(const Client& client, const Hold& of,
     const Channel& channel = client.channel();
     const MemoryQueueLimits limits = channel.queue_limits();
     const ChannelLimits& node = loop_.channels.limits;
-    const uint64_t bytes = of.queue->bytes() + PendingQueue::cost(offer);
+    const uint64_t bytes = of.queue->counted_bytes() + PendingQueue::cost(offer) -
+                           mqtt::uncounted_size(*offer.message);
     if (of.queue->size() + channel.queued_messages() >= limits.messages_max / 2)
         return "mqtt.max_queued_messages";
     if (bytes + channel.queued_bytes() > limits.bytes_max / 2) return "mqtt.max_queued_bytes";

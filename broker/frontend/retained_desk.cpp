@@ -7,6 +7,7 @@
 #include "broker/frontend/node_mode.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/message.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
 namespace {
@@ -318,7 +319,7 @@ RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& re
     cluster::RetainedCursor& at = replay.todo[place];
     if (page.next && page.next->shard == at.shard && !page.full) replay.large = true;
     for (const SharedBytes& flat : page.messages) {
-        if (!takes(client, replay.entry, flat.size())) {
+        if (!takes(client, replay.entry, mqtt::counted_size(flat.text()))) {
             replay.large = true;  // or many pages would be read for each bit of room
             return Then::Wait;
         }

@@ -139,7 +139,7 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     origin.tls_mark = client.transport()->tls_mark();
     const std::string author = will_author(client.principal(), origin, will.message, message.topic);
     message.author = client.policy().trusted ? mqtt::kTrustedAuthor : std::string_view(author);
-    if (loop_.options.origin_filters != nullptr) front_end_.stamp_origin(client, message);
+    front_end_.stamp_origin(client, message);
     front_end_.admission().limit_expiry(message);
     mqtt::encode_message(flat, message);
     return {};

@@ -4,6 +4,7 @@ quorate_library(quorate_inspect
             dead_letter_reader.cpp flow_fields.cpp inspector.cpp inspector_upkeep.cpp
             loop_visit.cpp node_report.cpp own_facts.cpp rules_trial.cpp shard_reader.cpp
             topic_searcher.cpp tree_reader.cpp
+            message_fields.cpp queue_page.cpp queue_reader.cpp
             node_monitor.cpp offline_queues.cpp
     DEPS quorate_connector_runtime quorate_frontend quorate_admin
     PRIVATE_DEPS fmt::fmt quorate_pem quorate_wire OpenSSL::SSL)

@@ -12,6 +12,7 @@
 #include "broker/inspect/delivery_reader.h"
 #include "broker/inspect/flow_fields.h"
 #include "broker/inspect/node_report.h"
+#include "broker/inspect/queue_reader.h"
 #include "broker/inspect/rules_trial.h"
 #include "broker/inspect/shard_reader.h"
 #include "broker/inspect/topic_searcher.h"
@@ -155,7 +156,7 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
             return subscriptions_on_loops(parts_.loops, node_of(parts_.cluster.incarnation()),
                                           question.subscriptions(), kWithin);
         case v1::NodeQuestion::kMemoryQueue:
-            break;
+            return read_memory_queue(parts_.loops, question.memory_queue(), kWithin);
         case v1::NodeQuestion::kOwn:
             return answer_of_node(parts_.cluster, parts_.own, question.own());
         case v1::NodeQuestion::kRulesTrial:

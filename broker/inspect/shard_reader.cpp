@@ -11,7 +11,9 @@
 #include "broker/inspect/dead_letter_reader.h"
 #include "broker/inspect/flow_fields.h"
 #include "broker/inspect/loop_visit.h"
+#include "broker/inspect/message_fields.h"
 #include "broker/inspect/own_facts.h"
+#include "broker/inspect/queue_reader.h"
 #include "broker/tracing/patterns.h"
 #include "cluster/runtime/node_look.h"
 #include "proto/mqtt/topic.h"
@@ -25,8 +27,7 @@ using cluster::ShardRunner;
 
 constexpr uint32_t kPageEntries = 500;
 constexpr std::size_t kPageBytes = 512U << 10;
-constexpr std::size_t kReadBytes = 4U << 20;     // of payloads, which a worker reads for one page
-constexpr std::size_t kPayloadBytes = 3U << 20;  // what links and gRPC's clients take at once
+constexpr std::size_t kReadBytes = 4U << 20;  // of payloads, which a worker reads for one page
 // A shard that takes longer is asked by itself later, and holds no other up.
 constexpr std::chrono::milliseconds kConfirmedWithin{250};
 
@@ -98,15 +99,6 @@ void fill(const ShardRunner& shard, const SessionView& session, v1::Session& out
     out.set_queued_bytes(session.queued_bytes);
     out.set_will(session.has_will);
     set_session_flow(cluster::look_at_session(shard, session), out);
-}
-
-// Of a queue entry or a retained message.
-template <typename Entry>
-void fill(const mqtt::MessageView& message, Entry& out) {
-    out.set_topic(std::string(message.topic));
-    out.set_qos(static_cast<uint32_t>(message.qos));
-    out.set_bytes(message.payload.size());
-    out.set_seconds_left(message.message_expiry_s.value_or(0));
 }
 
 // Of a page's worth of sessions those that are asked for; `next` is where to go on behind them.
@@ -189,48 +181,40 @@ Status read(const ShardRunner& shard, const GroupListRequest& request,
     return {};
 }
 
-const char* state_of(const SessionView& session, const cluster::QueueEntryView& entry) {
-    if (entry.pubrec_known) return "received";
-    const uint64_t window_end = session.first_unacked.value() + session.receive_maximum;
-    if (entry.dup || entry.number.value() < window_end) return "sent";
-    return entry.expired ? "expired" : "waiting";
+Status read(const ShardRunner& shard, const v1::QueueQuestion& question, v1::QueuePart& out) {
+    return read_shard_queue(shard, question, out);
 }
 
+// This and the next answer the questions that nodes ask below Feature::MessageOrigins.
 Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::QueueShowReply& out) {
     const auto from = place_of(request.after());
     if (!from.ok()) return from.error();
     const auto session = cluster::find_durable(shard.state(), request.client_id());
     if (!session.ok()) return session.error();
-    Room room(request);
-    const auto add = [&](const cluster::QueueEntryView& entry) {
-        v1::QueueEntry& added = *out.add_messages();
-        fill(entry.message, added);
-        added.set_number(entry.number.value());
-        added.set_state(state_of(*session, entry));
-        const MessageNumber next = entry.number.next();
-        out.set_next(next < session->next ? std::to_string(next.value()) : "");
-        return room.take(added);
-    };
-    return shard.state().read_queue(session->id, MessageNumber(from->number), kPageEntries,
-                                    kReadBytes, shard.time(), add);
+    v1::QueueQuestion question;
+    question.set_client_id(request.client_id());
+    question.set_from(from->number);
+    question.set_limit(request.limit());
+    v1::QueuePart part;
+    Status status = read_shard_queue(shard, question, part);
+    out.mutable_messages()->Swap(part.mutable_messages());
+    if (part.next() != 0) out.set_next(std::to_string(part.next()));
+    return status;
 }
 
 Status read(const ShardRunner& shard, const v1::PeekRequest& request, v1::PeekReply& out) {
     const auto session = cluster::find_durable(shard.state(), request.client_id());
     if (!session.ok()) return session.error();
-    const auto take = [&](const cluster::QueueEntryView& entry) {
-        if (request.number() != 0 && entry.number.value() != request.number()) return false;
-        fill(entry.message, *out.mutable_message());
-        out.mutable_message()->set_number(entry.number.value());
-        out.mutable_message()->set_state(state_of(*session, entry));
-        out.set_payload(std::string(entry.message.payload.substr(0, kPayloadBytes)));
-        return false;
-    };
-    Status status = shard.state().read_queue(session->id, MessageNumber(request.number()), 1,
-                                             kReadBytes, shard.time(), take);
-    if (!status.ok() || out.has_message()) return status;
-    return Error{ErrorCode::NotFound,
-                 "no such message is queued for client " + request.client_id()};
+    v1::QueueQuestion question;
+    question.set_client_id(request.client_id());
+    question.set_from(request.number());
+    question.set_content(true);
+    v1::QueuePart part;
+    if (Status status = read_shard_queue(shard, question, part); !status.ok()) return status;
+    out.mutable_message()->Swap(part.mutable_messages(0));
+    out.mutable_payload()->swap(*part.mutable_payload());
+    out.mutable_properties()->Swap(part.mutable_properties());
+    return {};
 }
 
 // A page that may end, and begin, in the middle of a client.
@@ -297,7 +281,7 @@ Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::Retain
     std::size_t bytes = 0;
     const auto add = [&](const cluster::RetainedView& retained) {
         v1::Retained& added = *out.add_retained();
-        fill(retained.message, added);
+        describe_message(retained.message, added);
         bytes += retained.message.payload.size();
         return room.take(added) && bytes < kReadBytes;
     };
@@ -311,8 +295,8 @@ Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::Retain
 Status read(const ShardRunner& shard, const std::string& topic, v1::RetainedGetReply& out) {
     if (!mqtt::valid_topic_name(topic)) return no_topic();
     return cluster::find_retained(shard, topic, [&](const cluster::RetainedView& retained) {
-        fill(retained.message, *out.mutable_retained());
-        out.set_payload(std::string(retained.message.payload.substr(0, kPayloadBytes)));
+        describe_message(retained.message, *out.mutable_retained());
+        copy_content(retained.message, out);
     });
 }
 
@@ -372,7 +356,7 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
         case v1::ShardQuestion::kPeek:
             return look_at<v1::PeekReply>(look, question.peek());
         case v1::ShardQuestion::kBrowse:
-            break;
+            return look_at<v1::QueuePart>(look, question.browse());
         case v1::ShardQuestion::kPurgeQueue:
             return remove(look, &ShardLook::purge_queue, question.purge_queue());
         case v1::ShardQuestion::kSubscriptions:

@@ -9,6 +9,7 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/admin/tree/search.h"
+#include "broker/inspect/message_fields.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
@@ -87,11 +88,7 @@ class TopicSearcher {
     static Status describe_shard(const cluster::ShardLook& look, const Matches& matches,
                                  v1::TopicSearchPart& out) {
         const auto add = [&out](const cluster::RetainedView& retained) {
-            v1::Retained& added = *out.add_retained();
-            added.set_topic(std::string(retained.message.topic));
-            added.set_qos(static_cast<uint32_t>(retained.message.qos));
-            added.set_bytes(retained.message.payload.size());
-            added.set_seconds_left(retained.message.message_expiry_s.value_or(0));
+            describe_message(retained.message, *out.add_retained());
         };
         auto next = matches.begin();
         const auto read_slice = [&](const cluster::ShardRunner& runner) -> Status {

@@ -8,6 +8,7 @@
 
 #include "broker/admin/tree/level.h"
 #include "broker/admin/tree/values.h"
+#include "broker/inspect/message_fields.h"
 #include "broker/tracing/topic_tail.h"
 #include "cluster/runtime/node_look.h"
 
@@ -100,10 +101,7 @@ std::string retained_values(const cluster::Cluster& cluster,
         }
         if (whole) room -= message.payload.size();
         v1::TopicMessage& added = *out.add_messages();
-        added.set_topic(std::string(message.topic));
-        added.set_qos(static_cast<uint32_t>(message.qos));
-        added.set_bytes(message.payload.size());
-        added.set_seconds_left(message.message_expiry_s.value_or(0));
+        describe_message(message, added);
         if (!question.payloads()) return;
         added.set_payload(
             std::string(whole ? message.payload : message.payload.substr(0, kPreviewBytes)));

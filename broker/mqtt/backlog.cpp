@@ -6,6 +6,7 @@
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/pending_queue.h"
 #include "broker/mqtt/subscriber_flow.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
 namespace {
@@ -57,17 +58,19 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
     const bool paces = limits.policy == QueueFull::Pace;
     const uint64_t messages_max = paces ? eviction_limit(limits.messages_max) : limits.messages_max;
     // A queue that does not pace has to leave room in the node's budget for the others.
-    const uint64_t bytes_max =
-        paces ? eviction_limit(limits.bytes_max)
-              : std::min(limits.bytes_max, context_.limits.queue_memory_bytes / 2);
+    const uint64_t memory_max = paces ? UINT64_MAX : context_.limits.queue_memory_bytes / 2;
+    const uint64_t bytes_max = paces ? eviction_limit(limits.bytes_max) : limits.bytes_max;
     const std::size_t cost = PendingQueue::cost(offer);
+    const std::size_t counted = cost - mqtt::uncounted_size(*offer.message);
     if (!pending_) pending_ = std::make_unique<PendingQueue>(context_);
     while (true) {
         const bool count_full = pending_->size() >= messages_max;
         const bool bytes_full =
-            pending_->bytes() + cost > bytes_max && !(paces && pending_->empty());
-        if (!count_full && !bytes_full) break;
-        DropCause cause = bytes_max < limits.bytes_max ? DropCause::Budget : DropCause::QueueBytes;
+            pending_->counted_bytes() + counted > bytes_max && !(paces && pending_->empty());
+        const bool memory_full = pending_->bytes() + cost > memory_max;
+        if (!count_full && !bytes_full && !memory_full) break;
+        DropCause cause =
+            !bytes_full || memory_max < bytes_max ? DropCause::Budget : DropCause::QueueBytes;
         if (count_full) cause = DropCause::QueueMessages;
         if (paces) {
             evict(cause);
@@ -111,13 +114,14 @@ uint16_t Channel::pace(LoopTime now, const mqtt::MessageView* message) {
     // A queue within one window is no backlog, unless it is large for its limits.
     const bool is_long =
         pending_->size() > std::min<uint64_t>(window_size_, limits.messages_max / 4) ||
-        pending_->bytes() > std::min(context_.limits.max_output_bytes, limits.bytes_max / 4);
+        pending_->counted_bytes() >
+            std::min(context_.limits.max_output_bytes, limits.bytes_max / 4);
     if (!is_long && flow_) flow_->pacer = {};
     if (!is_long) return 0;
     QueuePacer& pacer = own_flow().pacer;
     const bool above = pacer.above_threshold();
     const bool was_pacing = pacer.pacing();
-    pacer.observe(now, {{pending_->size(), pending_->bytes()},
+    pacer.observe(now, {{pending_->size(), pending_->counted_bytes()},
                         {limits.messages_max, limits.bytes_max},
                         flow_->acknowledged,
                         context_.queue_pressure});

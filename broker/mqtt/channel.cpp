@@ -35,7 +35,7 @@ Channel::Channel(ChannelHost& host, ChannelContext& context, LoopTime now)
 
 Channel::~Channel() {
     context_.counters.in_flight -= window_.in_flight();
-    context_.counters.queued_bytes -= queued_bytes();
+    if (pending_) context_.counters.queued_bytes -= pending_->bytes();
     context_.counters.queued_messages -= queued_messages();
     set_unread(0);
     if (flow_) set_burst(0);
@@ -329,7 +329,7 @@ uint64_t Channel::dequeued() const {
 }
 
 std::size_t Channel::queued_bytes() const {
-    return pending_ ? pending_->bytes() : 0;
+    return pending_ ? pending_->counted_bytes() : 0;
 }
 
 std::size_t Channel::memory_bytes() const {

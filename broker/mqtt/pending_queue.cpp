@@ -5,6 +5,7 @@
 
 #include "broker/mqtt/channel.h"
 #include "proto/base/assert.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
 namespace {
@@ -48,6 +49,44 @@ std::size_t head_size(const Offer& offer) {
     const uint8_t flags = flags_of(offer);
     return 5U + ((flags & kTicket) != 0 ? 8U : 0U) + ((flags & kExpiry) != 0 ? 12U : 0U) +
            ((flags & kSubscriptionIds) != 0 ? 2U + 4U * ids_of(offer) : 0U);
+}
+
+// True: the record has shared bytes, which are `shared[at]`.
+bool read_pending(std::string_view bytes, const std::deque<SharedBytes>& shared, std::size_t at,
+                  PendingQueue::Entry& out) {
+    RecordReader record(bytes);
+    const uint8_t flags = record.u8();
+    out.ticket = (flags & kTicket) != 0 ? record.u64() : 0;
+    out.expiry_s.reset();
+    out.taken_at = {};
+    if ((flags & kExpiry) != 0) {
+        out.taken_at = LoopTime(static_cast<LoopTime::rep>(record.u64()));
+        out.expiry_s = record.u32();
+    }
+    out.subscription_ids.clear();
+    if ((flags & kSubscriptionIds) != 0) {
+        for (uint16_t left = record.u16(); left > 0; --left) {
+            out.subscription_ids.push_back(record.u32());
+        }
+    }
+    const auto message =
+        mqtt::decode_message((flags & kShared) != 0 ? shared[at].text() : record.rest());
+    ASSERT(message.has_value(), "a record that was written here reads back");
+    out.message = *message;
+    if ((flags & kSharedPayload) != 0) out.message.payload = shared[at].text();
+    out.message.qos = static_cast<mqtt::QoS>(flags & kQosBits);
+    out.message.retain = (flags & kRetain) != 0;
+    return (flags & (kShared | kSharedPayload)) != 0;
+}
+
+// Of the oldest record. Unlike read_pending(), it allocates nothing.
+std::size_t uncounted_in(std::string_view bytes, const std::deque<SharedBytes>& shared) {
+    RecordReader record(bytes);
+    const uint8_t flags = record.u8();
+    (void)record.raw(((flags & kTicket) != 0 ? 8U : 0U) + ((flags & kExpiry) != 0 ? 12U : 0U));
+    if ((flags & kSubscriptionIds) != 0) (void)record.raw(std::size_t{4} * record.u16());
+    const std::string_view flat = (flags & kShared) != 0 ? shared.front().text() : record.rest();
+    return flat.size() - mqtt::counted_size(flat);
 }
 
 }  // namespace
@@ -114,33 +153,31 @@ void PendingQueue::push(LoopTime now, const Offer& offer) {
     }
     ++count_;
     bytes_ += cost(offer);
+    uncounted_bytes_ += mqtt::uncounted_size(*offer.message);
 }
 
 void PendingQueue::front(Entry& out) const {
     ASSERT(count_ != 0, "front() of an empty queue");
     RecordReader chunk(std::string_view(chunks_.front().records).substr(head_));
-    RecordReader record(chunk.text());
-    const uint8_t flags = record.u8();
-    out.ticket = (flags & kTicket) != 0 ? record.u64() : 0;
-    out.expiry_s.reset();
-    out.taken_at = {};
-    if ((flags & kExpiry) != 0) {
-        out.taken_at = LoopTime(static_cast<LoopTime::rep>(record.u64()));
-        out.expiry_s = record.u32();
-    }
-    out.subscription_ids.clear();
-    if ((flags & kSubscriptionIds) != 0) {
-        for (uint16_t left = record.u16(); left > 0; --left) {
-            out.subscription_ids.push_back(record.u32());
+    (void)read_pending(chunk.text(), shared_, 0, out);
+}
+
+void PendingQueue::read(uint64_t from, std::size_t count,
+                        const std::function<bool(uint64_t, Entry&)>& visit) const {
+    if (count_ == 0) return;
+    auto chunk = std::ranges::lower_bound(chunks_, from, {}, &Chunk::records_before);
+    if (chunk != chunks_.begin()) --chunk;
+    const bool first = chunk == chunks_.begin();
+    uint64_t number = (first ? popped_ : chunk->records_before) + 1;
+    std::size_t shared = first ? 0 : chunk->shared_before - shared_popped_;
+    Entry entry;
+    for (std::size_t start = first ? head_ : 0; chunk != chunks_.end(); ++chunk, start = 0) {
+        RecordReader records(std::string_view(chunk->records).substr(start));
+        for (; !records.rest().empty(); ++number) {
+            if (read_pending(records.text(), shared_, shared, entry)) ++shared;
+            if (number >= from && (count-- == 0 || !visit(number, entry))) return;
         }
     }
-    const auto message =
-        mqtt::decode_message((flags & kShared) != 0 ? shared_.front().text() : record.rest());
-    ASSERT(message.has_value(), "a record that was written here reads back");
-    out.message = *message;
-    if ((flags & kSharedPayload) != 0) out.message.payload = shared_.front().text();
-    out.message.qos = static_cast<mqtt::QoS>(flags & kQosBits);
-    out.message.retain = (flags & kRetain) != 0;
 }
 
 void PendingQueue::pop() {
@@ -148,11 +185,13 @@ void PendingQueue::pop() {
     RecordReader chunk(std::string_view(chunks_.front().records).substr(head_));
     const std::string_view record = chunk.text();
     bytes_ -= record.size() + 4;
+    if (uncounted_bytes_ != 0) uncounted_bytes_ -= uncounted_in(record, shared_);
     if ((static_cast<uint8_t>(record.front()) & (kShared | kSharedPayload)) != 0) {
         const std::string_view block = shared_.front().text();
         bytes_ -= block.size() + sizeof(SharedBytes);
         context_.queued.remove(block);
         shared_.pop_front();
+        ++shared_popped_;
     }
     head_ += record.size() + 4;
     --count_;

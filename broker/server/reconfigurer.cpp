@@ -234,6 +234,7 @@ FrontEndOptions Reconfigurer::loop_options() const {
     FrontEndOptions options = front_end_options(node_.config, loop_count(node_.config));
     options.stamps = true;
     options.origin_filters = parts_.connectors.origin_filters();
+    if (parts_.connectors.queues_qos0()) options.origins_at_qos0 = true;
     options.dead_letter_topics = parts_.connectors.dead_letter_topics();
     options.sparkplug_decoded = parts_.connectors.decodes_sparkplug();
     options.auth = parts_.credentials.credentials().files.chain;

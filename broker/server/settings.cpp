@@ -258,6 +258,10 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     options.user_sessions_max = config.limits.max_sessions_per_user;
     options.message_expiry_max_s = seconds_or_never(mqtt.message_expiry_max);
     options.expire_qos0 = mqtt.queue_qos0;
+    // Sleeping MQTT-SN clients queue QoS 0 as well.
+    options.origins_at_qos0 =
+        mqtt.queue_qos0 ||
+        std::ranges::any_of(config.listeners, [](const auto& each) { return each.url.mqttsn(); });
     options.write_stall_timeout = bounded(config.limits.slow_reader_timeout);
     options.handshakes_open_max = handshakes_open_max(config, loops);
     options.connect_limits = connect_limits(config);

@@ -6,6 +6,7 @@
 #include "cluster/sessions/client_facts.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/publisher.h"
 #include "proto/mqtt/topic.h"
 
@@ -393,8 +394,9 @@ bool read_entry(std::string_view value, EntryRecord& entry) {
     for (uint16_t i = 0; i < ids && !in.failed(); ++i)
         entry.subscription_ids.push_back(in.u32());
     entry.message = in.rest();
-    const bool inline_fits =
-        entry.body.value() == 0 ? entry.message.size() == entry.bytes : entry.message.empty();
+    const bool inline_fits = entry.body.value() == 0
+                                 ? mqtt::counted_size(entry.message) == entry.bytes
+                                 : entry.message.empty();
     return !in.failed() && version == kVersion && flags < 16 && (flags & 3U) != 3 && inline_fits;
 }
 

@@ -7,6 +7,7 @@
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/route_records.h"
 #include "cluster/topics/state_key.h"
+#include "proto/mqtt/origin.h"
 #include "storage/state_store.h"
 
 namespace quorate::cluster {
@@ -59,7 +60,7 @@ Session* ShardState::Impl::bring_up_to_now(Session* session) {
 Will ShardState::Impl::add_will(const WillRequest& request, const mqtt::MessageView& will) {
     Will kept;
     kept.body = bodies_.add(request.message, *batch_);
-    kept.bytes = static_cast<uint32_t>(request.message.size());
+    kept.bytes = mqtt::counted_size(request.message);
     kept.delay_s = request.delay_s;
     kept.target = shard_of_topic(will.topic, identity_.layout);
     kept.expiry_s = will.message_expiry_s;

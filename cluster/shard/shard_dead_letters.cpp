@@ -5,6 +5,7 @@
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::cluster {
 namespace {
@@ -52,7 +53,7 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     DeadLetters::Letter letter;
     letter.body = bodies_.add(body.message, *batch_);
     letter.place = body.number != MessageNumber() ? body.number : queue.next();
-    letter.message_bytes = static_cast<uint32_t>(body.message.size());
+    letter.message_bytes = mqtt::counted_size(body.message);
     letter.kind = body.kind;
     letter.qos = view->qos;
     letter.retain = view->retain;

@@ -6,6 +6,7 @@
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
 #include "storage/state_store.h"
 
@@ -139,7 +140,7 @@ void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& 
             }
             OutboxEntry entry;
             entry.body = bodies_.add(incoming.flat, *batch_);
-            entry.bytes = static_cast<uint32_t>(incoming.flat.size());
+            entry.bytes = mqtt::counted_size(incoming.flat);
             entry.expires_at = incoming.expires_at;
             entry.qos = static_cast<uint8_t>(incoming.view.qos);
             return_to_group(only.filter, std::move(entry));
@@ -214,7 +215,7 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     entry.share = delivery.share;
     entry.expires_at = incoming.expires_at;
     entry.queued_at_s = QueueAges::second_of(now_);
-    entry.bytes = static_cast<uint32_t>(incoming.flat.size());
+    entry.bytes = mqtt::counted_size(incoming.flat);
     entry.body = body;
     if (delivery.id_count > 0) {
         const auto* first = ids_.data() + delivery.first_id;

@@ -52,7 +52,8 @@ void ShardState::Impl::on(const OutboxPut& body) {
         answer(AnswerCode::Applied, result);
         return;
     }
-    if (outbox_.full(body.message.size()) || received.size() >= options_.received_ids_max) {
+    if (outbox_.full(mqtt::counted_size(body.message)) ||
+        received.size() >= options_.received_ids_max) {
         result.code = mqtt::ReasonCode::QuotaExceeded;
         actions_->limited.push_back(
             {LimitAction::Kind::Refused, QueueLimit::Outbox, session->id, {}, 1});
@@ -64,7 +65,7 @@ void ShardState::Impl::on(const OutboxPut& body) {
     sessions_.mark(*session, SessionTable::kReceived);
     OutboxEntry entry;
     entry.body = bodies_.add(body.message, *batch_);
-    entry.bytes = static_cast<uint32_t>(body.message.size());
+    entry.bytes = mqtt::counted_size(body.message);
     entry.expires_at = expiry_of(view->message_expiry_s);
     entry.qos = static_cast<uint8_t>(view->qos);
     if (view->retain) entry.awaited = await_key(session->publisher, false);
@@ -182,7 +183,7 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     }
     EnqueueGroupResult repeat;
     repeat.repeat = true;
-    const uint64_t bytes = body.message.size();
+    const uint64_t bytes = mqtt::counted_size(body.message);
     // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
     const bool needs_room = !returned && !(body.source && repeats_.taken(*body.source, place));
     if (needs_room && !make_room(*group, bytes, body)) {

@@ -6,6 +6,7 @@
 
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
@@ -197,9 +198,8 @@ bool ShardState::Impl::wait_in_part(const Session& session, std::string_view fil
         mutated(RuleMutant::HomePickBeyondWindow)) {
         return false;
     }
-    push_group(*part,
-               {bodies_.add(incoming.flat, *batch_), static_cast<uint32_t>(incoming.flat.size()),
-                incoming.expires_at, static_cast<uint8_t>(incoming.view.qos)});
+    push_group(*part, {bodies_.add(incoming.flat, *batch_), mqtt::counted_size(incoming.flat),
+                       incoming.expires_at, static_cast<uint8_t>(incoming.view.qos)});
     return true;
 }
 

@@ -56,6 +56,23 @@ class EntryReader {
     int reads_ = 0;
 };
 
+// Moves the beginning of a page to older messages while it has room.
+struct PageStart {
+    MessageNumber begin;
+    uint32_t max_count = 0;
+    uint64_t max_bytes = 0;
+    uint32_t count = 0;
+    uint64_t bytes = 0;
+
+    // False: the page is full.
+    bool take(MessageNumber number, uint32_t size) {
+        bytes += size;
+        if (count > 0 && bytes > max_bytes) return false;
+        begin = number;
+        return ++count < max_count;
+    }
+};
+
 template <typename State>
 SessionView view_of(const Session& session, const State& state) {
     SessionView view;
@@ -163,6 +180,30 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
         return visit(view);
     });
     return status;
+}
+
+MessageNumber ShardState::queue_page_before(SessionId id, MessageNumber before, uint32_t max_count,
+                                            uint64_t max_bytes) const {
+    const Session* session = impl_->sessions_.find(id);
+    if (session == nullptr || !session->durable) return before;
+    PageStart page{before, max_count, max_bytes};
+    session->durable->queue.for_each_before(
+        before, [&page](MessageNumber number, const QueuedMessage& entry) {
+            return page.take(number, entry.bytes);
+        });
+    return page.begin;
+}
+
+MessageNumber ShardState::group_page_before(std::string_view name, MessageNumber before,
+                                            uint32_t max_count, uint64_t max_bytes) const {
+    const SharedGroup* group = impl_->groups_.find(name);
+    if (group == nullptr) return before;
+    PageStart page{before, max_count, max_bytes};
+    for (auto at = group->messages.lower_bound(before); at != group->messages.begin();) {
+        --at;
+        if (!page.take(at->first, at->second.bytes)) break;
+    }
+    return page.begin;
 }
 
 bool ShardState::may_refuse(const Command& command) const {

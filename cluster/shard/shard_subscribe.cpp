@@ -7,6 +7,7 @@
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/route_records.h"
 #include "cluster/topics/state_key.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
 #include "storage/state_store.h"
 
@@ -342,8 +343,8 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         delivery.id_count = ids_.size();
         // Of an empty queue the first message may have all.
         const bool fits = queue.messages() == 0 ||
-                          (replay_room(session) > 0 &&
-                           queue.bytes() + flat.size() <= replay_share(session).bytes_max);
+                          (replay_room(session) > 0 && queue.bytes() + mqtt::counted_size(flat) <=
+                                                           replay_share(session).bytes_max);
         const bool taken = flow.takes(view->topic) && !gets_live(session, body.id, *view);
         if (taken && delivery.queued() && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;

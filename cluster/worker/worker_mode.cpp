@@ -2,6 +2,7 @@
 
 #include "cluster/group/follower_space.h"
 #include "cluster/worker/leader/user_tally.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/publisher.h"
 
 namespace quorate::cluster {
@@ -17,8 +18,8 @@ bool replaces_in_place(const ShardRunner& runner, const mqtt::MessageView& messa
     constexpr std::size_t kSlotBytes = 64;
     if (message.qos != mqtt::QoS::AtMostOnce || runner.disk_stopped()) return false;
     const auto [topic, bytes] = runner.state().retained_from(message.topic, runner.time());
-    return topic == message.topic &&
-           mqtt::encoded_message_size(message) / kSlotBytes <= bytes / kSlotBytes;
+    const std::size_t size = mqtt::encoded_message_size(message) - mqtt::uncounted_size(message);
+    return topic == message.topic && size / kSlotBytes <= bytes / kSlotBytes;
 }
 
 }  // namespace

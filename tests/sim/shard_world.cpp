@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/mqtt/message.h"
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::sim {
@@ -33,6 +34,11 @@ std::string flat(std::string_view topic, std::string_view payload, mqtt::QoS qos
     message.topic = topic;
     message.payload = payload;
     message.qos = qos;
+    // Half of them, as during an upgrade.
+    std::string origin;
+    if (!payload.empty() && payload.back() % 2 == 0)
+        mqtt::encode_origin(origin, {1, payload, "user", std::nullopt, {}, true});
+    message.origin = origin;
     std::string out;
     mqtt::encode_message(out, message);
     return out;

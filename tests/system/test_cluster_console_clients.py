@@ -113,6 +113,56 @@ class Pages(ConsoleCase):
         self.visit("clients", sort="colour")
         browser.await_text("sort", ".page-errors")
 
+    def test_a_queue_is_paged_filtered_and_reversed_and_messages_show_their_origin(self):
+        self.offline("billing", "meters/#", "$share/audit/meters/#")
+        writer = self.client(self.nodes[1], "meter-7", username="plant", password=b"secret")
+        upload(writer, "meters/7/power", range(119))
+        writer.publish("meters/7/alarm", '{"fault": "overload"}', 1, retain=True, props={
+            "content_type": "application/json", "response_topic": "meters/7/ack",
+            "correlation_data": b"\x00\xff", "user_property": [("site", MARKUP)]})
+        self.addCleanup(self.nodes[0].ctl, "retained", "delete", "meters/7/alarm", "--yes")
+        shown = {"Sender": "meter-7", "User": "plant", "Content type": "application/json",
+                 "Response topic": "meters/7/ack", "Correlation data": "0x00ff"}
+        browser = self.browser
+        self.log_in("inspect")
+        self.visit("client", id="billing")
+        browser.click("Browse the queue")
+        self.await_ids([str(number) for number in range(1, 51)])
+        self.assertRegex("|".join(browser.rows()[0]),
+                         r"^1\|meters/7/power\|\d{4}-\d\d-\d\d [\d:]{8}\|meter-7\|plant\|")
+        for button, numbers in (("Next", range(51, 101)), ("Next", range(101, 121)),
+                                ("Previous", range(51, 101))):
+            browser.click(button)
+            self.await_ids([str(number) for number in numbers])
+        browser.fill("Order", "newest")
+        self.await_ids([str(number) for number in range(120, 70, -1)])
+        self.assert_presentable("queue")
+        browser.fill("Topic filter", "meters/+/alarm")
+        browser.click("Filter")
+        self.await_ids(["120"])
+        self.assertEqual(len(self.run_command(self.shown_command()).splitlines()), 2)
+        browser.click("Show")
+        self.await_facts(shown)
+        browser.await_text(MARKUP, "dialog")
+        browser.screenshot("queue-payload")
+        self.confirm("Close")
+        browser.fill("Topic filter", "a/#/b")
+        browser.click("Filter")
+        browser.await_text("valid topic filter")
+
+        self.visit("topics", topic="meters/7/alarm")
+        self.await_facts(shown)
+        self.assert_presentable("topic-origin")
+        browser.click("120", "audit/meters/#")
+        browser.await_text("Queue of $share/audit/meters/#")
+        browser.fill("Topic filter", "meters/+/alarm")
+        browser.click("Filter")
+        browser.await_text("1 of 120 messages searched")
+        self.assert_presentable("queue-shared")
+        browser.click("Show")
+        self.await_facts(shown)
+        self.assertIn("overload", self.run_command(self.shown_command()))
+
     def test_a_client_shows_its_session_queue_and_history_and_is_purged_and_deleted(self):
         will = {"topic": "fleet/agv-3/state", "payload": b"lost"}
         self.offline("agv-3", "fleet/agv-3/orders", user="plant")

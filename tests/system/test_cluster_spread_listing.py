@@ -86,6 +86,14 @@ class SpreadListing(FlowCase):
         self.assert_logged("event=shared_group_spread", busy)
         self.assertEqual(len(self.logged("event=shared_group_spread")), 1)
 
+        queued = self.asked("queue", "show", "--shared", busy)["messages"]
+        self.assertEqual(len({(each["part"], each["number"]) for each in queued}), count)
+        self.assertTrue(all(each["client_id"] and each["received_at"] for each in queued))
+        last = queued[-1]
+        self.assertNotEqual(last["part"], f"shard-{home}")
+        self.assertEqual(self.asked("queue", "peek", "--shared", busy, "--part", last["part"],
+                                    "--number", str(last["number"]))["message"], last)
+
         back = self.subscriber("", busy, client_id="worker-0")
         self.assertCountEqual(download(back, count), range(count))
         wait_until(lambda: [each["group"] for each in self.listed()] == [quiet],

@@ -58,7 +58,7 @@ class Running(ShardCase):
         self.assertEqual([(each["client_id"], each["queued"]) for each in
                           self.listed("sessions", "queue", "list", *only)], [(away[3], 1)])
         self.assertIn(self.asked("session", "show", away[0])["seconds_left"], range(3000, 3601))
-        self.assertEqual(self.code("queue", "show", f"{base}-live"), NOT_FOUND)
+        self.assertEqual(self.asked("queue", "show", f"{base}-live")["messages"], [])
 
     def test_a_deleted_session_loses_its_connection_and_its_will_is_published(self):
         name, watcher = self.new_id(), self.client(self.nodes[2])

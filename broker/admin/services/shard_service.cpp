@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/services/queue_browser.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/services/spread_queues.h"
 #include "broker/admin/tree/topic_tree.h"
@@ -25,6 +26,8 @@ namespace quorate::broker {
 namespace {
 
 using Question = v1::ShardQuestion;
+
+constexpr const char* kBrowsing = "reading a queue with --shared, --topic or --newest";
 
 // Where entries of a list live.
 struct Part {
@@ -143,16 +146,37 @@ class ShardService final : public v1::Shards::Service {
     }
     grpc::Status QueueShow(grpc::ServerContext* context, const v1::ListRequest* request,
                            grpc::ServerWriter<v1::QueueShowReply>* writer) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        grpc::Status known = all_know(cluster::Feature::MessageOrigins, kBrowsing);
+        if (known.ok()) {
+            Leaders leaders(target_);
+            const Status listed = browser(*context, leaders).list(*request, [&](const auto& page) {
+                return writer->Write(page);
+            });
+            return listed.ok() ? grpc::Status::OK : status_of(listed.error());
+        }
+        if (!request->group().empty() || !request->topic().empty() || request->newest_first())
+            return known;
         const Part part{client_shard(request->client_id()), NodeId()};
         return tell(*context, *request, *writer,
                     {{part}, &Question::mutable_queue, &v1::QueueShowReply::messages_size});
     }
     grpc::Status QueuePeek(grpc::ServerContext* context, const v1::PeekRequest* request,
                            v1::PeekReply* reply) override {
-        v1::NodeQuestion question = of(client_shard(request->client_id()));
-        *question.mutable_shard()->mutable_peek() = *request;
-        return gate_.perform(*context, AdminRole::Inspect, "queue peek", request->client_id(),
-                             [&] { return look(question, *reply); });
+        const auto peek = [&]() -> grpc::Status {
+            grpc::Status known = all_know(cluster::Feature::MessageOrigins, kBrowsing);
+            if (known.ok()) {
+                Leaders leaders(target_);
+                const Status found = browser(*context, leaders).peek(*request, *reply);
+                return found.ok() ? grpc::Status::OK : status_of(found.error());
+            }
+            if (!request->group().empty()) return known;
+            v1::NodeQuestion question = of(client_shard(request->client_id()));
+            *question.mutable_shard()->mutable_peek() = *request;
+            return look(question, *reply);
+        };
+        const std::string& on = request->group().empty() ? request->client_id() : request->group();
+        return gate_.perform(*context, AdminRole::Inspect, "queue peek", on, peek);
     }
     grpc::Status QueuePurge(grpc::ServerContext* context, const v1::RemoveRequest* request,
                             v1::RemoveReply* reply) override {
@@ -263,6 +287,15 @@ class ShardService final : public v1::Shards::Service {
         if (!answer.ok()) return status_of(answer.error());
         if (reply.ParseFromString(*answer)) return grpc::Status::OK;
         return {grpc::StatusCode::INTERNAL, "a node sent an invalid response"};
+    }
+    [[nodiscard]] QueueBrowser browser(const grpc::ServerContext& context, Leaders& leaders) const {
+        return {target_.layout,
+                [&context, &leaders](NodeId node, const auto& question) -> Result<std::string> {
+                    if (context.IsCancelled())
+                        return Error{ErrorCode::Unavailable, "the request was cancelled"};
+                    return node == NodeId() ? leaders.ask(question, true)
+                                            : leaders.ask(node, question);
+                }};
     }
     grpc::Status look(const v1::NodeQuestion& question, google::protobuf::Message& reply) const {
         return read(Leaders(target_).ask(question, true), reply);

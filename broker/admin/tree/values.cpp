@@ -115,6 +115,9 @@ void fill_value(const v1::TopicMessage& message, const Births* births, v1::Topic
     out.set_qos(message.qos());
     out.set_bytes(message.bytes());
     out.set_seconds_left(message.seconds_left());
+    out.set_received_at(message.received_at());
+    out.set_client_id(message.client_id());
+    out.set_user(message.user());
     out.set_messages(message.messages());
     out.set_at_birth(topic && topic->birth());
     if (births == nullptr) return;

@@ -17,8 +17,9 @@ Original original_of(const Message& message, std::string_view cause) {
     out.message.publisher = message.content.publisher;
     out.message.origin = message.content.origin;
     if (out.message.origin.empty() && message.received_us != 0) {
-        mqtt::encode_origin(out.message.origin, {message.received_us, message.client_id,
-                                                 message.user, std::nullopt, message.birth});
+        mqtt::encode_origin(out.message.origin,
+                            {message.received_us, message.client_id, message.user, std::nullopt,
+                             message.birth, message.brief_origin});
     }
     out.number = message.number;
     out.outbound = message.outbound;

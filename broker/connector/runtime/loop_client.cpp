@@ -190,6 +190,7 @@ void LoopClient::on_message(const DirectMessage& direct) {
         message.received_us = origin->received_us;
         message.client_id = origin->client_id;
         message.user = origin->user;
+        message.brief_origin = origin->brief;
         if (plan_.session.decodes_sparkplug) message.birth = origin->birth;
     }
     if (message.received_us == 0 && plan_.session.needs_origin) {

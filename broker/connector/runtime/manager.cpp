@@ -78,8 +78,16 @@ bool Manager::decodes_sparkplug() const {
     });
 }
 
+bool Manager::queues_qos0() const {
+    return std::ranges::any_of(*followed_, [](const auto& each) {
+        const std::optional<Definition>& definition = each.second.definition;
+        return !definition || definition->settings.persist_qos0;
+    });
+}
+
 bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
     if (std::exchange(records_, records) == records) return false;
+    const bool queued_qos0 = queues_qos0();
     const auto before =
         std::exchange(followed_, std::make_shared<StoredConnectors>(Store::parse(*records)));
     for (const auto& [name, stored] : *followed_) {
@@ -92,7 +100,7 @@ bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
     }
     const auto topics = std::exchange(dead_letter_topics_, dead_letter_topics_of(*followed_));
     return std::exchange(origin_filters_, origin_filters_of(*followed_)) != origin_filters_ ||
-           topics != dead_letter_topics_;
+           topics != dead_letter_topics_ || queued_qos0 != queues_qos0();
 }
 
 void Manager::run_them() {

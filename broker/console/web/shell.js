@@ -20,6 +20,7 @@ const PAGES = new Map([
   ["runbook", ["overview", () => import("./pages/runbook.js")]],
   ["clients", ["clients", () => import("./pages/clients.js")]],
   ["client", ["clients", () => import("./pages/client.js")]],
+  ["queue", ["clients", () => import("./pages/queue.js")]],
   ["bans", ["clients", () => import("./pages/bans.js")]],
   ["topics", ["topics", () => import("./pages/topics.js")]],
   ["explain", ["topics", () => import("./pages/explain.js")]],

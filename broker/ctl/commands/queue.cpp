@@ -1,4 +1,4 @@
-// `queue`: the messages that wait for durable sessions and shared subscriptions.
+// `queue`: the messages that wait for sessions and shared subscriptions.
 #include <algorithm>
 
 #include <quorate/v1/shards.pb.h>
@@ -50,25 +50,43 @@ Answer<ExitCode> list_queues(AdminClient& client, const Request& request) {
 }
 
 Answer<ExitCode> show_queue(AdminClient& client, const Request& request) {
-    return list_pages<v1::QueueShowReply>(
-        client, request, list_request(request),
-        {"Shards.QueueShow", {"number", "topic", "qos", "bytes", "state", "seconds_left"}});
+    v1::ListRequest asked = list_request(request);
+    asked.set_newest_first(request.clients.newest_first);
+    if (request.clients.shared) asked.mutable_group()->swap(*asked.mutable_client_id());
+    PagedList<v1::QueueShowReply> list{
+        "Shards.QueueShow", {"number", "topic", "qos", "bytes", "state", "seconds_left"}};
+    add_origin_columns(list.columns, request.output);
+    if (request.clients.shared) list.columns.emplace_back("part");
+    list.check = [&asked](const v1::QueueShowReply& page) -> std::optional<Refusal> {
+        const bool ignored = page.scanned() == 0 && !page.messages().empty();
+        if (!ignored || (asked.topic().empty() && !asked.newest_first())) return std::nullopt;
+        return Refusal{ExitCode::Failure, "this server ignores --topic and --newest; upgrade it"};
+    };
+    list.adjust = [](Rows& rows) {
+        rows.sort = false;
+        name_sender_column(rows);
+    };
+    return list_pages(client, request, asked, list);
 }
 
 Answer<ExitCode> peek_queue(AdminClient& client, const Request& request) {
+    if (!request.clients.part.empty() && !request.clients.shared)
+        return Refusal{ExitCode::Usage, "--part needs --shared"};
     v1::PeekRequest asked;
-    asked.set_client_id(request.name);
+    *(request.clients.shared ? asked.mutable_group() : asked.mutable_client_id()) = request.name;
+    asked.set_part(request.clients.part);
     asked.set_number(request.number);
     v1::PeekReply reply;
     if (auto refusal = client.call({"Shards.QueuePeek"}, asked, reply)) return *refusal;
-    return show_message(request, reply, reply.message(), reply.payload(), reply.message().bytes());
+    Rows rows = message_rows(reply.message(), reply.properties(), request.output);
+    return show_message(request, reply, std::move(rows), reply.payload(), reply.message().bytes());
 }
 
 }  // namespace
 
 void add_queue_commands(CommandTable& table) {
     ClientQuery& query = table.to.clients;
-    table.add_group("queue", "Inspect and purge the queues of durable sessions.");
+    table.add_group("queue", "Inspect and purge queues.");
     table.add(
         "queue list", list_queues,
         "List the queues that hold messages, with their limits and drops.",
@@ -77,12 +95,22 @@ void add_queue_commands(CommandTable& table) {
              "Only queues with at least this many messages (default: 1)"},
         Flag{"--shared", &query.shared, "", "List the backlog of shared subscriptions instead"},
         table.limit, table.after, table.watch);
-    table.add("queue show", show_queue, "List a queue's messages, oldest first, without payloads.",
-              "pump-7 --limit 20",
-              Flag{"CLIENT", &query.client_id, "", "Client ID", check_not_empty}, table.limit,
+    const char* const whose = "Client ID, or with --shared a filter such as $share/NAME/FILTER";
+    const Flag shared{"--shared", &query.shared, "", "The queue of a shared subscription"};
+    table.add("queue show", show_queue,
+              "List a queue's messages with their times and senders, without payloads.",
+              "pump-7 --limit 20\npump-7 --newest --topic 'plant/+/alarms' --limit 20\n"
+              "--shared '$share/workers/jobs/#'",
+              Flag{"CLIENT", &query.client_id, "", whose, check_not_empty}, shared,
+              Flag{"--topic", &table.to.name, "FILTER", "Only topics that match (default: all)"},
+              Flag{"--newest", &query.newest_first, "", "Start at the newest message"}, table.limit,
               table.after, table.watch);
-    table.add("queue peek", peek_queue, "Print a queued message without removing it.",
-              "pump-7\npump-7 --number 12 --raw", table.client,
+    table.add("queue peek", peek_queue,
+              "Print a queued message and its properties without removing it.",
+              "pump-7\npump-7 --number 12 --raw",
+              Flag{"CLIENT", &table.to.name, "", whose, check_not_empty}, shared,
+              Flag{"--part", &query.part, "PART",
+                   "Part of a spread group from `queue show` (default: the group's home)"},
               Flag{"--number", &table.to.number, "NUMBER",
                    "Message number from `queue show` (default: the oldest)"},
               table.raw);

@@ -8,9 +8,10 @@ namespace quorate::ctl {
 namespace {
 
 Answer<ExitCode> list_retained(AdminClient& client, const Request& request) {
-    return list_pages<v1::RetainedListReply>(
-        client, request, list_request(request),
-        {"Shards.RetainedList", {"topic", "qos", "bytes", "seconds_left"}});
+    PagedList<v1::RetainedListReply> list{
+        "Shards.RetainedList", {"topic", "qos", "bytes", "seconds_left"}, {}, name_sender_column};
+    add_origin_columns(list.columns, request.output);
+    return list_pages(client, request, list_request(request), list);
 }
 
 Answer<ExitCode> get_retained(AdminClient& client, const Request& request) {
@@ -18,8 +19,8 @@ Answer<ExitCode> get_retained(AdminClient& client, const Request& request) {
     asked.set_name(request.name);
     v1::RetainedGetReply reply;
     if (auto refusal = client.call({"Shards.RetainedGet"}, asked, reply)) return *refusal;
-    return show_message(request, reply, reply.retained(), reply.payload(),
-                        reply.retained().bytes());
+    Rows rows = message_rows(reply.retained(), reply.properties(), request.output);
+    return show_message(request, reply, std::move(rows), reply.payload(), reply.retained().bytes());
 }
 
 }  // namespace

@@ -16,6 +16,7 @@ from lib.client import Client
 from lib.fixture_state import PARTS
 from lib.nodes import CTL
 from lib.transport import Timeout
+from lib.users import ctl
 from lib.wait import wait_until
 
 BAD_CREDENTIALS = 0x86
@@ -30,6 +31,7 @@ class FixtureCase(unittest.TestCase):
     nodes: list[Broker]
     packet_ids: dict[str, dict[str, list[int]]]
     maxDiff = None
+    has_origins = False  # from level 13 on, messages are stored with their time and sender
 
     @staticmethod
     def configure(node: Broker) -> None:
@@ -90,12 +92,20 @@ class FixtureCase(unittest.TestCase):
         self.assertEqual({name: packet.props.get(name) for name in state.PROPERTIES},
                          state.PROPERTIES)
 
+    def assert_origin(self, *arguments: str) -> None:
+        """Of the one message that a command prints."""
+        rows = dict(line.split("  ", 1) for line in ctl(self.nodes[0], *arguments)[1].splitlines())
+        for name in ("received at", "sender", "user"):
+            self.assertEqual(rows[name].strip() != "unknown", self.has_origins, rows)
+        self.assertEqual(rows["correlation data"].strip(), "0x0001ff")
+
     def test_offline_sessions_get_their_messages_once_and_in_order(self) -> None:
         for part in PARTS:
             expected = state.queued(part)
             for name in ("away5", "away4"):
                 self.assertEqual(self.ask("session", "show", f"{part}-{name}")["queued"],
                                  len(expected))
+            self.assert_origin("queue", "peek", f"{part}-away5")
             new, old = self.resume(part, "away5"), self.resume(part, "away4", version=4)
             packets = self.read_to_end(part, new, f"{part}/queue/end")
             for found in (packets, receive_until(old, END)):
@@ -174,6 +184,7 @@ class FixtureCase(unittest.TestCase):
         self.assertCountEqual(listed, [topic for part in PARTS for topic in state.retained(part)])
         for part in PARTS:
             expected = state.retained(part)
+            self.assert_origin("retained", "get", next(iter(expected)))
             reader = self.connect(part, "reader", durable=False)
             reader.subscribe(f"{part}/retained/#", qos=2)
             packets = [reader.next_publish() for _ in expected]

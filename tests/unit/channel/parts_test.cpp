@@ -11,6 +11,7 @@
 #include "broker/mqtt/pending_queue.h"
 #include "broker/mqtt/received_ids.h"
 #include "broker/mqtt/topic_alias.h"
+#include "proto/mqtt/origin.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::test {
@@ -241,6 +242,46 @@ TEST_CASE("PendingQueue gives back what it was given, in order, and counts its b
         }
         REQUIRE(queue.size() == model.size());
         REQUIRE(queue.bytes() == bytes);
+    }
+}
+
+TEST_CASE("PendingQueue is read from any number, and its limit does not count brief origins") {
+    std::mt19937 random(5);
+    ChannelContext context;
+    PendingQueue queue(context);
+    std::string origin;
+    mqtt::encode_origin(origin, {1, "client", "user", std::nullopt, {}, true});
+    const auto payload_of = [](uint64_t number) {
+        return std::to_string(number) + std::string(number % 97 == 0 ? 70'000 : number % 200, 'p');
+    };
+    for (uint64_t number = 1; number <= 2000; ++number) {
+        const std::string payload = payload_of(number);
+        mqtt::MessageView message;
+        message.payload = payload;
+        message.origin = origin;
+        if (number % 5 == 0) message.message_expiry_s = 60;
+        std::string flat;
+        mqtt::encode_message(flat, message);
+        const SharedBytes shared(as_bytes(flat));
+        const std::vector<uint32_t> ids(number % 3, 7);
+        Offer offer;
+        offer.message = &message;
+        offer.shared_ticket = number % 4;
+        offer.subscription_ids = ids;
+        if (random() % 2 == 0) offer.shared = &shared;
+        queue.push(LoopTime(0), offer);
+        if (random() % 3 == 0) queue.pop();
+        REQUIRE(queue.bytes() - queue.counted_bytes() == queue.size() * (origin.size() + 4));
+
+        const uint64_t from = random() % (number + 3);
+        const uint64_t first = std::max(from, queue.popped() + 1);
+        uint64_t next = first;
+        queue.read(from, 3, [&](uint64_t read, const PendingQueue::Entry& entry) {
+            REQUIRE(read == next++);
+            REQUIRE(entry.message.payload == payload_of(read));
+            return true;
+        });
+        REQUIRE(next == std::max(first, std::min(first + 3, number + 1)));
     }
 }
 

@@ -54,6 +54,14 @@ TEST_CASE("The commands, answers and records of sleeping clients keep their byte
     CHECK(loaded.stored_will(session.id).value() == will);
 }
 
+TEST_CASE("A brief origin keeps its bytes", "[formats]") {
+    const mqtt::Origin origin{1'700'000'000'000'001, "client", "user", std::nullopt, {}, true};
+    GoldenLines lines{{"brief", {}}};
+    mqtt::encode_origin(lines[0].bytes, origin);
+    check_golden("level13/origins.txt", lines);
+    CHECK(mqtt::decode_origin(read_golden("level13/origins.txt").at(0).bytes) == origin);
+}
+
 TEST_CASE("The origins of Sparkplug messages keep their bytes", "[formats]") {
     mqtt::Origin certificate{1'700'000'000'000'001, "client", "user"};
     mqtt::Origin data = certificate;

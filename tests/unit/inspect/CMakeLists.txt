@@ -1,3 +1,4 @@
 quorate_test(inspect_test
     SOURCES client_history_test.cpp log_watches_test.cpp node_report_test.cpp trace_hub_test.cpp
+            queue_page_test.cpp
     DEPS quorate_server quorate_wire)

@@ -113,6 +113,25 @@ TEST_CASE("a message keeps what a PUBLISH said and owns its bytes when asked to"
     CHECK(owned.view().payload.data() != view.payload.data());
 }
 
+TEST_CASE("a brief origin is bounded, cuts names between characters, and is not counted") {
+    std::string name;
+    for (int each = 0; each < 200; ++each)
+        name += "\xC3\xA4";
+    for (const bool brief : {false, true}) {
+        std::string bytes;
+        encode_origin(bytes, {1, name, "user", std::nullopt, {}, brief});
+        const auto origin = decode_origin(bytes);
+        REQUIRE(origin.has_value());
+        CHECK(origin->client_id == (brief ? name.substr(0, 252) + "..." : name));
+        MessageView message;
+        const std::size_t plain = encoded_message_size(message);
+        message.origin = bytes;
+        std::string flat;
+        encode_message(flat, message);
+        CHECK(counted_size(flat) == (brief ? plain : flat.size()));
+    }
+}
+
 TEST_CASE("an origin travels with its message, also beside a stamp and an author") {
     const Origin origin{1'700'000'000'000'001, "client", "user"};
     std::string bytes;

@@ -111,6 +111,7 @@ function subscriptionLinks(id, filter) {
   const wildcard = levels.findIndex((level) => level === "+" || level === "#");
   const topic = (wildcard < 0 ? levels : levels.slice(0, wildcard)).join("/");
   return h("span", { class: "row end" },
+    filter.startsWith("$share/") && h("a", { href: href("queue", { group: filter }) }, "Queue"),
     h("a", { href: href("topics", topic ? { topic } : {}) }, "Browse"),
     h("a", { href: href("explain", wildcard < 0 ? { client: id, topic } : { client: id }) },
       "Explain"));

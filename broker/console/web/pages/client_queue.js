@@ -5,7 +5,10 @@ import { commandLine, quoratectl } from "../lib/command.js";
 import { block, h, literal, update } from "../lib/dom.js";
 import { bytes, count, duration, fromBase64, plural } from "../lib/format.js";
 import { href } from "../lib/page.js";
-import { card, notice, region, table } from "../lib/widgets.js";
+import { card, facts, notice, region, table } from "../lib/widgets.js";
+import { originFacts, propertiesView, receivedAt, sender, senderUser } from "./message_facts.js";
+
+/** One of the two is empty. @typedef {{client_id: string, group: string}} Queue */
 
 const TEXT_BYTES_MAX = 16_384;
 const HEX_BYTES_MAX = 1024;
@@ -97,35 +100,47 @@ export async function showMessage(title, command, content) {
   update(body, await content.catch((error) => notice("critical", messageOf(error))));
 }
 
-/** The node audits each look at a payload. @param {string} id @param {v1.QueueEntry} entry */
-function showPayload(id, { number, topic }) {
+/** The node audits each look at a payload. @param {Queue} queue @param {v1.QueueEntry} entry */
+function showPayload(queue, { number, topic, part }) {
+  const { client_id: id, group } = queue;
   return showMessage([`Message ${number} on `, literal(topic)],
-    quoratectl("queue peek", [id], { number }),
-    call("Shards/QueuePeek", { client_id: id, number })
-      .then(({ message, payload }) => payloadView(payload, Number(message?.bytes))));
+    quoratectl("queue peek", [group || id], { shared: group !== "", part, number }),
+    call("Shards/QueuePeek", { ...queue, part, number })
+      .then(({ message, payload, properties }) => [message && facts(originFacts(message)),
+        propertiesView(properties), payloadView(payload, Number(message?.bytes))]));
 }
 
-/** @param {v1.Client} client @param {v1.QueueEntry[]} entries */
-function messageTable({ client_id: id, queued }, entries) {
+/** @param {Queue} queue @param {v1.QueueEntry[]} entries @param {string} empty */
+export function messageTable(queue, entries, empty) {
   /** @type {import("../lib/widgets.js").Column<v1.QueueEntry>[]} */
   const columns = [
     { title: "Number", optional: true, cell: (entry) => entry.number },
     { title: "Topic", cell: (entry) => literal(entry.topic) },
+    { title: "Received", optional: true, cell: receivedAt },
+    { title: "Sender", optional: true, cell: sender },
+    { title: "User", optional: true, cell: senderUser },
     { title: "State", optional: true, cell: ({ state, seconds_left: left }) =>
       `${STATES.get(state) ?? state}${left ? `, expires in ${duration(left)}` : ""}` },
     { title: "QoS", numeric: true, optional: true, cell: (entry) => entry.qos },
     { title: "Size", numeric: true, cell: (entry) => bytes(entry.bytes) },
   ];
+  if (queue.group) columns.unshift({ title: "Part", optional: true, cell: ({ part }) => part });
   if (hasRole("inspect")) {
     columns.push({ title: "Payload", numeric: true, cell: (entry) => h("button",
-      { type: "button", class: "small", onclick: () => showPayload(id, entry) }, "Show") });
+      { type: "button", class: "small", onclick: () => showPayload(queue, entry) }, "Show") });
   }
-  const notes = [
-    Number(queued) > entries.length && `The oldest ${entries.length} of ${count(queued)} messages.`,
-    !hasRole("inspect") && "Reading payloads needs the role admin or inspect."].filter(Boolean);
-  return [table({ columns, rows: entries, key: (entry) => entry.number,
-    empty: "No messages are queued." }),
-  entries.length > 0 && notes.length > 0 && h("small", {}, notes.join(" "))];
+  return [table({ columns, rows: entries, key: (entry) => `${entry.part}${entry.number}`, empty }),
+    entries.length > 0 && !hasRole("inspect") &&
+      h("small", {}, "Reading payloads needs the role admin or inspect.")];
+}
+
+/** @param {v1.Client} client @param {v1.QueueEntry[]} entries */
+function firstMessages({ client_id: id, queued }, entries) {
+  return [messageTable({ client_id: id, group: "" }, entries, "No messages are queued."),
+    entries.length > 0 && h("small", {},
+      Number(queued) > entries.length &&
+        `The oldest ${entries.length} of ${count(queued)} messages. `,
+      h("a", { href: href("queue", { id }) }, "Browse the queue"))];
 }
 
 /**
@@ -137,7 +152,7 @@ export function queueCard(client, entries, actions) {
   const policy = client.queue_policy;
   const messages = entries instanceof Error
     ? notice("warning", `The queued messages are not known: ${entries.message}`)
-    : messageTable(client, entries);
+    : firstMessages(client, entries);
   return card({ title: "Queue", actions },
     h("div", { class: "queue-gauges" },
       gauge("Messages", client.queued, client.queue_messages_max, count),
@@ -145,6 +160,7 @@ export function queueCard(client, entries, actions) {
     h("p", { class: "muted" }, policy
       ? ["Policy ", h("code", {}, policy), `. ${POLICIES.get(policy) ?? ""}`]
       : "The limits and the policy of this queue are not known."),
-    client.durable ? messages : h("p", { class: "muted" },
-      "The session is not durable, so its queue is in memory and cannot be listed or purged."));
+    messages,
+    !client.durable && h("p", { class: "muted" }, "The session is not durable, so its queue is " +
+      "in memory and cannot be purged. Messages in flight are not kept."));
 }

@@ -6,6 +6,7 @@ import { h, literal, shortLiteral, update } from "../lib/dom.js";
 import { count, dateTime, plural, time } from "../lib/format.js";
 import { Page, href } from "../lib/page.js";
 import { badge, card, missingNotice, notice, region, table } from "../lib/widgets.js";
+import { originFacts, propertiesView } from "./message_facts.js";
 import { deleteButton } from "./topic_actions.js";
 import { valueView } from "./topic_value.js";
 
@@ -36,7 +37,8 @@ function subscribersView({ topic, subscribers, subscribers_more: more, groups, m
     groups.length > 0 && table({
       columns: [{ title: "Shared subscription", cell: ({ name }) => literal(name) },
         { title: "Members", numeric: true, cell: ({ members }) => count(members) },
-        { title: "Queued", numeric: true, cell: ({ queued }) => count(queued) },
+        { title: "Queued", numeric: true, cell: ({ name, queued }) =>
+          h("a", { href: href("queue", { group: `$share/${name}` }) }, count(queued)) },
         ...(groups.some(({ parts }) => parts > 0)
           ? [{ title: "Parts", numeric: true, optional: true,
             cell: (/** @type {{ parts: number }} */ { parts }) => count(parts) }] : [])],
@@ -47,9 +49,10 @@ function subscribersView({ topic, subscribers, subscribers_more: more, groups, m
 /** With its whole payload as the preview. @param {string} topic @param {AbortSignal} signal */
 async function wholeRetained(topic, signal) {
   try {
-    const { retained, payload } = await call("Shards/RetainedGet", { name: topic }, signal);
+    const { retained, payload, properties } =
+      await call("Shards/RetainedGet", { name: topic }, signal);
     return retained && { ...retained, preview: payload, text: "", messages: "0", at_birth: false,
-      sparkplug: false, metrics: [], metrics_omitted: "0", problem: "" };
+      sparkplug: false, metrics: [], metrics_omitted: "0", problem: "", properties };
   } catch (error) {
     if (error instanceof ApiError && error.code === "NOT_FOUND") return undefined;
     throw error;
@@ -122,15 +125,15 @@ export class TopicDetail {
       const level = topic.endsWith("/") ? null : await call("Shards/TopicTree",
         { prefix: topic, limit: 1, payloads: payloads && SPARKPLUG.test(topic) }, signal);
       let value = level ? level.parent?.retained : node.retained;
-      if (payloads && (!level || (value && !value.sparkplug))) {
-        const problem = value?.problem ?? "";
-        value = await wholeRetained(topic, signal);
-        value &&= { ...value, problem };
+      const whole = payloads && (!level || value) ? await wholeRetained(topic, signal) : undefined;
+      if (payloads && (!level || !value?.sparkplug)) {
+        value = whole && { ...whole, problem: value?.problem ?? "" };
       }
       if (level?.entries.length) node.hasRetainedBelow = true;
       this.feed.store.setRetained(node,
         value && { ...value, preview: value.preview.slice(0, PREVIEW_BASE64_LENGTH) });
-      this.#showRetained(value, level?.parent?.certificate, level?.missing ?? []);
+      this.#showRetained(value, level?.parent?.certificate, level?.missing ?? [],
+        whole?.properties);
       this.feed.store.changed();
     } catch (error) {
       if (signal.aborted) return;
@@ -143,17 +146,19 @@ export class TopicDetail {
    * @param {v1.TopicValue | undefined} value
    * @param {v1.TopicValue | undefined} certificate
    * @param {v1.MissingPart[]} missing
+   * @param {v1.MessageProperties} [properties]
    */
-  #showRetained(value, certificate, missing) {
+  #showRetained(value, certificate, missing, properties) {
     const expiry = value?.seconds_left ? dateTime(Date.now() + value.seconds_left * 1000) : "Never";
     update(this.#retainedActions,
       h("button", { type: "button", class: "small", onclick: () => this.reload() }, "Reload"),
       value && deleteButton(this.node.topic, () => this.reload()));
     update(this.#retained, missingNotice(missing),
-      value ? valueView(value, [["Expires", expiry], ["Read at", time(Date.now())]],
+      value ? valueView(value, [...originFacts(value), ["Expires", expiry]],
         "quoratectl retained get prints more.")
         : h("p", { class: "muted" }, missing.length > 0 ? "No retained message is known."
           : "This topic has no retained message."),
+      propertiesView(properties),
       value && !hasRole("inspect") &&
         h("p", { class: "muted" }, "The payload needs the role admin or inspect."),
       certificate && [h("h3", {}, "Birth certificate"), ...valueView(certificate, [])]);
