@@ -16,7 +16,7 @@ quorate_library(quorate_admin
             tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp
             services/message_service.cpp tree/search.cpp
             tree/tree_asker.cpp tree/values.cpp services/queue_browser.cpp
-            overview/certificate_problems.cpp
+            overview/certificate_problems.cpp overview/top_lists.cpp
             overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
             overview/node_problems.cpp overview/problems.cpp services/overview_service.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"

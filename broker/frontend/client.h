@@ -184,6 +184,10 @@ class Client : public ChannelHost {
     [[nodiscard]] std::span<const SharedMembership> memberships() const {
         return extras_ ? extras_->memberships : std::span<const SharedMembership>();
     }
+    // Empty: it has no will.
+    [[nodiscard]] std::string_view will_topic() const {
+        return extras_ ? std::string_view(extras_->will_topic) : std::string_view();
+    }
     // Since when the PUBLISH that is taken `now` has waited, for its timeout (G10).
     [[nodiscard]] LoopTime waits_since(LoopTime now) const {
         return rate.held ? extras_->held_since : now;

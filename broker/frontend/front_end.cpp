@@ -58,6 +58,8 @@ FrontEnd::FrontEnd(EventLoop& loop, const FrontEndOptions& options, NodeStatus& 
       loop_(*this, clients_, loop, status, metrics, log),
       tracer_(loop_, seed),
       sampler_(~seed) {
+    loop_.channels.traffic_period = TrafficMeter::period_of(loop_.now);
+    internal_context_.traffic_period = loop_.channels.traffic_period;
     reconfigure(options);
 }
 

@@ -75,6 +75,7 @@ bool GatewayDesk::register_topic(Client& client, uint64_t token, const Registere
 bool GatewayDesk::update_will(Client& client, uint64_t token,
                               const std::optional<GatewayWill>& will) {
     std::string flat;
+    const std::string earlier_topic = std::exchange(client.extras().will_topic, {});
     if (will) {
         const ChannelLimits& limits = loop_.channels.limits;
         WillRequest request;
@@ -87,6 +88,7 @@ bool GatewayDesk::update_will(Client& client, uint64_t token,
                                will->topic.size() + will->payload.size() <= limits.max_packet_size;
         if (!supported ||
             mqtt::is_failure(front_end_.sessions().encode_will(client, request, flat).reason)) {
+            client.extras().will_topic = earlier_topic;
             refuse(client, token);
             return true;
         }
@@ -151,6 +153,8 @@ void GatewayDesk::on_attached(Client& client, const cluster::AttachResult& resul
         for (const auto& [id, name] : result.gateway->topics)
             session.topics.push_back({id, name});
         session.will = will_as_given(result.gateway->will);
+        if (session.will && client.will_topic().empty())
+            client.extras().will_topic = session.will->topic;
         session.sleep_s = result.gateway->sleep_s;
         session.notes = result.gateway->notes;
     }

@@ -61,11 +61,12 @@ FenceResult fence_result(cluster::AnswerCode code, cluster::LoopPort& port) {
 }
 
 bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView& will) {
-    if (client.policy().trusted && is_connector_state(will.topic, will.payload)) return true;
-    if (!is_own_state(will.topic, will.payload, client.client_id()))
-        return access.may_leave_will(client, will);
-    if (!access.may_publish(client, will)) return false;
-    // So that a change of the ACL can revoke it.
+    if (!client.policy().trusted || !is_connector_state(will.topic, will.payload)) {
+        if (!is_own_state(will.topic, will.payload, client.client_id()))
+            return access.may_leave_will(client, will);
+        if (!access.may_publish(client, will)) return false;
+    }
+    // So that it is shown, and a change of the ACL can revoke it.
     client.extras().will_topic = will.topic;
     client.extras().will_kind = publish_kind(will.qos, will.retain);
     return true;
@@ -124,7 +125,10 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     const ContentOutcome content = front_end_.access().judge_content(client, message, place);
     if (mqtt::is_failure(content.reason))
         return {content.reason, "a content rule rejects the will"};
-    if (!content.goes_on) return {};
+    if (!content.goes_on) {
+        client.extras().will_topic.clear();
+        return {};
+    }
     std::string unforged;
     if (front_end_.reads_as_dead_letter(message.topic, message.forward)) {
         unforged = mqtt::without_dead_letter_properties(message.forward);

@@ -38,7 +38,7 @@ class ClientRanker {
     ClientRanker(const ClientSelection& selection, NodeId self, std::chrono::milliseconds offset)
         : page_(selection), sort_(selection.order().sort), self_(self), offset_(offset) {}
 
-    void visit(FrontEnd& /*loop*/, const Client& client) {
+    void visit(FrontEnd& loop, const Client& client) {
         const ClientSelection& selection = page_.selection();
         const Principal who = client.principal();
         const bool by_name = selection.matches(who.client_id) || selection.matches(who.username);
@@ -47,7 +47,7 @@ class ClientRanker {
         const SubscriberFlow* flow = client.channel().flow();
         const uint64_t dropped = flow != nullptr ? flow->dropped : 0;
         if (!client.session.durable || !selection.ranks_by_session()) {
-            page_.add({key_of(client, who, dropped), std::string(who.client_id)});
+            page_.add({key_of(client, who, dropped, loop.now()), std::string(who.client_id)});
         } else if (!by_name || (sort_ == ClientSort::Dropped && dropped != 0)) {
             add_unranked(who.client_id, dropped);
         }
@@ -76,8 +76,11 @@ class ClientRanker {
     }
 
   private:
-    [[nodiscard]] std::string key_of(const Client& client, const Principal& who,
-                                     uint64_t dropped) const {
+    [[nodiscard]] std::string key_of(const Client& client, const Principal& who, uint64_t dropped,
+                                     LoopTime now) const {
+        const auto rate_of = [&](const TrafficMeter& meter) {
+            return meter.rate(now, client.opened_at());
+        };
         switch (sort_) {
             case ClientSort::User:
                 return std::string(who.username.substr(0, kUserKeyBytes));
@@ -87,6 +90,14 @@ class ClientRanker {
                 return number_key(self_.value());
             case ClientSort::ConnectedAt:
                 return number_key(static_cast<uint64_t>((client.opened_at() + offset_).count()));
+            case ClientSort::Rate:
+                return rate_key(rate_of(client.channel().traffic_in()).messages);
+            case ClientSort::RateOut:
+                return rate_key(rate_of(client.channel().traffic_out()).messages);
+            case ClientSort::ByteRate:
+                return rate_key(rate_of(client.channel().traffic_in()).bytes);
+            case ClientSort::ByteRateOut:
+                return rate_key(rate_of(client.channel().traffic_out()).bytes);
             case ClientSort::Subscriptions:
                 return number_key(client.subscriptions.filters.size() +
                                   client.memberships().size());

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/inspect/flow_fields.h"
+#include "broker/inspect/traffic_fields.h"
 #include "broker/mqtt/subscriber_flow.h"
 #include "broker/tracing/patterns.h"
 #include "proto/base/environment.h"
@@ -139,6 +140,7 @@ void ClientReader::fill(const Client& client, v1::Client& out) const {
         set_queue_limits(channel.queue_limits(), out);
         out.set_pace_delay_ms(present_hold_ms(channel, front_end_));
     }
+    set_traffic_fields(client, front_end_.now(), out);
     if (const PaceAccount* account = client.paced()) {
         const LoopTime left = std::max(LoopTime(0), account->held_until() - front_end_.now());
         out.set_held_acks(account->held_answers());

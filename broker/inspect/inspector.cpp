@@ -141,7 +141,7 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
         case v1::NodeQuestion::kFigures:
             return figures();
         case v1::NodeQuestion::kOverview:
-            return parts_.monitor.overview(parts_.own);
+            return parts_.monitor.overview(parts_.own) + top_.read();
         case v1::NodeQuestion::kHistory:
             return parts_.monitor.history(question.history().after_ms());
         case v1::NodeQuestion::kDebug:

@@ -21,6 +21,7 @@
 #include "broker/inspect/loop_visit.h"
 #include "broker/inspect/node_monitor.h"
 #include "broker/inspect/own_facts.h"
+#include "broker/inspect/top_reader.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/result.h"
 
@@ -71,6 +72,7 @@ class Inspector {
     const Parts parts_;
     const LoopVisit loops_;
     ClientFinder finder_{parts_.cluster, parts_.loops, parts_.listeners};
+    TopReader top_{parts_.loops};
     ConnectorTester tester_;
     // Keeps slow questions from making this node look unresponsive in the overview.
     WorkPool monitor_thread_{1, kWaitingMax};

@@ -94,6 +94,7 @@ std::size_t Channel::on_bytes(LoopTime now, ByteView in) {
         looked_at_ -= std::min(looked_at_, scan.total_size);
         done += scan.total_size;
     }
+    traffic_in_.add(context_.traffic_period, 0, done);
     if (blocked_ && !stuck) look_ahead(now, in.subspan(done));
     after_acks(now);
     if (ended()) done = in.size();

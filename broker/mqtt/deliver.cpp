@@ -32,6 +32,10 @@ mqtt::PublishFields fields_of(const mqtt::MessageView& message) {
     return fields;
 }
 
+std::size_t unencoded_bytes(const mqtt::MessageView& message) {
+    return message.topic.size() + message.forward.size() + message.payload.size();
+}
+
 Slot slot_of(QoS qos) {
     return qos == QoS::AtLeastOnce ? Slot::AwaitPuback : Slot::AwaitPubrec;
 }
@@ -57,6 +61,7 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
     if (answered) fields.packet_id = id;
     fields.subscription_ids = delivery.subscription_ids;
     if (context_.direct) [[unlikely]] {
+        traffic_out_.add(context_.traffic_period, 1, unencoded_bytes(*delivery.message));
         host_.on_direct({delivery.message, fields.qos, fields.retain, delivery.number, id,
                          delivery.dup, delivery.subscription_ids});
     } else if (!write(fields)) {
@@ -166,6 +171,7 @@ bool Channel::write(mqtt::PublishFields& fields) {
         mqtt::write_publish(host_.prepare(size.total), version_, fields, size);
         host_.commit(size.total);
     }
+    traffic_out_.add(context_.traffic_period, 1, size.total);
     if (aliases_out_) aliases_out_->sent(choice, topic);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(fields.qos)];
@@ -180,6 +186,7 @@ bool Channel::write(mqtt::PublishFields& fields) {
 // As write(), by copying what another receiver's offer has encoded where that is the same packet.
 bool Channel::write_offer(const Offer& offer, PacketId id) {
     if (context_.direct) [[unlikely]] {
+        traffic_out_.add(context_.traffic_period, 1, unencoded_bytes(*offer.message));
         host_.on_direct({offer.message, offer.qos, offer.retain, MessageNumber(), id});
         return true;
     }
@@ -202,6 +209,7 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
     std::memcpy(out, encoded.bytes.data(), size);
     if (encoded.packet_id_offset != 0) mqtt::patch_packet_id(out + encoded.packet_id_offset, id);
     host_.commit(size);
+    traffic_out_.add(context_.traffic_period, 1, size);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(offer.qos)];
     context_.counters.payload_out += offer.message->payload.size();

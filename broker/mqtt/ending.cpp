@@ -237,12 +237,15 @@ void Channel::send_disconnect(ReasonCode reason, std::string_view text,
 void Channel::send(PacketType type, std::string_view packet) {
     std::memcpy(host_.prepare(packet.size()), packet.data(), packet.size());
     host_.commit(packet.size());
+    traffic_out_.add(context_.traffic_period, 0, packet.size());
     ++context_.counters.packets_out[static_cast<std::size_t>(type)];
 }
 
 void Channel::send_ack(PacketType type, PacketId id, ReasonCode reason) {
     std::byte* const out = host_.prepare(mqtt::kShortAckBytesMax);
-    host_.commit(mqtt::write_ack(out, version_, type, id, reason));
+    const std::size_t size = mqtt::write_ack(out, version_, type, id, reason);
+    host_.commit(size);
+    traffic_out_.add(context_.traffic_period, 0, size);
     ++context_.counters.packets_out[static_cast<std::size_t>(type)];
 }
 

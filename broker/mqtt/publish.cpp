@@ -101,6 +101,7 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
     if (verdict.kind == PublishVerdict::Kind::Busy) return wait();
     ++context_.counters.publish_in[static_cast<std::size_t>(qos)];
     context_.counters.payload_in += publish.message.payload.size();
+    count_received(publish.message, 0);
     if (qos == QoS::AtMostOnce) return Step::Done;
     if (qos == QoS::ExactlyOnce) {
         if (!received_) received_ = std::make_unique<ReceivedIds>();

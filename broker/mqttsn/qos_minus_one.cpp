@@ -118,6 +118,7 @@ bool QosMinusOne::submit(const Message& message, std::string_view topic) {
     }
     ++loop.channels.counters.publish_in[0];
     loop.channels.counters.payload_in += message.data.size();
+    client().channel().count_received(inbound.message, topic.size() + message.data.size());
     loop.metrics.add<Metric::MqttSnEvents>(MqttSnEvent::QosMinusOne);
     return true;
 }

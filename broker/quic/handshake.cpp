@@ -18,6 +18,14 @@
 namespace quorate::broker::quic {
 namespace {
 
+// Of the TLS 1.3 suite with this cipher (RFC 8446 §B.4).
+uint16_t suite_number(gnutls_cipher_algorithm_t cipher) {
+    if (cipher == GNUTLS_CIPHER_AES_128_GCM) return 0x1301;
+    if (cipher == GNUTLS_CIPHER_AES_256_GCM) return 0x1302;
+    if (cipher == GNUTLS_CIPHER_CHACHA20_POLY1305) return 0x1303;
+    return cipher == GNUTLS_CIPHER_AES_128_CCM ? 0x1304 : 0;
+}
+
 constexpr std::string_view kAlpn = "mqtt";
 
 gnutls_datum_t datum_of(std::string_view bytes) {
@@ -186,6 +194,8 @@ std::unique_ptr<ClientIdentity> Handshake::finish() {
         state_->refusal = "the client sent no certificate";
         return nullptr;
     }
+    state_->client->peer.version = TLS1_3_VERSION;
+    state_->client->peer.cipher = suite_number(gnutls_cipher_get(state_->tls));
     return std::move(state_->client);
 }
 

@@ -164,6 +164,12 @@ class ClientSearchRun {
         if (sort == ClientSort::ConnectedAt && client.node() != 0 && !key.empty())
             client.set_connected_at(
                 until_text(std::chrono::milliseconds(static_cast<int64_t>(number))));
+        if (!client.has_traffic()) return;
+        v1::ClientTraffic& traffic = *client.mutable_traffic();
+        if (sort == ClientSort::Rate) traffic.set_rate_in(key_rate(key));
+        if (sort == ClientSort::RateOut) traffic.set_rate_out(key_rate(key));
+        if (sort == ClientSort::ByteRate) traffic.set_byte_rate_in(key_rate(key));
+        if (sort == ClientSort::ByteRateOut) traffic.set_byte_rate_out(key_rate(key));
     }
 
     void name_missing() {

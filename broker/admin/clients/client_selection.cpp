@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstring>
 #include <utility>
 
@@ -17,7 +18,8 @@ namespace {
 
 // By ClientSort.
 constexpr auto kClientSortNames = std::to_array<std::string_view>(
-    {"client_id", "user", "address", "node", "connected_at", "subscriptions", "queued", "dropped"});
+    {"client_id", "user", "address", "node", "connected_at", "rate", "rate_out", "byte_rate",
+     "byte_rate_out", "subscriptions", "queued", "dropped"});
 
 }  // namespace
 
@@ -33,6 +35,14 @@ uint64_t key_number(std::string_view key) {
     for (const char c : key)
         number = number << 8U | static_cast<unsigned char>(c);
     return number;
+}
+
+std::string rate_key(double rate) {
+    return number_key(static_cast<uint64_t>(std::llround(rate * 100)));
+}
+
+double key_rate(std::string_view key) {
+    return static_cast<double>(key_number(key)) / 100;
 }
 
 bool ClientOrder::operator()(const ClientPosition& a, const ClientPosition& b) const {

@@ -23,6 +23,10 @@ enum class ClientSort : uint8_t {
     Address,
     Node,
     ConnectedAt,
+    Rate,
+    RateOut,
+    ByteRate,
+    ByteRateOut,
     Subscriptions,
     Queued,
     Dropped
@@ -37,6 +41,9 @@ struct ClientPosition {
 // A key that sorts as the number does, and back.
 [[nodiscard]] std::string number_key(uint64_t number);
 [[nodiscard]] uint64_t key_number(std::string_view key);
+// The same for a rate, to two decimals.
+[[nodiscard]] std::string rate_key(double rate);
+[[nodiscard]] double key_rate(std::string_view key);
 
 // Clients with equal keys are in ascending order of their IDs.
 struct ClientOrder {

@@ -11,6 +11,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/overview/certificate_problems.h"
 #include "broker/admin/overview/problems.h"
+#include "broker/admin/overview/top_lists.h"
 
 namespace quorate::broker {
 namespace {
@@ -50,6 +51,7 @@ class ClusterJudge {
         for (const NodeSummary& node : summary_.nodes) {
             if (node.state != cluster::NodeState::Gone) judge_node(node);
         }
+        add_top_lists(std::move(top_), out_);
         judge_details();
         judge_groups();
         judge_versions();
@@ -166,6 +168,7 @@ class ClusterJudge {
                                      : NodeAnswer{node.node, Error{ErrorCode::Unavailable,
                                                                    "it has only just started"}});
         }
+        add_top_of(node, *part.mutable_top());
         fill(node, summary_.stale, *shown.mutable_node());
         judge_readiness(node, shown);
     }
@@ -176,6 +179,13 @@ class ClusterJudge {
         out_.set_subscriptions(out_.subscriptions() + part.subscriptions());
         out_.set_queued(out_.queued() + part.figures().queued());
         out_.set_retained(out_.retained() + part.figures().retained());
+    }
+
+    void add_top_of(const NodeSummary& node, v1::TopPart& part) {
+        if (!part.complete()) out_.add_top_missing(node.node.value());
+        for (v1::TopPublisher& publisher : *part.mutable_publishers())
+            publisher.set_node(node.node.value());
+        top_.MergeFrom(part);
     }
 
     void judge_absent(const NodeSummary& node) {
@@ -304,6 +314,7 @@ class ClusterJudge {
     const cluster::ClusterSummary& summary_;
     v1::OverviewReply& out_;
     std::vector<v1::Problem> reported_;  // by the nodes themselves
+    v1::TopPart top_;
     std::vector<std::string> down_;
     std::vector<std::string> unreachable_;
     std::size_t without_quorum_ = 0;  // groups

@@ -1,6 +1,7 @@
 #include "broker/net/stages/tls_peer.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -109,6 +110,27 @@ void add_known_issuers(std::vector<X509*>& chain, const TlsContext& used) {
     ERR_clear_error();
 }
 
+// OpenSSL names a suite by its number only for a connection, so they are read from a list of all.
+std::map<uint16_t, std::string> cipher_names() {
+    const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> all(SSL_CTX_new(TLS_method()),
+                                                                &SSL_CTX_free);
+    ASSERT(all != nullptr, "out of memory");
+    SSL_CTX_set_cipher_list(all.get(), "ALL:COMPLEMENTOFALL:@SECLEVEL=0");
+    SSL_CTX_set_ciphersuites(all.get(),
+                             "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
+                             "TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_CCM_SHA256:"
+                             "TLS_AES_128_CCM_8_SHA256");
+    ERR_clear_error();
+    std::map<uint16_t, std::string> names;
+    const auto* const suites = SSL_CTX_get_ciphers(all.get());
+    for (int i = 0; i < sk_SSL_CIPHER_num(suites); ++i) {
+        const SSL_CIPHER* const suite = sk_SSL_CIPHER_value(suites, i);
+        if (const char* const name = SSL_CIPHER_standard_name(suite))
+            names.emplace(SSL_CIPHER_get_protocol_id(suite), name);
+    }
+    return names;
+}
+
 }  // namespace
 
 TlsPeer describe_certificate(const X509& certificate, bool verified) {
@@ -131,6 +153,9 @@ TlsPeer describe_peer(SSL* ssl) {
     if (const X509* const certificate = RawKeys::certificate_of(ssl))
         peer = describe_certificate(*certificate, SSL_get_verify_result(ssl) == X509_V_OK);
     peer.psk_identity = PskKeys::identity_of(ssl);
+    peer.version = static_cast<uint16_t>(SSL_version(ssl));
+    if (const SSL_CIPHER* const cipher = SSL_get_current_cipher(ssl))
+        peer.cipher = SSL_CIPHER_get_protocol_id(cipher);
     return peer;
 }
 
@@ -155,6 +180,19 @@ bool peer_withdrawn(const SSL* ssl, const TlsPeer& peer, const TlsContext& used,
     for (int above = 1; above < sk_X509_num(verified); ++above)
         chain.push_back(sk_X509_value(verified, above));
     return chain_revoked(chain, current);
+}
+
+std::string tls_version_name(uint16_t version) {
+    if (version == TLS1_2_VERSION) return "TLS 1.2";
+    if (version == TLS1_3_VERSION) return "TLS 1.3";
+    if (version == DTLS1_2_VERSION) return "DTLS 1.2";
+    return fmt::format("0x{:04X}", version);
+}
+
+std::string tls_cipher_name(uint16_t cipher) {
+    static const std::map<uint16_t, std::string> kNames = cipher_names();
+    const auto found = kNames.find(cipher);
+    return found != kNames.end() ? found->second : fmt::format("0x{:04X}", cipher);
 }
 
 std::string take_failure_reason(const SSL* ssl) {

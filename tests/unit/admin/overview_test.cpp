@@ -98,6 +98,38 @@ std::string problem_after(Change change) {
     return part.problems(0).code() + ": " + part.problems(0).text();
 }
 
+TEST_CASE("overview: top topics are added up over the nodes, and chance is left out") {
+    Scene scene(3);
+    const auto add_topic = [&](std::size_t node, const std::string& name, double rate,
+                               double error) {
+        v1::TopTopic& added = *scene.parts[node].mutable_top()->add_topics();
+        added.set_topic(name);
+        added.set_rate(rate);
+        added.set_rate_error(error);
+    };
+    add_topic(0, "local", 50, 0);
+    add_topic(0, "spread", 30, 3);
+    add_topic(1, "spread", 30, 4);
+    add_topic(1, "chance", 100, 50);
+    for (uint32_t at = 0; at < 14; ++at) {
+        v1::TopPart& top = *scene.parts[at % 2].mutable_top();
+        top.add_publishers()->set_rate(at);
+        top.set_complete(true);
+    }
+    const v1::OverviewReply reply = scene.reply();
+    REQUIRE(reply.top_topics_size() == 2);
+    CHECK(reply.top_topics(0).topic() == "spread");
+    CHECK(reply.top_topics(0).rate() == 60);
+    CHECK(reply.top_topics(0).rate_error() == 5);
+    REQUIRE(reply.top_publishers_size() == 10);
+    CHECK(reply.top_publishers(0).rate() == 13);
+    CHECK(reply.top_publishers(0).node() == 2);
+    // n3 answered as an older node does.
+    REQUIRE(reply.top_missing_size() == 1);
+    CHECK(reply.top_missing(0) == 3);
+    CHECK_FALSE(reply.partial());
+}
+
 TEST_CASE("a healthy cluster has no problem, and its figures add up", "[overview]") {
     const v1::OverviewReply reply = Scene(3).reply();
     CHECK(reply.status() == "ok");
