@@ -2,7 +2,7 @@
 quorate_library(quorate_ctl
     SOURCES admin_client.cpp broker_stream.cpp certificates.cpp checks.cpp command.cpp command_line.cpp
             contexts.cpp durations.cpp files.cpp json_path.cpp manual.cpp output.cpp programs.cpp
-            progress.cpp replies.cpp shards.cpp text.cpp waiting.cpp
+            progress.cpp replies.cpp shards.cpp text.cpp traffic_rows.cpp waiting.cpp
             commands/acl.cpp commands/api.cpp commands/audit.cpp commands/backup.cpp
             commands/cert.cpp commands/check.cpp commands/client.cpp commands/cluster.cpp
             commands/config.cpp commands/connector.cpp commands/dead_letters.cpp

@@ -288,10 +288,30 @@ std::string picked(const Json& json, std::span<const PathStep> path, const Outpu
     return out;
 }
 
+// Replaces the object `field` of each entry by its fields, which are "-" where it is null.
+void spread_field(Json& list, const std::string& field, const std::string& prefix) {
+    Json names = Json::object();
+    for (const Json& entry : list) {
+        if (entry.contains(field) && entry.at(field).is_object()) names = entry.at(field);
+    }
+    for (Json& entry : list) {
+        if (!entry.contains(field)) continue;
+        const Json inner = entry.at(field);
+        entry.erase(field);
+        for (const auto& name : names.items())
+            entry[prefix + name.key()] = inner.is_object() ? inner.at(name.key()) : Json("");
+    }
+}
+
 // A column for every field of the list that the rows were made of.
 void widen(const Json& json, Rows& shown, const Output& form) {
-    for (const Json& list : json) {
-        if (!list.is_array() || list.empty() || list.size() != shown.rows.size()) continue;
+    for (const Json& nested : json) {
+        if (!nested.is_array() || nested.empty() || nested.size() != shown.rows.size()) continue;
+        Json list = nested;
+        if (list.front().contains("traffic")) {
+            spread_field(list, "traffic", "");
+            spread_field(list, "tls", "tls_");
+        }
         shown.titles.clear();
         shown.rows.clear();
         for (const auto& field : list.front().items())
@@ -306,6 +326,10 @@ void widen(const Json& json, Rows& shown, const Output& form) {
 }
 
 }  // namespace
+
+Json message_json(const google::protobuf::Message& message) {
+    return json_of(message);
+}
 
 std::string shown_json(const Json& json, Rows rows, const Output& form, bool headers) {
     if (form == OutputForm::Json) return json_text(json, 2) + "\n";

@@ -23,6 +23,7 @@ struct Rows {
     std::vector<std::string> names;
     bool sort = false;  // for people
 };
+[[nodiscard]] Json message_json(const google::protobuf::Message& message);
 // JSON and YAML have the fields of the message.
 [[nodiscard]] std::string shown(const google::protobuf::Message& answer, Rows rows,
                                 const Output& form, bool headers);

@@ -98,6 +98,7 @@ struct ClientQuery {
     std::string state;          // of a search: online or offline
     std::string sort;
     bool descending = false;
+    bool ascending = false;  // for a key whose default is descending
 };
 
 // Of `publish` and `subscribe`, which are clients like any other.

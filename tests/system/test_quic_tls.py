@@ -1,6 +1,7 @@
 """QUIC has a TLS library of its own, which has to treat certificates as TLS listeners do."""
 
 import dataclasses
+import json
 import os
 import pathlib
 import shutil
@@ -13,6 +14,7 @@ from lib import certs, mqtt_wire as wire
 from lib.broker import StartFailed
 from lib.client import Client
 from lib.file_broker import FileBroker
+from lib.users import ctl
 from lib.wait import let_pass, wait_until
 
 FAILURES = "quorate_tls_handshake_failures_total"
@@ -154,6 +156,15 @@ class ServerCertificates(TlsCase):
         self.own_broker(ciphersuites="TLS_CHACHA20_POLY1305_SHA256").start()
         self.assertEqual([self.admits(cipher_suites=[suite]) for suite in (0x1301, 0x1303)],
                          [False, True])
+
+    def test_client_show_has_the_suite_the_certificate_and_the_traffic(self):
+        self.own_broker(ciphersuites="TLS_AES_256_GCM_SHA384", verify_client="require").start()
+        device = self.device(certificate=self.leaf("car-7"))
+        device.publish("of/car-7", b"m", 1)
+        shown = json.loads(ctl(self.broker, "-o", "json", "client", "show", device.client_id)[1])
+        self.assertEqual([shown["client"]["tls"][key] for key in ("version", "cipher", "subject")],
+                         ["TLS 1.3", "TLS_AES_256_GCM_SHA384", "CN=car-7"])
+        self.assertEqual(shown["client"]["traffic"]["messages_in"], 1)
 
 
 @needs_aioquic

@@ -99,7 +99,7 @@ class Live(ClusterCase):
         code, out, err = self.nodes[1].ctl("top", "--once", "--watch", "0.2")
         self.assertEqual((code, err), (OK, ""))
         self.assertIn("3 of 3 nodes running", out)
-        self.assertEqual([line.split()[0] for line in out.splitlines()[2:]],
+        self.assertEqual([line.split()[0] for line in out.splitlines()[2:6]],
                          ["NODE", "n1", "n2", "n3"])
         self.client(self.nodes[2])
         shown = json.loads(self.nodes[0].ctl("-o", "json", "top", "--once")[1])["nodes"]

@@ -9,6 +9,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/durations.h"
 #include "broker/ctl/shards.h"
+#include "broker/ctl/traffic_rows.h"
 
 namespace quorate::ctl {
 namespace {
@@ -63,6 +64,7 @@ Rows rows_of(const v1::Client& client, const Output& form) {
         add("address", client.address());
         add("listener", client.listener());
         add("protocol", client.protocol());
+        add_traffic_rows(client, form, out);
     }
     add("session", client.durable() ? "durable, " + expiry : "ends with its connection");
     add("queued",
@@ -142,19 +144,27 @@ Answer<ExitCode> change_ban(AdminClient& client, const Request& request) {
 }
 
 Answer<ExitCode> search_clients(AdminClient& client, const Request& request) {
+    if (request.clients.ascending && request.clients.descending)
+        return Refusal{ExitCode::Usage, "--ascending and --descending exclude each other"};
+    const bool by_rate = is_rate_sort_key(request.clients.sort);
     v1::ClientSearchRequest asked;
     asked.set_text(request.value);
     asked.set_state(request.clients.state);
     asked.set_sort(request.clients.sort);
-    asked.set_descending(request.clients.descending);
+    asked.set_descending(request.clients.descending || (by_rate && !request.clients.ascending));
     asked.set_limit(request.clients.limit);
     asked.set_after(request.clients.after);
     v1::ClientSearchReply reply;
     if (auto refusal = client.call({"Clients.ClientSearch"}, asked, reply)) return *refusal;
-    const ExitCode code = tell_list(request, reply,
-                                    {"client_id", "user", "node", "address", "connected_at",
-                                     "subscriptions", "queued", "dropped"},
-                                    RowOrder::AsListed);
+    Rows rows = columns_of(reply,
+                           {"client_id", "user", "node", "address", "connected_at", "subscriptions",
+                            "queued", "dropped"},
+                           request.output);
+    rows.sort = false;
+    // Scripts rely on the columns of CSV.
+    if (by_rate || request.output.for_people())
+        add_traffic_columns(reply, by_rate, request.output, rows);
+    const ExitCode code = tell(request, reply, std::move(rows));
     if (!request.output.whole() && !reply.next().empty()) {
         remark(fmt::format("{}{} clients match; continue with --after {}",
                            reply.missing().empty() ? "" : "at least ", reply.matches(),
@@ -195,7 +205,7 @@ void add_client_diagnostics(CommandTable& table) {
     table.add(
         "client search", search_clients,
         "Search connected clients and offline sessions. Prints one sorted page.",
-        "pump\n--state offline --sort queued --descending --limit 10",
+        "pump\n--sort rate --limit 10\n--state offline --sort queued --descending --limit 10",
         Flag{"[TEXT]", &to.value, "", "A part of the client ID, user or address, in any case"},
         Flag{"--state",
              &to.clients.state,
@@ -207,12 +217,16 @@ void add_client_diagnostics(CommandTable& table) {
         Flag{"--sort",
              &to.clients.sort,
              "KEY",
-             "Sort by this column (default: client_id)",
+             "Sort by this column (default: client_id); rate is that of the messages from the "
+             "client",
              nullptr,
              nullptr,
              {"client_id", "user", "address", "node", "connected_at", "subscriptions", "queued",
-              "dropped"}},
-        Flag{"--descending", &to.clients.descending, "", "Sort in descending order"},
+              "dropped", "rate", "rate_out", "byte_rate", "byte_rate_out"}},
+        Flag{"--descending", &to.clients.descending, "",
+             "Sort in descending order (the default for rates)"},
+        Flag{"--ascending", &to.clients.ascending, "",
+             "Sort in ascending order (the default for other keys)"},
         Flag{"--limit", &to.clients.limit, "NUMBER", "Clients per page, at most 500 (default: 50)"},
         table.after, table.watch);
     table.add("client history", show_client_history,
@@ -244,7 +258,8 @@ void add_client_commands(CommandTable& table) {
                    "Only clients with at least this many queued messages"},
               table.limit, table.after, table.watch);
     table.add("client show", show_client,
-              "Show a client's connection, queue and subscriptions. An offline client is shown if "
+              "Show a client's connection, traffic, queue and subscriptions. An offline client is "
+              "shown if "
               "its session is durable.",
               "pump-7", table.client, table.watch);
     add_client_diagnostics(table);

@@ -3,11 +3,14 @@
 #include <thread>
 #include <utility>
 
+#include <quorate/v1/diagnostics.pb.h>
 #include <quorate/v1/upkeep.pb.h>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/traffic_rows.h"
 
 namespace quorate::ctl {
 namespace {
@@ -67,8 +70,53 @@ Rows rows_of(const Sample& before, const Sample& now, const Output& form) {
     return out;
 }
 
+// The lower part of `top`.
+class BusiestClients {
+  public:
+    // A search visits every client of every node, and its rates change slowly.
+    void refresh(AdminClient& client, const Request& request) {
+        constexpr std::chrono::seconds kSearchEvery{3};
+        constexpr uint32_t kClientsShown = 10;
+        if (Clock::now() < valid_until_) return;
+        v1::ClientSearchRequest asked;
+        asked.set_state("online");
+        asked.set_sort(request.clients.sort.empty() ? "rate" : request.clients.sort);
+        asked.set_descending(true);
+        asked.set_limit(kClientsShown);
+        clients_.Clear();
+        overview_.Clear();
+        failure_ = client.call({"Clients.ClientSearch"}, asked, clients_);
+        if (!failure_) failure_ = client.call({"Overview.ClusterOverview"}, overview_);
+        valid_until_ = Clock::now() + kSearchEvery;
+    }
+
+    void add_to(Json& json) const {
+        json["top_clients"] = message_json(clients_).at("clients");
+        json["top_topics"] = message_json(overview_).at("top_topics");
+    }
+
+    [[nodiscard]] std::string text(const Request& request) const {
+        Rows rows = columns_of(clients_, {"client_id", "user", "node", "address"}, request.output);
+        rows.sort = false;
+        rows.titles.front() = "TOP CLIENTS";
+        add_traffic_columns(clients_, true, request.output, rows);
+        const std::string lacking = failure_ ? "cannot list clients and topics: " + failure_->text
+                                             : missing_text(clients_, request.output);
+        return further_table(std::move(rows), request) +
+               further_table(top_topic_rows(overview_, request.output), request) +
+               (lacking.empty() ? "" : "\n" + escaped(lacking) + "\n");
+    }
+
+  private:
+    v1::ClientSearchReply clients_;
+    v1::OverviewReply overview_;
+    std::optional<Refusal> failure_;
+    Clock::time_point valid_until_;
+};
+
 Answer<ExitCode> show_top(AdminClient& client, const Request& request) {
     const bool table = request.output == OutputForm::Table;
+    BusiestClients busiest;
     Sample before;
     std::optional<Refusal> refusal = take_sample(client, before);
     for (;;) {
@@ -76,6 +124,8 @@ Answer<ExitCode> show_top(AdminClient& client, const Request& request) {
         std::this_thread::sleep_for(request.refresh.value_or(kEvery));
         Sample now;
         refusal = take_sample(client, now);
+        if (!refusal && (request.output.for_people() || request.output.whole()))
+            busiest.refresh(client, request);
         if (table && !request.once && request.output.terminal) clear_screen();
         if (refusal) {
             if (!request.once) remark(refusal->text);
@@ -85,7 +135,12 @@ Answer<ExitCode> show_top(AdminClient& client, const Request& request) {
             const auto failed = client.call({"Admin.ClusterStatus"}, cluster);
             print(escaped(failed ? failed->text : cluster_summary(cluster)) + "\n\n");
         }
-        const ExitCode code = tell(request, now.figures, rows_of(before, now, request.output));
+        Json json = message_json(now.figures);
+        busiest.add_to(json);
+        std::string text =
+            shown_json(json, rows_of(before, now, request.output), request.output, request.headers);
+        if (request.output.for_people()) text += busiest.text(request);
+        const ExitCode code = print(text) ? tell_missing(request, now.figures) : ExitCode::Failure;
         if (request.once || std::ferror(stdout) != 0) return code;
         before = std::move(now);
     }
@@ -96,9 +151,14 @@ Answer<ExitCode> show_top(AdminClient& client, const Request& request) {
 void add_metrics_commands(CommandTable& table) {
     Request& to = table.to;
     const auto add_top = [&](const char* path) {
-        table.add(path, show_top, "Show live rates, queues and load per node.",
-                  "--once\n--watch 5s", Flag{"--once", &to.once, "", "Print one sample and exit"},
-                  Flag{"--watch", &to.refresh, "DURATION", "Sampling interval (default: 1s)"});
+        table.add(path, show_top,
+                  "Show live rates, queues and load per node, and the busiest clients and topics.",
+                  "--once\n--watch 5s --sort rate_out",
+                  Flag{"--once", &to.once, "", "Print one sample and exit"},
+                  Flag{"--watch", &to.refresh, "DURATION", "Sampling interval (default: 1s)"},
+                  Flag{"--sort", &to.clients.sort, "KEY",
+                       "Rank clients by this rate (default: rate, that of the messages from them)",
+                       nullptr, nullptr, rate_sort_keys()});
     };
     add_top("top");
     table.add_group("metrics", "Show the metrics of the nodes.");

@@ -10,6 +10,7 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/durations.h"
+#include "broker/ctl/traffic_rows.h"
 
 namespace quorate::ctl {
 namespace {
@@ -62,6 +63,13 @@ Answer<ExitCode> show_overview(AdminClient& client, const Request& request) {
     }
     std::string text = shown(reply, std::move(totals), form, false) + "\n" +
                        shown(reply, overview_nodes(reply), form, request.headers);
+    text += further_table(top_publisher_rows(reply, form), request);
+    text += further_table(top_topic_rows(reply, form), request);
+    if (!reply.top_missing().empty() && reply.missing().empty()) {
+        const std::vector<uint32_t> late(reply.top_missing().begin(), reply.top_missing().end());
+        text += fmt::format("\nThe top publishers and topics lack traffic of {}.\n",
+                            escaped(node_list(late, form, ", ")));
+    }
     for (const v1::Problem& problem : reply.problems()) {
         text += fmt::format("\n{}: {}\n  {}\n  Runbook: {}\n", escaped(problem.severity()),
                             escaped(problem.text()), escaped(problem.advice()),
@@ -118,9 +126,10 @@ Answer<ExitCode> show_cluster_history(AdminClient& client, const Request& reques
 }  // namespace
 
 void add_overview_commands(CommandTable& table) {
-    table.add("cluster overview", show_overview,
-              "Show the cluster's health, totals and problems, with what to do about each.",
-              "--watch 2s", table.watch);
+    table.add(
+        "cluster overview", show_overview,
+        "Show the cluster's health, totals, top publishers and topics, and problems with advice.",
+        "--watch 2s", table.watch);
     table.add("cluster history", show_cluster_history,
               "List the cluster's recent message rates, connections, backlog and latency.",
               "--last 5m\n-o csv",
