@@ -105,7 +105,7 @@ class Healthy(PagesCase):
         self.await_total("Retained messages", "30")
         self.await_total("Connected clients", "3")
         self.browser.await_text("Tolerates 1 more node failure", ".health")
-        self.assertEqual([row[:3] for row in sorted(self.browser.rows())],
+        self.assertEqual([row[:3] for row in sorted(self.browser.rows(".page > .card"))],
                          [[f"n{number}", "Serving", "1"] for number in (1, 2, 3)])
 
         self.browser.await_text("Queued 180", "[data-chart=Backlog]")

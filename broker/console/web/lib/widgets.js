@@ -45,6 +45,12 @@ export function stat(label, value, note) {
     h("div", { class: "value" }, value), note ? h("div", { class: "note" }, note) : null);
 }
 
+/** One that links to its details. @param {string} label @param {Content} value @param {string} to */
+export function linkedStat(label, value, to) {
+  return h("a", { class: "stat", href: to, "data-key": label }, h("div", { class: "label" }, label),
+    h("div", { class: "value" }, value));
+}
+
 /** @param {([string, Content] | false)[]} pairs */
 export function facts(pairs) {
   return h("dl", { class: "facts" }, pairs.map((pair) =>

@@ -1,5 +1,5 @@
-// One client: its connection, session, subscriptions, queue and recent connects. It calls only
-// methods that take the ID literally, since lists treat * as a wildcard.
+// One client: its connection, session, traffic, subscriptions, queue and recent connects. It calls
+// only methods that take the ID literally, since lists treat * as a wildcard.
 
 import { call, collect, messageOf } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
@@ -11,6 +11,7 @@ import { banButton, deleteButton, kickButton, purgeButton, unbanButton } from ".
 import { banEnd, connectorOf, muted, stateBadge, traceLink, userName } from "./client_parts.js";
 import { flowNotices, queueCard } from "./client_queue.js";
 import { ifFound, liveRegion } from "./live_region.js";
+import { connectionFacts, tlsCard, trafficCard } from "./traffic.js";
 
 /**
  * @typedef {object} Details
@@ -97,6 +98,7 @@ function summary(client, answer) {
     ["Session", client.durable ? "Durable" : "Not durable"],
     ["Session expires", expiry(client, session)],
     ["Will", answer instanceof Error ? muted("unknown") : session?.will ? "Set" : "None"],
+    ...connectionFacts(client),
     online && ["In flight", count(client.in_flight)],
     online && ["Unsent output", bytes(client.output_bytes)],
     ["Dropped messages", count(client.dropped)],
@@ -163,6 +165,8 @@ function detailsView(id, { client, missing, session, entries, ban }, done) {
       client === null && notice("info", "This client is not connected and has no session."),
       known && flowNotices(known)),
     known && summary(known, session),
+    known && trafficCard(known),
+    known && tlsCard(known),
     known && subscriptions(known),
     known && queueCard(known, entries, known.durable && purgeButton(id, done)),
   ];

@@ -7,6 +7,7 @@ import { h, update } from "../lib/dom.js";
 import { count, dateTime, duration, plural } from "../lib/format.js";
 import { card, field, missingNotice, region, table } from "../lib/widgets.js";
 import { clientLink, clientTabs, muted, stateBadge, userName } from "./client_parts.js";
+import { byteRate, messageRate } from "./traffic.js";
 
 const REFRESH_MS = 10_000;
 const TYPING_MS = 250;
@@ -25,6 +26,20 @@ const COLUMNS = [
   { title: "Queued", sort: "queued", numeric: true, cell: (client) => figure(client.queued) },
   { title: "Dropped", sort: "dropped", numeric: true, optional: true,
     cell: (client) => figure(client.dropped) },
+  { title: "In/s", sort: "rate", numeric: true,
+    cell: ({ traffic }) => messageRate(traffic?.rate_in) },
+  { title: "Out/s", sort: "rate_out", numeric: true, optional: true,
+    cell: ({ traffic }) => messageRate(traffic?.rate_out) },
+];
+/**
+ * They take the place of the last two while the list is sorted by one of them.
+ * @type {import("../lib/widgets.js").Column<v1.Client>[]}
+ */
+const BYTE_COLUMNS = [
+  { title: "Bytes in", sort: "byte_rate", numeric: true,
+    cell: ({ traffic }) => traffic && byteRate(traffic.byte_rate_in) },
+  { title: "Bytes out", sort: "byte_rate_out", numeric: true,
+    cell: ({ traffic }) => traffic && byteRate(traffic.byte_rate_out) },
 ];
 
 /**
@@ -33,6 +48,11 @@ const COLUMNS = [
  * @type {string[]}
  */
 let trail = [];
+
+/** @param {string} sort */
+function columnsFor(sort) {
+  return sort.startsWith("byte_rate") ? [...COLUMNS.slice(0, -2), ...BYTE_COLUMNS] : COLUMNS;
+}
 
 /** @param {number | string} value */
 function figure(value) {
@@ -119,7 +139,7 @@ class ClientList {
   /** @param {string} key */
   #sortBy(key) {
     const { sort, descending } = this.#query();
-    const largestFirst = COLUMNS.some((column) => column.sort === key && column.numeric);
+    const largestFirst = columnsFor(key).some((column) => column.sort === key && column.numeric);
     const down = key === (sort || "client_id") ? !descending : largestFirst;
     this.#restart({ sort: key, order: down ? "descending" : "" });
   }
@@ -135,7 +155,9 @@ class ClientList {
   async #load(signal) {
     const query = this.#query();
     const { text, ...flags } = query;
-    update(this.#command, commandLine(quoratectl("client search", text ? [text] : [], flags)));
+    const ascending = flags.sort.includes("rate") && !flags.descending;
+    update(this.#command,
+      commandLine(quoratectl("client search", text ? [text] : [], { ...flags, ascending })));
     try {
       this.#reply = await call("Clients/ClientSearch", { ...query, limit: PAGE_SIZE }, signal);
     } catch (error) {
@@ -158,7 +180,7 @@ class ClientList {
     update(this.#results, reply ? [
       missingNotice(reply.missing),
       h("p", { class: "muted matches", role: "status", "data-key": "matches" }, this.#total(reply)),
-      table({ columns: COLUMNS, rows: reply.clients, key: (client) => client.client_id,
+      table({ columns: columnsFor(sort), rows: reply.clients, key: (client) => client.client_id,
         empty: this.#whyEmpty(reply),
         sorting: { key: sort || "client_id", descending, change: (key) => this.#sortBy(key) } }),
     ] : h("p", { class: "empty" }, "Not available."), this.#pager(reply));

@@ -1,12 +1,13 @@
-// The state of the whole cluster: health, problems, totals, charts and nodes.
+// The state of the whole cluster: health, problems, totals, top lists, charts and nodes.
 
 import { nodeName, watchOverview } from "../lib/cluster.js";
 import { h, literal, sentence, update } from "../lib/dom.js";
 import { count } from "../lib/format.js";
 import { href } from "../lib/page.js";
-import { badge, card, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
+import { badge, card, linkedStat, missingNotice, notice, region, table } from "../lib/widgets.js";
 import { ownFigures, runbookLink, stateBadges } from "./node_state.js";
 import { HistoryCharts } from "./overview_charts.js";
+import { topLists } from "./traffic.js";
 
 const SIGNS = { ok: "✓", warning: "!", critical: "✕", neutral: "?" };
 
@@ -19,8 +20,8 @@ function toneOf(status) {
 function tolerance({ failures_tolerated: tolerated, standalone, problems }) {
   if (standalone) return "Standalone: no other node takes over if it fails";
   if (problems.some(({ code }) => code === "no_quorum")) return h("strong", {}, "Quorum lost");
-  return ["Tolerates ", h("strong", {}, tolerated),
-    ` more node ${tolerated === 1 ? "failure" : "failures"}`];
+  return h("a", { href: href("nodes") }, "Tolerates ", h("strong", {}, tolerated),
+    ` more node ${tolerated === 1 ? "failure" : "failures"}`);
 }
 
 /** @param {v1.OverviewReply} overview @param {boolean} stale */
@@ -61,16 +62,19 @@ function adviceWithCode(advice) {
 
 /** @param {v1.OverviewReply} overview */
 function totals(overview) {
-  /** @param {string} label @param {string} value */
-  const total = (label, value) =>
-    stat(label, [overview.partial && h("small", {}, "at least "), count(value)]);
+  /** @param {string} label @param {string} value @param {string} to */
+  const total = (label, value, to) =>
+    linkedStat(label, [overview.partial && h("small", {}, "at least "), count(value)], to);
+  const mostFirst = (/** @type {string} */ sort) => href("clients", { sort, order: "descending" });
   return [
     missingNotice(overview.missing) ?? (overview.partial &&
       notice("warning", "Incomplete: some shards have no leader, so their part is not counted.")),
     h("div", { class: "stats", "data-key": "totals" },
-      total("Connected clients", overview.clients), total("Sessions", overview.sessions),
-      total("Subscriptions", overview.subscriptions), total("Queued messages", overview.queued),
-      total("Retained messages", overview.retained)),
+      total("Connected clients", overview.clients, href("clients", { state: "online" })),
+      total("Sessions", overview.sessions, href("clients")),
+      total("Subscriptions", overview.subscriptions, mostFirst("subscriptions")),
+      total("Queued messages", overview.queued, mostFirst("queued")),
+      total("Retained messages", overview.retained, href("topics", { search: "#" }))),
   ];
 }
 
@@ -102,9 +106,10 @@ function nodeTable(overview) {
 export function render(page) {
   const head = region();
   const figures = h("div", { class: "stack" });
+  const top = h("div", { class: "stack" });
   const nodes = region();
   const charts = new HistoryCharts(page);
-  page.show({ title: "Overview", actions: charts.ranges }, head, figures, charts.element,
+  page.show({ title: "Overview", actions: charts.ranges }, head, figures, charts.element, top,
     card({ title: "Nodes", actions: h("a", { href: href("runbook") }, "Runbook") }, nodes));
   watchOverview((overview, stale) => {
     const { problems } = overview;
@@ -112,7 +117,10 @@ export function render(page) {
     update(figures, problems.length > 0 && h("div", { "data-key": "problems" },
       card({ title: `Problems (${problems.length})` },
         h("ul", { class: "problems" }, problems.map(problemItem)))), totals(overview));
+    update(top, topLists(overview));
     update(nodes, nodeTable(overview));
-    for (const part of [figures, charts.element, nodes]) part.classList.toggle("outdated", stale);
+    for (const part of [figures, charts.element, top, nodes]) {
+      part.classList.toggle("outdated", stale);
+    }
   }, page.signal);
 }

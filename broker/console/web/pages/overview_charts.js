@@ -5,6 +5,7 @@ import { TimeChart } from "../lib/chart.js";
 import { nodeName } from "../lib/cluster.js";
 import { h, sentence, update } from "../lib/dom.js";
 import { count, decimal, duration } from "../lib/format.js";
+import { href } from "../lib/page.js";
 import { card, region } from "../lib/widgets.js";
 import { History } from "./overview_history.js";
 
@@ -12,6 +13,7 @@ import { History } from "./overview_history.js";
  * @typedef {object} Plot
  * @property {string} title
  * @property {(value: number) => string} format
+ * @property {Record<string, string>} links by series: the page that breaks its figure down
  * @property {boolean} [whole]
  * @property {boolean} [quantiles] no sums, so a partial value is no lower bound
  * @property {Record<string, (sample: v1.HistorySample) => number | null>} series
@@ -28,19 +30,25 @@ function byteRate(value) {
   return `${decimal(value / 1000 ** power)} ${["B", "kB", "MB", "GB"][power]}/s`;
 }
 
+const mostFirst = (/** @type {string} */ sort) => href("clients", { sort, order: "descending" });
+
 /** @type {Plot[]} */
 const PLOTS = [
-  { title: "Messages", format: rate,
+  { title: "Messages", format: rate, links: { In: mostFirst("rate"), Out: mostFirst("rate_out") },
     series: { In: (each) => each.received, Out: (each) => each.delivered } },
   { title: "Acknowledgement latency", format: (value) => `${decimal(value)} ms`, quantiles: true,
+    links: { p50: href("nodes"), p99: href("nodes") },
     series: { p50: (each) => (Number(each.acks) ? each.ack_p50_ms : null),
       p99: (each) => (Number(each.acks) ? each.ack_p99_ms : null) } },
   { title: "Connections", format: count, whole: true,
+    links: { Open: href("clients", { state: "online" }) },
     series: { Open: (each) => Number(each.connections) } },
-  { title: "Backlog", format: count, whole: true,
+  { title: "Backlog", format: count, whole: true, links: { Queued: mostFirst("queued") },
     series: { Queued: (each) => Number(each.queued) } },
-  { title: "Dropped messages", format: rate, series: { Dropped: (each) => each.dropped } },
+  { title: "Dropped messages", format: rate, links: { Dropped: mostFirst("dropped") },
+    series: { Dropped: (each) => each.dropped } },
   { title: "Traffic", format: byteRate,
+    links: { In: mostFirst("byte_rate"), Out: mostFirst("byte_rate_out") },
     series: { In: (each) => each.bytes_received, Out: (each) => each.bytes_sent } },
 ];
 
@@ -62,13 +70,14 @@ class Panel {
 
   /** @param {History} history @param {v1.HistorySample[]} samples */
   show(history, samples) {
-    const { series, format, quantiles } = this.#plot;
+    const { series, format, quantiles, links } = this.#plot;
     const lines = Object.values(series).map((value) => history.points(samples, value));
     update(this.#legend, Object.keys(series).map((label, at) => {
       const { y = null, partial = false } = lines[at].at(-1) ?? {};
       const bound = partial && !quantiles ? "≥ " : "";
       return h("li", {}, h("span", { class: `swatch series-${at + 1}` }), `${label} `,
-        y === null ? h("em", {}, "no data") : h("strong", {}, `${bound}${format(y)}`));
+        y === null ? h("em", {}, "no data")
+          : h("a", { href: links[label] }, h("strong", {}, `${bound}${format(y)}`)));
     }));
     const drawn = lines[0].some(({ y }) => y !== null);
     this.#chart.element.classList.toggle("blank", !drawn);
