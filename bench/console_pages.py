@@ -4,7 +4,7 @@ from console_client import Call
 
 QUEUED_TOPIC = "fleet/update"
 SORT_KEYS = ("client_id", "user", "address", "node", "connected_at", "subscriptions", "queued",
-             "dropped")
+             "dropped", "rate")
 FRAME = Call("Overview/ClusterOverview", every=3)  # around every page
 HISTORY = Call("Overview/ClusterHistory", every=5)
 CLIENTS = Call("Clients/ClientSearch", {"limit": 50}, every=10)
