@@ -1,5 +1,6 @@
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.1.0 LANGUAGES CXX)
+# The version of the programs and the package. A test keeps helm/quorate/Chart.yaml equal to it.
+project(quorate VERSION 0.4.0 LANGUAGES CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/deploy/cmake")
 include(QuorateBuild)

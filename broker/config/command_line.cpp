@@ -12,6 +12,7 @@
 #include "broker/config/mosquitto/conf_file.h"
 #include "broker/config/mosquitto/convert.h"
 #include "broker/config/option_list.h"
+#include "cluster/meta/features.h"
 
 namespace quorate::broker {
 namespace {
@@ -53,10 +54,11 @@ void add_secrets(CLI::App& app, HashPassword& password, HashToken& token) {
                    "and exit")
         ->type_name("NAME");
     app.add_option("--role", token.role,
-                   "Role for --hash-token: read (default), operate (reversible actions) or admin")
+                   "Role for --hash-token: read (default), inspect (payloads), operate (reversible "
+                   "actions) or admin")
         ->option_text("ROLE")
         ->needs("--hash-token")
-        ->check(CLI::IsMember({"read", "operate", "admin"}));
+        ->check(CLI::IsMember({"read", "inspect", "operate", "admin"}));
 }
 
 // What is done with the configuration in place of a start.
@@ -285,14 +287,17 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     app.add_flag("--print-config-reference", print_reference,
                  "Print the option reference and exit");
     add_secrets(app, hash, token);
-    app.set_version_flag("--version", "quorate " + version);
+    app.set_version_flag("--version", "quorate " + version,
+                         "Print the version, and the feature level on standard error");
     try {
         std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
         app.parse(reversed);
     } catch (const CLI::CallForHelp&) {
         return ExitNow{0, app.help(), ""};
     } catch (const CLI::CallForVersion&) {
-        return ExitNow{0, "quorate " + version + "\n", ""};
+        // Scripts take the last word of standard output for the version.
+        return ExitNow{0, "quorate " + version + "\n",
+                       fmt::format("feature level {}\n", cluster::kFeatureLevel)};
     } catch (const CLI::ParseError& failure) {
         return ExitNow{kBadConfiguration, "",
                        fmt::format("quorate: {}\nTry quorate --help.\n", failure.what())};

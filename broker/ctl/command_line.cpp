@@ -19,6 +19,7 @@
 #include "broker/ctl/durations.h"
 #include "broker/ctl/manual.h"
 #include "broker/ctl/text.h"
+#include "cluster/meta/features.h"
 #include "proto/base/number.h"
 #include "proto/mqtt/utf8.h"
 
@@ -102,7 +103,8 @@ std::vector<Flag> global_flags(Request& to, Typed& typed) {
          "copy a backup)"},
         {"--no-headers", &typed.no_headers, "", "Print tables without their header line"},
         {"-q,--quiet", &to.quiet, "", "Print no output and no progress, only errors"},
-        {"--version", &typed.version, "", "Print the version of quoratectl"},
+        {"--version", &typed.version, "",
+         "Print the version of quoratectl, and its feature level on standard error"},
         {"-h,--help", &typed.help, "", "Print help"},
     };
     // --tls-ca defaults to QUORATECTL_TLS_CA, and so on for every flag that takes a text.
@@ -409,7 +411,11 @@ std::variant<Request, ExitNow> parse_command_line(const std::vector<std::string>
             return ExitNow{ExitCode::Ok, std::move(text), ""};
         };
         if (typed.help) return printed(help_text(commands, command));
-        if (typed.version) return printed("quoratectl " + version + "\n");
+        if (typed.version) {
+            // Scripts take the last word of standard output for the version.
+            return ExitNow{ExitCode::Ok, "quoratectl " + version + "\n",
+                           fmt::format("feature level {}\n", cluster::kFeatureLevel)};
+        }
         if (command.group) return ExitNow{ExitCode::Usage, "", help_text(commands, command)};
         if (command.path() == "completion") return printed(completion(commands, typed.shell));
         if (command.path() == "reference")

@@ -16,10 +16,7 @@
 #include "broker/ctl/durations.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
-
-#ifndef QUORATE_VERSION
-#define QUORATE_VERSION "0.1.0"
-#endif
+#include "proto/base/version.h"
 
 namespace quorate::ctl {
 namespace {
@@ -85,7 +82,7 @@ int main(int argc, char** argv) {
         remark(contexts.error().message);
         return static_cast<int>(ExitCode::Failure);
     }
-    const auto parsed = parse_command_line(arguments, QUORATE_VERSION, *contexts);
+    const auto parsed = parse_command_line(arguments, quorate::release_version(), *contexts);
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);
         std::fputs(exit_now->err.c_str(), stderr);

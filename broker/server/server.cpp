@@ -29,10 +29,7 @@
 #include "broker/server/settings.h"
 #include "broker/server/start_checks.h"
 #include "proto/base/log.h"
-
-#ifndef QUORATE_VERSION
-#define QUORATE_VERSION "0.1.0"
-#endif
+#include "proto/base/version.h"
 
 // Of the source tree it was built from, as `git describe` names it.
 #ifndef QUORATE_REVISION
@@ -176,7 +173,7 @@ int run(StartBroker& start, const ServerSeams& seams) {
     ::umask(077);
     raise_descriptor_limit();
     forbid_core_dumps();
-    const BuildInfo build{QUORATE_VERSION, QUORATE_REVISION, __VERSION__};
+    const BuildInfo build{release_version(), QUORATE_REVISION, __VERSION__};
     PidFile pid_file(start.pid_file);
     CarryOver carried(start.config, **logger);
     for (bool announced = false;;) {
@@ -230,7 +227,7 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
     }
     const bool check_only = std::ranges::count(arguments, "--check-config") > 0 ||
                             std::ranges::count(arguments, "--test-config") > 0;
-    auto parsed = parse_command_line(arguments, environment, QUORATE_VERSION,
+    auto parsed = parse_command_line(arguments, environment, release_version(),
                                      check_only ? check_start : check_surroundings);
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->serves()) {
@@ -250,7 +247,7 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
                                 start->mosquitto_db);
     }
     if (const auto* start = std::get_if<StartBroker>(&parsed); start != nullptr && start->salvage)
-        return run_salvage(*start, QUORATE_VERSION);
+        return run_salvage(*start, release_version());
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);
         std::fputs(exit_now->err.c_str(), stderr);

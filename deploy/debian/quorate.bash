@@ -10,7 +10,7 @@ _quorate() {
             ;;
         --check-acl) words="publish subscribe" ;;
         --hash-as) words="argon2id scram-sha-256 scram-sha-512" ;;
-        --role) words="read operate admin" ;;
+        --role) words="read inspect operate admin" ;;
         *)
             [[ $word == -* ]] || return 0
             words=$("$1" --help | grep -E '^ +-' | grep -oE -e '--[a-z-]+')

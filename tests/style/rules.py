@@ -89,7 +89,7 @@ MAY_INCLUDE = {
                       "broker/config/yaml_document.h", "broker/net/address.h",
                       "broker/net/address_range.h"),
     "broker/audit": ("proto/audit",),
-    "broker/config": ("broker/net/address_range.h",),
+    "broker/config": ("broker/net/address_range.h", "cluster/meta/features.h"),
     "broker/content": ("proto/mqtt", "broker/config/paths.h", "broker/config/rule_list.h",
                        "broker/config/units.h"),
     "broker/hook": ("proto/pem", "broker/auth/principal.h", "broker/auth/secret.h"),
@@ -124,7 +124,8 @@ MAY_INCLUDE = {
                       "broker/udp", "broker/mqttsn/gateway.h", "broker/quic/server.h", "storage",
                       "broker/console/console_server.h", "broker/admin", "proto/pem"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem",
-                   "broker/config/units.h", "broker/config/yaml_document.h"),
+                   "broker/config/units.h", "broker/config/yaml_document.h",
+                   "cluster/meta/features.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),
 }

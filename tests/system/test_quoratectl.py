@@ -3,12 +3,14 @@
 
 import json
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 
-from lib.broker import Broker
+from lib.broker import BINARY, Broker
 from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.ports import free_port
 
@@ -82,6 +84,20 @@ class Alone(unittest.TestCase):
     def test_its_version_needs_no_server(self):
         self.assertEqual(self.ctl("version"), self.ctl("--version"))
         self.assertRegex(json.loads(self.ctl("-o", "json", "version")[1])["version"], r"^\d+\.\d+")
+
+    def test_both_programs_and_the_chart_have_the_version_of_the_project(self):
+        root = pathlib.Path(ROOT)
+        version = re.search(r"project\(quorate VERSION (\S+)",
+                            (root / "CMakeLists.txt").read_text())[1]
+        level = json.loads(self.ctl("-o", "json", "version")[1])["feature_level"]
+        self.assertGreaterEqual(level, 13)
+        for name, program in (("quorate", BINARY), ("quoratectl", CTL)):
+            done = subprocess.run([program, "--version"], capture_output=True, text=True,
+                                  check=True, timeout=60)
+            self.assertEqual((done.stdout, done.stderr),
+                             (f"{name} {version}\n", f"feature level {level}\n"))
+        self.assertIn(f'version: {version}\nappVersion: "{version}"\n',
+                      (root / "helm/quorate/Chart.yaml").read_text())
 
     def test_the_reference_is_that_of_the_program(self):
         with open(os.path.join(ROOT, "docs/reference/quoratectl.md"), encoding="utf-8") as page:

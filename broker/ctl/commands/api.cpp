@@ -14,6 +14,7 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
+#include "cluster/meta/features.h"
 #include "proto/base/json_text.h"
 #include "proto/base/metrics.h"
 
@@ -156,8 +157,12 @@ Answer<ExitCode> list_methods(AdminClient& /*client*/, const Request& request) {
 
 Answer<ExitCode> show_version(AdminClient& /*client*/, const Request& request) {
     const std::string& version = request.version;
-    return tell_json(request, Json{{"version", version}},
-                     {{}, {{"quoratectl " + version}}, {version}});
+    const ExitCode code =
+        tell_json(request, Json{{"version", version}, {"feature_level", cluster::kFeatureLevel}},
+                  {{}, {{"quoratectl " + version}}, {version}});
+    if (request.output.for_people() && !request.quiet)
+        fmt::print(stderr, "feature level {}\n", cluster::kFeatureLevel);
+    return code;
 }
 
 }  // namespace
