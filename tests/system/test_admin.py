@@ -33,12 +33,14 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                      "connector pause", "connector resume", "connector skip",
                      "connector dead-letters redrive"),
          "admin": ("node remove", "node forget", "user put", "user remove", "acl put", "acl remove",
-                   "backup create", "session delete", "queue purge", "retained get",
-                   "retained delete", "queue peek", "config set", "config unset", "config apply",
+                   "backup create", "session delete", "queue purge",
+                   "retained delete", "config set", "config unset", "config apply",
                    "limits set", "audit tail", "token issue", "token revoke", "token list",
-                   "connector put", "connector test", "connector remove", "topic tree",
+                   "connector put", "connector test", "connector remove",
                    "topic publish", "user set-groups", "user set-password",
-                   "connector dead-letters show", "connector dead-letters purge")}
+                   "connector dead-letters purge"),
+         "inspect": ("retained get", "queue peek", "topic tree", "connector dead-letters show")}
+LESSER_ROLES = ("read", "inspect", "operate")
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
              "role list", "config validate", "cert", "help", "backup salvage")
@@ -116,18 +118,20 @@ class Administrators(unittest.TestCase):
         broker.hang_up("failed")
         self.assertEqual(ask("read", "node", "list"), OK)
 
-    def test_every_verb_is_denied_to_the_role_below_its_own(self):
-        tokens = {role: secrets.token_hex(32) for role in ("nobody", "read", "operate")}
+    def test_every_verb_is_denied_to_the_roles_that_do_not_include_its_own(self):
+        tokens = {role: secrets.token_hex(32) for role in ("nobody", *LESSER_ROLES)}
         broker = self.start({}, "".join(token_line(role, role, tokens[role])
-                                        for role in ("read", "operate")))
+                                        for role in LESSER_ROLES))
         for verb in verbs():
             name = name_of(verb)
-            below = ("operate" if name in ROLES["admin"] else
-                     "read" if name in ROLES["operate"] else "nobody")
-            with self.subTest(verb=name):
-                code = ctl(f"127.0.0.1:{broker.admin_port}", *verb, *MORE.get(name, ()),
-                           given="a:b\n", env={"QUORATECTL_TOKEN": tokens[below]})[0]
-                self.assertIn(code, (2, 3) if verb[0] == "check" else (DENIED,))
+            needed = next((role for role, names in ROLES.items() if name in names), "read")
+            lacking = {"read": ["nobody"], "inspect": ["read", "operate"],
+                       "operate": ["read", "inspect"], "admin": ["inspect", "operate"]}[needed]
+            for role in lacking:
+                with self.subTest(verb=name, role=role):
+                    code = ctl(f"127.0.0.1:{broker.admin_port}", *verb, *MORE.get(name, ()),
+                               given="a:b\n", env={"QUORATECTL_TOKEN": tokens[role]})[0]
+                    self.assertIn(code, (2, 3) if verb[0] == "check" else (DENIED,))
 
     def test_a_renewed_certificate_is_shown_without_a_restart_and_strangers_stay_out(self):
         for verify in ("require", "optional", "none"):

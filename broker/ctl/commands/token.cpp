@@ -40,8 +40,10 @@ Answer<ExitCode> list_roles(AdminClient& /*client*/, const Request& request) {
         entry.set_meaning(meaning);
     };
     add("read", "View status, lists, metrics and live traces; no payloads, logs or options");
+    add("inspect", "As read, and payloads: retained, queued and live messages, and dead letters");
     add("operate",
-        "Also drain, kick, ban, reload, switch listeners and pause connectors; view logs and "
+        "As read, and drain, kick, ban, reload, switch listeners and pause connectors; view logs "
+        "and "
         "options");
     add("admin",
         "Everything: removals, payloads, backups, users, ACLs, tokens, connectors, config set, the "
@@ -58,7 +60,7 @@ void add_token_commands(CommandTable& table) {
     table.add("token issue", change_token,
               "Print a new admin token. It is valid on all nodes, and cannot be shown again.",
               "monitoring >monitoring.token\nci --role operate --for 30d", name,
-              Flag{"--role", &to.value, "ROLE", "read (default), operate or admin"},
+              Flag{"--role", &to.value, "ROLE", "read (default), inspect, operate or admin"},
               Flag{"--for", &to.seconds, "DURATION",
                    "Lifetime of the token (default: until it is revoked)"},
               table.dry_run);

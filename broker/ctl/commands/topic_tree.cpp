@@ -247,7 +247,7 @@ void add_topic_tree_command(CommandTable& table) {
         Flag{"--watch", &to.seconds, "DURATION",
              "First collect the messages that clients publish for this long, and list those too"},
         Flag{"--no-payloads", &to.no_payloads, "",
-             "Leave out previews and metrics, which need the role admin"},
+             "Leave out previews and metrics, which need the role admin or inspect"},
         Flag{"--limit", &to.clients.limit, "NUMBER",
              "Maximum number of entries of each level (default: all)"},
         table.after);

@@ -5,7 +5,7 @@ import json
 import os
 
 from lib import mqtt_wire as wire
-from lib.ctl_case import OK, USAGE
+from lib.ctl_case import DENIED, NOT_FOUND, OK, USAGE
 from lib.users import ctl
 from lib.wait import wait_until
 
@@ -42,6 +42,23 @@ class MessageCases:
     def found(self, *words, node=0):
         return [each["topic"]
                 for each in self.reply("topic", "search", *words, node=node)["retained"]]
+
+    def test_the_role_inspect_reads_payloads_under_audit_and_changes_nothing(self):
+        node = self.nodes[-1]
+        token = self.reply("token", "issue", "support", "--role", "inspect")["token"]
+        wait_until(lambda: "inspect" in ctl(node, "role", "show", token=token)[1], "it is known")
+        away = self.connected("inspected", clean=False, props={"session_expiry": 60})
+        away.subscribe("inspected/#", qos=1)
+        away.disconnect()
+        self.connected().publish("inspected/a", "private", qos=1, retain=True)
+        for words in ("retained get inspected/a", "queue peek inspected",
+                      "topic tree inspected --watch 1s"):
+            self.assertIn("private", ctl(node, *words.split(), token=token)[1], words)
+        self.assertEqual(call(node, "DeadLetterShow", token, name="absent")[0], NOT_FOUND)
+        for act in ("retained get", "queue peek", "topic tree", "topic tree --watch"):
+            wait_until(lambda: any((line["who"], line["result"]) == ("token support", "done")
+                                   for line in audit_lines(node, act)), f"{act} is audited")
+        self.assertEqual(ctl(node, "retained", "delete", "#", "--dry-run", token=token)[0], DENIED)
 
     def test_a_message_reaches_subscribers_and_offline_sessions_at_each_qos(self):
         topic, durable = f"sent/{HOSTILE}", {"clean": False, "props": {"session_expiry": 60}}

@@ -81,6 +81,24 @@ TEST_CASE("a token has the role of its line, and no other token has any", "[admi
     CHECK(tokens->find(kToken + " ") == nullptr);
 }
 
+TEST_CASE("inspect and operate each include read, and not each other", "[admin]") {
+    const auto tokens = AdminTokens::parse("support:inspect:" + kHash + "\n", "file");
+    REQUIRE(tokens.ok());
+    CHECK(tokens->find(kToken)->role == AdminRole::Inspect);
+    using enum AdminRole;
+    const auto included_in = [](AdminRole held) {
+        std::string out;
+        for (const AdminRole needed : {Read, Inspect, Operate, Admin}) {
+            if (includes(held, needed)) out += std::string(to_string(needed)) + " ";
+        }
+        return out;
+    };
+    CHECK(included_in(Read) == "read ");
+    CHECK(included_in(Inspect) == "read inspect ");
+    CHECK(included_in(Operate) == "read operate ");
+    CHECK(included_in(Admin) == "read inspect operate admin ");
+}
+
 TEST_CASE("a file of tokens may have blanks and comments, and repeats are reported", "[admin]") {
     const auto tokens = AdminTokens::parse(
         "ops:read:" + std::string(64, 'A') + "\n\tops : Admin : " + kHash + "  # new: May\n",
