@@ -16,6 +16,8 @@ import { notice, toast } from "./widgets.js";
  * @property {() => string} command
  * @property {() => Promise<import("./dom.js").Content>} [preview] a dry run, which has to succeed
  * @property {boolean} [previewOnRequest] by a button instead of while typing, as each is audited
+ * @property {string} [previewHint] shown until that button is pressed
+ * @property {() => boolean} [doubtful] whether the last dry run advises against the action
  * @property {() => Promise<string | Node>} run returns the message of success
  * @property {() => void} [done]
  */
@@ -61,13 +63,15 @@ class ActionDialog {
   /** @param {number} delayMs */
   #edited(delayMs) {
     ++this.#edition;
-    const { command, preview, previewOnRequest } = this.action;
+    const { command, confirm, preview, previewOnRequest, previewHint } = this.action;
     update(this.#command, commandLine(command()));
     if (!preview) return;
     this.confirm.disabled = true;
+    this.confirm.textContent = confirm;
     clearTimeout(this.#timer);
     if (previewOnRequest) {
-      update(this.#result, h("p", { class: "muted" }, "Start a dry run to see the effect first."));
+      update(this.#result, h("p", { class: "muted" },
+        previewHint ?? "Start a dry run to see the effect first."));
     } else if (this.form.checkValidity()) {
       this.#timer = setTimeout(() => this.#preview(), delayMs);
     } else {
@@ -77,8 +81,9 @@ class ActionDialog {
 
   async #preview() {
     const edition = ++this.#edition;
-    const { preview, previewOnRequest } = this.action;
+    const { confirm, doubtful, preview, previewOnRequest } = this.action;
     if (!preview) return;
+    if (previewOnRequest) this.confirm.disabled = true;
     if (previewOnRequest || !this.#result.hasChildNodes()) {
       update(this.#result, h("p", { class: "muted" }, "Checking…"));
     }
@@ -88,6 +93,7 @@ class ActionDialog {
     if (edition !== this.#edition) return;
     update(this.#result, shown);
     this.confirm.disabled = !valid;
+    this.confirm.textContent = valid && doubtful?.() ? `${confirm} anyway` : confirm;
     if (previewOnRequest) this.#result.scrollIntoView({ block: "nearest" });
   }
 
@@ -115,7 +121,7 @@ class ActionDialog {
 }
 
 /**
- * A button that opens the dialog of an action. Below `role` it is disabled and says why.
+ * A button that opens the dialog of an action. Without `role` it is disabled and says why.
  * @param {{label: string, role: v1.Role, class?: string}} button
  * @param {() => Action} make
  */

@@ -31,6 +31,22 @@ function plannedChange({ name, change }, edited) {
   return notice("info", `${name} will be created.`);
 }
 
+/** Tests definitions that are not saved. @param {string} text */
+async function farSideTest(text) {
+  try {
+    const { results, missing } = await call("Connectors/ConnectorTest", { text });
+    return { passed: missing.length === 0 && results.every(({ ok }) => ok), shown: [
+      ...results.map(({ name, node, ok, detail }) => notice(ok ? "ok" : "critical",
+        `The test of ${name} ${ok ? "passed" : "failed"}${node ? ` on ${nodeName(node)}` : ""}` +
+        (detail ? `: ${detail}` : "."))),
+      ...missing.map(({ node, why }) =>
+        notice("critical", `${nodeName(node)} did not run the test: ${why}`))] };
+  } catch (error) {
+    return { passed: false,
+      shown: [notice("critical", `The test did not run: ${messageOf(error)}`)] };
+  }
+}
+
 /**
  * @param {{name: string, definition: string} | null} stored null: a new connector
  * @param {() => void} done
@@ -48,6 +64,7 @@ export function editButton(stored, done) {
       const source = yaml.value.split("\n")[Number(line) - 1]?.trim().slice(0, 200);
       throw new Error(`Line ${line}: ${cause}${source ? `\n${source}` : ""}`);
     };
+    let failed = false;
     return {
       title: stored ? `Edit ${stored.name}` : "Add a connector",
       confirm: "Save",
@@ -55,11 +72,19 @@ export function editButton(stored, done) {
         "YAML. Passwords, tokens and keys are named by file, never written here.")],
       command: () => withInput(quoratectl("connector put"), yaml.value),
       previewOnRequest: true,
-      preview: () => put(true).then((reply) => [
-        reply.connectors.map((entry) => plannedChange(entry, stored?.name)),
-        stored && reply.connectors.every(({ name }) => name !== stored.name) &&
-          notice("warning", `${stored.name} is not in this text. It stays until it is removed.`),
-        warnings(reply)], withLine),
+      previewHint: "Start a dry run first. It tests the far side, and sends no message.",
+      preview: async () => {
+        const text = yaml.value;
+        // What may not be saved is not tested either.
+        const reply = await put(true).catch(withLine);
+        const { passed, shown } = await farSideTest(text);
+        failed = !passed;
+        return [shown, reply.connectors.map((entry) => plannedChange(entry, stored?.name)),
+          stored && reply.connectors.every(({ name }) => name !== stored.name) &&
+            notice("warning", `${stored.name} is not in this text. It stays until it is removed.`),
+          warnings(reply)];
+      },
+      doubtful: () => failed,
       run: () => put().then((reply) =>
         reply.connectors.map(({ name, change }) => `${name} was ${change}.`).join(" ")),
       done,
