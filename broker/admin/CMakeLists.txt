@@ -14,7 +14,7 @@ quorate_library(quorate_admin
             services/change_wait.cpp services/shard_leaders.cpp services/spread_queues.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp
-            services/message_service.cpp tree/search.cpp
+            services/message_service.cpp services/retained_sweep.cpp tree/search.cpp
             tree/tree_asker.cpp tree/values.cpp services/queue_browser.cpp
             overview/certificate_problems.cpp overview/top_lists.cpp
             overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp

@@ -64,6 +64,7 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
     "Shards/RetainedList",
     "Shards/RetainedGet",
     "Shards/RetainedDelete",
+    "Shards/RetainedDeleteMatching",
     "Shards/TopicTree",
     "Shards/TopicWatch",
 
@@ -101,8 +102,8 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
 });
 
 constexpr std::chrono::seconds kCallDeadline{30};
-constexpr std::chrono::seconds kConnectorDeadline{75};  // a change may take a minute
-constexpr std::size_t kShownNameMax = 31;               // shorter than any token
+constexpr std::chrono::seconds kLongCallDeadline{75};  // a connector may take a minute
+constexpr std::size_t kShownNameMax = 31;              // shorter than any token
 constexpr const char* kTypeUrlPrefix = "type.googleapis.com";
 
 pb::util::TypeResolver* type_resolver() {
@@ -153,7 +154,8 @@ std::optional<Method> find_method(std::string_view name) {
                   found->output_type()->full_name()};
     if (found->server_streaming()) method.kind = Method::Kind::List;
     if (name == "Admin/TraceTail" || name == "Shards/TopicWatch") method.kind = Method::Kind::Live;
-    method.deadline = name.starts_with("Connectors/") ? kConnectorDeadline : kCallDeadline;
+    const bool slow = name.starts_with("Connectors/") || name == "Shards/RetainedDeleteMatching";
+    method.deadline = slow ? kLongCallDeadline : kCallDeadline;
     return method;
 }
 

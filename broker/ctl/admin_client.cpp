@@ -236,7 +236,7 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
         std::chrono::system_clock::now() + (what.limit.count() == 0 ? timeout_ : what.limit);
     std::vector<std::string> unreachable;
     std::optional<Refusal> unavailable;  // the answer of a server that was reached
-    for (std::size_t tries = 0; tries < endpoint_.servers.size(); ++tries) {
+    for (std::size_t tries = 0; tries < (what.once ? 1 : endpoint_.servers.size()); ++tries) {
         const std::string& server = endpoint_.servers[at_];
         Exchange exchange{connect(server), token_, deadline};
         grpc::Status status = exchange.run(what, request, reply);

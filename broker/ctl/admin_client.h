@@ -56,6 +56,7 @@ class AdminClient {
         // Whether the next server should continue a stream that broke after a reply.
         std::function<bool()> resume{};
         Progress* progress = nullptr;  // kept up to date while the call waits
+        bool once = false;             // only to the server that answered last, never to the next
     };
     // Asks one server after the other until one can be reached. Nothing when it is done.
     [[nodiscard]] std::optional<Refusal> call(const Call& what,

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/admin/services/retained_sweep.h"
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/dead_letter_reader.h"
 #include "broker/inspect/flow_fields.h"
@@ -335,6 +336,22 @@ Result<std::string> remove_away(const ShardLook& look, const v1::RemoveAwayReque
         request.dry_run());
 }
 
+Result<std::string> remove_matching(const ShardLook& look,
+                                    const v1::RemoveMatchingRequest& request) {
+    if (!mqtt::valid_topic_filter(request.filter()))
+        return Error{ErrorCode::InvalidArgument, "expected a valid topic filter"};
+    const auto step =
+        look.remove_matching(request.filter(), request.after(), effect_of(request.dry_run()));
+    if (!step.ok()) return step.error();
+    v1::RemoveMatchingReply reply;
+    reply.set_removed(step->topics.size());
+    reply.set_next(step->next);
+    for (const std::string& topic : step->topics) {
+        if (reply.examples_size() < RetainedSweep::kExamplesMax) reply.add_examples(topic);
+    }
+    return reply.SerializeAsString();
+}
+
 Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& question) {
     switch (question.about_case()) {
         case v1::ShardQuestion::kSessions:
@@ -368,6 +385,8 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
         case v1::ShardQuestion::kRemoveRetained:
             if (!mqtt::valid_topic_name(question.remove_retained().name())) return no_topic();
             return remove(look, &ShardLook::remove_retained, question.remove_retained());
+        case v1::ShardQuestion::kRemoveMatching:
+            return remove_matching(look, question.remove_matching());
         case v1::ShardQuestion::kDeadLetters:
             return answer_of_dead_letters(look, question.dead_letters());
         case v1::ShardQuestion::ABOUT_NOT_SET:

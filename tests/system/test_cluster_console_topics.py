@@ -303,6 +303,44 @@ class Topics(ConsoleCase):
         self.browser.click("Publish")
         self.browser.await_text("without + or #", "dialog")
 
+    def test_a_subtree_is_counted_and_deleted(self):
+        site = self.topic(LEVEL)
+        for at in range(12):
+            self.retain(f"{site}/line-{at % 3}/{at}", "v")
+        self.retain(f"{site}-new", "v")
+        token = self.log_in()
+        self.watch(topic=site)
+        self.browser.click("Delete retained subtree")
+        self.browser.await_text("This deletes 12 retained messages", "dialog")
+        self.browser.await_text("and 7 others", "dialog")
+        self.assert_presentable("topics-delete-subtree")
+        self.assertIn("removed 12", self.run_command(self.shown_command()))
+        self.retain(site, "v")
+        self.confirm("Delete all")
+        self.browser.await_text("Deleted 1 retained message of")
+        self.browser.wait(lambda: not any(row.startswith("line-0") for row in self.rows()),
+                          "the tree forgets them")
+        self.assert_audited(token, "retained delete")
+        self.assertEqual([each["topic"] for each in self.ctl(
+            "retained", "list", "--topic", self.topic("#"))["retained"]], [f"{site}-new"])
+
+    def test_the_role_inspect_sees_payloads_and_changes_nothing(self):
+        self.retain(self.topic(), "confidential")
+        self.retain(self.topic("t/below"), "v")
+        token = self.log_in("inspect")
+        self.watch(topic=self.topic())
+        self.browser.await_text("confidential", ".retained-value")
+        self.assert_audited(token, "topic tree --watch")
+        self.writer.publish(self.topic(), "passing", qos=1)
+        self.browser.await_text("passing", ".live-value")
+        for button in ("Publish a message", "Delete", "Delete retained subtree"):
+            self.assert_needs_role(button, "admin")
+        self.assert_presentable("topics-inspect")
+        self.visit("client", id="gateway-1")
+        self.assert_needs_role("Kick", "operate")
+        self.visit("audit")
+        self.browser.await_text("needs the role admin")
+
     def test_lower_roles_see_names_and_sizes_only(self):
         self.retain(self.topic(), "confidential")
         for role in ("read", "operate"):

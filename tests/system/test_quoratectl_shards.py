@@ -147,7 +147,7 @@ class Running(ShardCase):
     def test_what_is_not_there_or_makes_no_sense_has_its_exit_code(self):
         for verb in ("session delete", "queue purge", "retained delete"):
             self.assertEqual(self.code(*verb.split(), "absent", "--yes"), NOT_FOUND, verb)
-        for words in ("retained delete a/# --yes", "retained list --topic a/#/b",
+        for words in ("retained delete a# --yes", "retained list --topic a/#/b",
                       "subscription match +", "session list --after shard-9:",
                       "session list --after shard-0:7", "session list --after shard-0:78"):
             self.assertEqual(self.code(*words.split()), USAGE, words)

@@ -14,12 +14,14 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/queue_browser.h"
+#include "broker/admin/services/retained_sweep.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/services/spread_queues.h"
 #include "broker/admin/tree/topic_tree.h"
 #include "broker/admin/tree/topic_watch.h"
 #include "proto/base/hash.h"
 #include "proto/base/hex.h"
+#include "proto/mqtt/event_format.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -213,6 +215,32 @@ class ShardService final : public v1::Shards::Service {
             *context, *request, *reply,
             {"retained delete", topic_shard(request->name()), &Question::mutable_remove_retained});
     }
+    grpc::Status RetainedDeleteMatching(grpc::ServerContext* context,
+                                        const v1::RemoveMatchingRequest* request,
+                                        v1::RemoveMatchingReply* reply) override {
+        AdminChange change;
+        const auto act = [&]() -> grpc::Status {
+            if (grpc::Status refused = spare_events(request->filter()); !refused.ok())
+                return refused;
+            const auto until = std::chrono::steady_clock::now() + kSweepFor;
+            Leaders leaders(target_);
+            const RetainedSweep sweep{target_.layout.shards,
+                                      [&](const v1::NodeQuestion& question, bool harmless) {
+                                          return leaders.ask(question, harmless);
+                                      },
+                                      [&] {
+                                          return !context->IsCancelled() &&
+                                                 std::chrono::steady_clock::now() < until;
+                                      }};
+            const Status swept = sweep_retained(sweep, *request, *reply);
+            if (!swept.ok()) return status_of(swept.error());
+            if (!request->dry_run()) change.after = sweep_outcome(*reply);
+            return grpc::Status::OK;
+        };
+        return gate_.perform(*context, AdminRole::Admin,
+                             act_name("retained delete", request->dry_run()), request->filter(),
+                             act, change);
+    }
 
     grpc::Status TopicTree(grpc::ServerContext* context, const v1::TopicTreeRequest* request,
                            v1::TopicTreeReply* reply) override {
@@ -237,29 +265,31 @@ class ShardService final : public v1::Shards::Service {
     }
     grpc::Status TopicWatch(grpc::ServerContext* context, const v1::TopicWatchRequest* request,
                             grpc::ServerWriter<v1::TopicWatchReply>* writer) override {
-        const auto watch = [&]() -> grpc::Status {
+        std::optional<TailLimit::Slot> slot;
+        const auto begin = [&]() -> grpc::Status {
             if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
-            const TailLimit::Slot slot(tails_, gate_.from_console(*context));
-            if (!slot.granted()) {
-                return {
-                    grpc::StatusCode::RESOURCE_EXHAUSTED,
+            if (slot.emplace(tails_, gate_.from_console(*context)).granted())
+                return grpc::Status::OK;
+            return {grpc::StatusCode::RESOURCE_EXHAUSTED,
                     "too many traces and watches are running through this node; use another node"};
-            }
-            grpc::Status status;
-            const Status ended = watch_topics(target_, *request, [&](const auto& reply) {
-                // Its token may be revoked, or expire.
-                status = gate_.may_look(*context, AdminRole::Inspect);
-                if (status.ok() && (context->IsCancelled() || !writer->Write(reply)))
-                    status = cancelled();
-                return status.ok();
-            });
-            return ended.ok() ? status : status_of(ended.error());
         };
-        return gate_.perform(*context, AdminRole::Inspect, "topic tree --watch", request->prefix(),
-                             watch);
+        // Audited before it shows a payload: it may run for days, or end with the node.
+        grpc::Status status = gate_.perform(*context, AdminRole::Inspect, "topic tree --watch",
+                                            request->prefix(), begin);
+        if (!status.ok()) return status;
+        const Status ended = watch_topics(target_, *request, [&](const auto& reply) {
+            // Its token may be revoked, or expire.
+            status = gate_.may_look(*context, AdminRole::Inspect);
+            if (status.ok() && (context->IsCancelled() || !writer->Write(reply)))
+                status = cancelled();
+            return status.ok();
+        });
+        return ended.ok() ? status : status_of(ended.error());
     }
 
   private:
+    static constexpr std::chrono::seconds kSweepFor{10};
+
     struct Removal {
         const char* verb;
         ShardId shard;
@@ -324,6 +354,14 @@ class ShardService final : public v1::Shards::Service {
                                   "connector remove {0}`, or `quoratectl queue purge`",
                                   name)};
     }
+    // No wildcard matches a first level that starts with $, so the prefix decides for filters too.
+    [[nodiscard]] grpc::Status spare_events(const std::string& topic) const {
+        if (!topic.starts_with(mqtt::kEventPrefix) || !target_.events_reserved ||
+            !target_.events_reserved())
+            return grpc::Status::OK;
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                "topics below $events/ are reserved for the broker while an `events` option is on"};
+    }
     // For what a node from before flow control would ignore or refuse.
     grpc::Status may_list(const grpc::ServerContext& context, const char* what) const {
         if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
@@ -358,6 +396,7 @@ class ShardService final : public v1::Shards::Service {
             grpc::Status status;
             if (question.shard().has_end_session())
                 status = spare_connector(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
+            if (question.shard().has_remove_retained()) status = spare_events(request.name());
             if (status.ok()) status = read(leaders.ask(question, true), reply);
             if (status.ok() && question.shard().has_purge_queue())
                 status = all_know(cluster::Feature::PurgeQueue, "purging a queue");

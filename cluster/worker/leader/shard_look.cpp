@@ -32,6 +32,16 @@ bool is_true_by(const std::shared_future<bool>& answer,
     return answer.valid() && answer.wait_until(until) == std::future_status::ready && answer.get();
 }
 
+// The message of a Retain command that deletes.
+std::string empty_retained(std::string_view topic) {
+    mqtt::MessageView empty;
+    empty.topic = topic;
+    empty.retain = true;
+    std::string flat;
+    mqtt::encode_message(flat, empty);
+    return flat;
+}
+
 }  // namespace
 
 std::chrono::seconds time_away(const SessionView& session, ClusterTime now) {
@@ -224,14 +234,41 @@ Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect
     });
     if (!found.ok()) return found.error();
     if (effect == Effect::Real) {
-        mqtt::MessageView empty;
-        empty.topic = topic;
-        empty.retain = true;
-        std::string flat;
-        mqtt::encode_message(flat, empty);
+        const std::string flat = empty_retained(topic);
         if (const auto done = commit(Retain{flat}); !done.ok()) return done.error();
     }
     return Removal{1, 0};
+}
+
+Result<RetainedStep> ShardLook::remove_matching(std::string_view filter, std::string_view after,
+                                                Effect effect) const {
+    constexpr uint32_t kLooksMax = 4 * RetainedStep::kTopicsMax;
+    constexpr std::size_t kPayloadBytesMax = 4U << 20U;  // a scan reads each match from the store
+    RetainedStep step;
+    std::size_t topic_bytes = 0;
+    std::size_t payload_bytes = 0;
+    const auto add = [&](const RetainedView& retained) {
+        topic_bytes += step.topics.emplace_back(retained.message.topic).size();
+        payload_bytes += retained.message.payload.size();
+        return step.topics.size() < RetainedStep::kTopicsMax &&
+               topic_bytes < RetainedStep::kTopicBytesMax && payload_bytes < kPayloadBytesMax;
+    };
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        const auto next = shard.state().retained_scan(filter, after, kLooksMax, shard.time(), add);
+        if (!next.ok()) return next.error();
+        step.next = next->value_or("");
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun || step.topics.empty()) return step;
+    std::vector<std::string> messages;
+    std::vector<CommandBody> commands;
+    messages.reserve(step.topics.size());  // the commands refer to them
+    commands.reserve(step.topics.size());
+    for (const std::string& topic : step.topics)
+        commands.emplace_back(Retain{messages.emplace_back(empty_retained(topic))});
+    if (const auto done = commit(commands); !done.ok()) return done.error();
+    return step;
 }
 
 }  // namespace quorate::cluster

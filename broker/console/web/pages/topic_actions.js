@@ -1,11 +1,11 @@
-// Publishing a test message, and deleting a retained one.
+// Publishing a test message, and deleting retained ones.
 
 import { actionButton } from "../lib/action.js";
-import { call } from "../lib/api.js";
+import { call, messageOf } from "../lib/api.js";
 import { quoratectl } from "../lib/command.js";
-import { h, literal } from "../lib/dom.js";
-import { toBase64 } from "../lib/format.js";
-import { field, notice } from "../lib/widgets.js";
+import { h, literal, shortLiteral } from "../lib/dom.js";
+import { plural, toBase64 } from "../lib/format.js";
+import { field, missingNotice, notice } from "../lib/widgets.js";
 import { NameInput } from "./topic_parts.js";
 
 /** @param {string} initial @param {(topic: string) => void} done */
@@ -58,6 +58,62 @@ export function deleteButton(topic, done) {
     run: async () => {
       await call("Shards/RetainedDelete", { name: topic });
       return h("span", {}, "Deleted the retained message of ", literal(topic), ".");
+    },
+    done,
+  }));
+}
+
+/** Adds up the calls that it takes. @param {string} filter @param {boolean} dry_run */
+async function deleteMatching(filter, dry_run) {
+  const total = { removed: 0, examples: /** @type {string[]} */ ([]),
+    missing: /** @type {v1.MissingPart[]} */ ([]) };
+  let after = "";
+  do {
+    const reply = await call("Shards/RetainedDeleteMatching", { filter, dry_run, after })
+      .catch((error) => { throw dry_run ? error : stoppedAfter(total.removed, messageOf(error)); });
+    total.removed += Number(reply.removed);
+    total.missing.push(...reply.missing);
+    if (total.examples.length === 0) total.examples = reply.examples;
+    after = reply.next;
+  } while (after);
+  return total;
+}
+
+/** @param {number} removed @param {string} why */
+function stoppedAfter(removed, why) {
+  return new Error(`Stopped after deleting at least ${plural(removed, "retained message")}. ` +
+    `Delete again for the rest.\n${why}`);
+}
+
+/** @param {string} filter */
+async function subtreePreview(filter) {
+  const { removed, examples, missing } = await deleteMatching(filter, true);
+  if (removed === 0 && missing.length === 0) throw new Error("No retained message matches.");
+  return [missingNotice(missing),
+    notice("warning", h("span", {}, `This deletes ${missing.length > 0 ? "at least " : ""}` +
+      `${plural(removed, "retained message")} of `, literal(filter),
+    ". Present subscribers are not told. This cannot be undone.")),
+    h("ul", { "aria-label": "Topics" }, examples.map((topic) => h("li", {}, shortLiteral(topic))),
+      removed > examples.length &&
+        h("li", { class: "muted" }, `and ${plural(removed - examples.length, "other")}`))];
+}
+
+/** Of a topic and all below it. @param {string} topic @param {() => void} done */
+export function deleteSubtreeButton(topic, done) {
+  const filter = `${topic}/#`;
+  return actionButton({ label: "Delete retained subtree", role: "admin", class: "small" }, () => ({
+    title: "Delete the retained messages of a subtree",
+    confirm: "Delete all",
+    danger: true,
+    command: () => quoratectl("retained delete", [filter], { yes: true }),
+    preview: () => subtreePreview(filter),
+    run: async () => {
+      const { removed, missing } = await deleteMatching(filter, false);
+      if (missing.length > 0) {
+        throw stoppedAfter(removed, `${plural(missing.length, "shard")} failed: ${missing[0].why}`);
+      }
+      return h("span", {}, `Deleted ${plural(removed, "retained message")} of `,
+        literal(filter), ".");
     },
     done,
   }));

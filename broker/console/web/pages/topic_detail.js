@@ -7,7 +7,7 @@ import { count, dateTime, plural, time } from "../lib/format.js";
 import { Page, href } from "../lib/page.js";
 import { badge, card, missingNotice, notice, region, table } from "../lib/widgets.js";
 import { originFacts, propertiesView } from "./message_facts.js";
-import { deleteButton } from "./topic_actions.js";
+import { deleteButton deleteButton, deleteSubtreeButton } from "./topic_actions.js";
 import { valueView } from "./topic_value.js";
 
 const SUBSCRIBERS_EVERY_MS = 5000;
@@ -102,7 +102,11 @@ export class TopicDetail {
     node.hasChildren ? "Trace this subtree" : "Trace this topic"),
     hasRole("inspect") && node.hasChildren && feed.scope !== scope && h("button",
       { type: "button", class: "small", onclick: () => feed.narrow(scope) },
-      "Watch only this subtree"));
+      "Watch only this subtree"),
+    node.hasChildren && deleteSubtreeButton(node.topic, () => {
+      feed.store.load(node, false, false);
+      this.reload();
+    }));
     if (!hasRole("inspect")) return;
     const messages = Math.max(node.messages, Number(node.live?.messages));
     update(this.#live, node.live
