@@ -141,6 +141,7 @@ struct ListenerAuth {
     std::string acl{};
     CertificateNameOption certificate_name = CertificateNameOption::None;
     bool allow_empty_client_id = true;  // applies in addition to the option of `auth`
+    bool hook = true;                   // false: as if `auth` had none
     bool operator==(const ListenerAuth&) const = default;
 };
 
