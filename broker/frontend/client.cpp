@@ -242,7 +242,7 @@ uint32_t Client::on_sampled(const mqtt::MessageView& message) {
     return front_end_.sampler().take(front_end_.now(), key_, message.topic, message.payload.size());
 }
 
-void Client::on_filter_refused(std::string_view filter) {
+void Client::on_filter_refused(std::string_view filter, mqtt::ReasonCode /*reason*/) {
     log_filter_refused(front_end_.context(), *this, filter);
 }
 

@@ -229,7 +229,7 @@ class Client : public ChannelHost {
     bool may_receive(std::string_view topic) override;
     Clearance clear(std::string_view topic, bool next) override;
     bool awaits_will(const mqtt::MessageView& will) override;
-    void on_filter_refused(std::string_view filter) override;
+    void on_filter_refused(std::string_view filter, mqtt::ReasonCode reason) override;
     const char* quota_cause() override;
 
     SessionState session;

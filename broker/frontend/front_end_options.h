@@ -101,6 +101,8 @@ struct FrontEndOptions {
     bool origins_at_qos0 = false;  // some queues take QoS 0, so it needs an origin too
     std::vector<std::string> dead_letter_topics;  // of all connectors, sorted
     TraceOptions traces;
+    bool log_connections = false;
+    bool log_subscriptions = false;
     bool stamps = false;  // messages may be given the time of day; not in simulations
     std::vector<std::string> listener_urls;  // by listener
     // By listener, as new clients find it; null: no TLS.

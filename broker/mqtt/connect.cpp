@@ -60,6 +60,7 @@ void Channel::on_connect(const mqtt::Frame& frame) {
     if (result.ok()) {
         client_packet_max_ = connect.maximum_packet_size;
         result = check_connect(connect);
+        if (!result.ok()) host_.on_connect_unfit(first_step(connect));
     }
     if (!result.ok()) {
         client_id_ = connect.client_id.substr(0, context_.limits.decode.client_id_bytes_max);

@@ -296,7 +296,15 @@ class ChannelHost {
     // Why a PUBLISH is refused with 0x97 now, as a static text; null if the host cannot say.
     [[nodiscard]] virtual const char* quota_cause() { return nullptr; }
     // A filter of a SUBSCRIBE breaks a limit and is not passed on.
-    virtual void on_filter_refused(std::string_view /*filter*/) {}
+    virtual void on_filter_refused(std::string_view /*filter*/, mqtt::ReasonCode /*reason*/) {}
+    // The same of an UNSUBSCRIBE.
+    virtual void on_filter_invalid(std::string_view /*filter*/) {}
+    // A PUBLISH is not passed on; with Success it repeats an earlier one. `why` is static. Told
+    // while ChannelContext::traced.
+    virtual void on_publish_skipped(const mqtt::MessageView& /*message*/,
+                                    mqtt::ReasonCode /*reason*/, const char* /*why*/) {}
+    // A well-formed CONNECT is about to be refused without authenticate().
+    virtual void on_connect_unfit(const AuthenticateRequest& /*request*/) {}
 };
 
 }  // namespace quorate::broker

@@ -46,14 +46,16 @@ Channel::Step Channel::on_publish(const mqtt::Frame& frame) {
         fail(result);
         return Step::Done;
     }
-    if (publish.qos > limits.max_qos) [[unlikely]] {  // [MQTT-3.2.2-11]
-        fail(CloseKind::NotSupported, ReasonCode::QosNotSupported, "QoS above Maximum QoS");
+    const auto unsupported = [&](ReasonCode reason, const char* why) {
+        if (context_.traced)
+            host_.on_publish_skipped(mqtt::message_of(publish, publish.topic, 0), reason, why);
+        fail(CloseKind::NotSupported, reason, why);
         return Step::Done;
-    }
-    if (publish.retain && !limits.retain_available) [[unlikely]] {  // [MQTT-3.2.2-14]
-        fail(CloseKind::NotSupported, ReasonCode::RetainNotSupported, "retain is not available");
-        return Step::Done;
-    }
+    };
+    if (publish.qos > limits.max_qos) [[unlikely]]  // [MQTT-3.2.2-11]
+        return unsupported(ReasonCode::QosNotSupported, "QoS above Maximum QoS");
+    if (publish.retain && !limits.retain_available) [[unlikely]]  // [MQTT-3.2.2-14]
+        return unsupported(ReasonCode::RetainNotSupported, "retain is not available");
     std::string_view topic = publish.topic;
     if (publish.topic_alias != 0 && !resolve_topic(publish, topic)) return Step::Done;
     InboundPublish inbound;
@@ -89,11 +91,16 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
         if (unanswered_kib_ > 0 && unanswered_kib_ + kib > kUnansweredKibMax) return wait();
         if (repeat) ++context_.counters.repeated_publishes;
         if (repeat && !durable_) {
+            if (context_.traced) host_.on_publish_skipped(publish.message, ReasonCode::Success, "");
             repeat_received(publish.packet_id);
             return Step::Done;
         }
         publish.ticket = answers(qos).next_ticket();
         if (qos == QoS::ExactlyOnce) publish.ticket |= kExactlyOnceTicket;
+    }
+    if (bad_payload && context_.traced) [[unlikely]] {
+        host_.on_publish_skipped(publish.message, ReasonCode::PayloadFormatInvalid,
+                                 "the payload is marked as text and is not UTF-8");
     }
     const PublishVerdict verdict =
         bad_payload ? PublishVerdict{PublishVerdict::Kind::Done, ReasonCode::PayloadFormatInvalid}

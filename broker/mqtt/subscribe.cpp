@@ -70,7 +70,7 @@ Channel::Step Channel::on_subscribe(const mqtt::Frame& frame) {
         if (codes.back() == ReasonCode::Success) {
             request.entries.push_back(entry_of(asked, context_.limits.max_qos, bridge_));
         } else {
-            host_.on_filter_refused(asked.filter);
+            host_.on_filter_refused(asked.filter, codes.back());
         }
     }
     if (request.entries.empty()) {
@@ -157,6 +157,8 @@ Channel::Step Channel::on_unsubscribe(const mqtt::Frame& frame) {
         if (parsed) {
             request.entries.push_back(
                 UnsubscribeEntry{std::string(parsed->filter), std::string(parsed->share_name)});
+        } else {
+            host_.on_filter_invalid(filter);
         }
     }
     for (const std::size_t index : literals)

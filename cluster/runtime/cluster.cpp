@@ -150,7 +150,8 @@ void Cluster::Impl::make_threads() {
             options.host.metrics, options.node.feature_level, budgets.get(),
             options.rewrite_will ? &options.rewrite_will : nullptr, &kClock,
             options.shared_spread_rate != 0 ? std::optional(options.shared_strategy)
-                                            : std::nullopt}));
+                                            : std::nullopt,
+            options.sightings, options.trace_will ? &options.trace_will : nullptr}));
         enforcers.push_back(
             std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
     }

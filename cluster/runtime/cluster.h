@@ -91,6 +91,8 @@ struct ClusterOptions {
     std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
     WillJudge may_publish_will{};                       // null: everybody may
     WillRewriter rewrite_will{};                        // null: wills stay as they are
+    WillTracer trace_will{};                            // null: none is traced
+    mqtt::SightingSink* sightings = nullptr;            // outlives the cluster; or null
     // Users, access rules or connectors have changed; see Cluster::obey(). Called on a worker,
     // perhaps often.
     std::function<void()> rights_changed{};

@@ -20,6 +20,7 @@
 #include "cluster/shard/command.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
+#include "proto/mqtt/trace_mark.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::cluster {
@@ -265,6 +266,7 @@ struct Actions {
     std::vector<std::string> group_messages;  // groups with something to pick; may repeat
     std::vector<LimitAction> limited;
     std::vector<LongQueue> long_queues;
+    std::vector<mqtt::Sighting> sightings;  // of messages that are traced
     std::vector<SessionId> member_room;  // members whose shared entries changed; may repeat
     std::vector<SessionId> home_picks;   // members of parts, once for each message from the home
     std::vector<OutboxTarget> outbox_targets;  // those that `outbox_ready` is about; may repeat

@@ -325,7 +325,8 @@ std::vector<SubscriptionView> ShardState::subscriptions(SessionId id) const {
 }
 
 void ShardState::match(std::string_view topic, uint64_t publisher,
-                       const std::function<void(const MatchedSession&)>& visit) const {
+                       const std::function<void(const MatchedSession&)>& visit,
+                       mqtt::Sighting* skipped) const {
     std::vector<Hit> hits;
     impl_->subscriptions_.match(topic, hits);
     std::vector<uint32_t> ids;
@@ -344,7 +345,11 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
             if (subscription.id != 0) ids.push_back(subscription.id);
         }
         const SessionFlow& flow = session->durable->flow;
-        if (!any || !flow.takes(topic)) continue;
+        if (!flow.takes(topic)) continue;
+        if (!any) {
+            if (skipped != nullptr) skipped->add(session->client_id.view(), mqtt::Fate::NoLocal);
+            continue;
+        }
         match.away = !session->attached();
         match.promotes =
             flow.promotes(match.qos) && !(match.away && mutated(RuleMutant::PromotedOnlyAttached));
@@ -353,7 +358,10 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
                                   session->gateway()->queued_qos0 > 0;
         match.sleeper = session->queues_qos0() || behind_sleep;
         match.promotes = match.promotes || match.sleeper;
-        if (match.away && !match.promotes && !impl_->options_.queue_qos0) continue;
+        if (match.away && !match.promotes && !impl_->options_.queue_qos0) {
+            if (skipped != nullptr) skipped->add(session->client_id.view(), mqtt::Fate::Offline);
+            continue;
+        }
         match.session = session->id;
         match.epoch = session->epoch;
         if (!match.away) match.connection = session->attachment->connection;

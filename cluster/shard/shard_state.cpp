@@ -32,6 +32,7 @@ void Actions::clear() {
     group_messages.clear();
     limited.clear();
     long_queues.clear();
+    sightings.clear();
     member_room.clear();
     home_picks.clear();
     outbox_targets.clear();

@@ -428,9 +428,10 @@ class ShardState {
     // Views live until the next apply().
     [[nodiscard]] std::vector<SubscriptionView> subscriptions(SessionId session) const;
     // Durable sessions with a non-shared match that are connected, or for which QoS 0 is kept, in
-    // order of id; no local is honoured.
+    // order of id; no local is honoured. The others are added to `skipped`, unless that is null.
     void match(std::string_view topic, uint64_t publisher,
-               const std::function<void(const MatchedSession&)>& visit) const;
+               const std::function<void(const MatchedSession&)>& visit,
+               mqtt::Sighting* skipped = nullptr) const;
 
     // All durable sessions with a non-shared match, connected or not, in order of id; for
     // administration.

@@ -20,4 +20,8 @@ using WillJudge = std::function<std::optional<bool>(const mqtt::MessageView& wil
 using WillRewriter = std::function<std::optional<std::string>(const mqtt::MessageView& will,
                                                               std::chrono::microseconds wall)>;
 
+// The stamp for a will that is published now (trace_mark.h); 0: nobody traces it. Called like
+// WillJudge.
+using WillTracer = std::function<uint64_t(const mqtt::MessageView& will)>;
+
 }  // namespace quorate::cluster

@@ -51,6 +51,8 @@ class WorkerServices {
         const Clock* clock = nullptr;  // of a node that is alone; outlives the router, or null
         // By which owners choose among the parts of a spread group; nothing: they use its home.
         std::optional<SharedStrategy> part_strategy = SharedStrategy::RoundRobin;
+        mqtt::SightingSink* sightings = nullptr;  // outlives the router; null: nobody traces
+        const WillTracer* trace_will = nullptr;   // the same
     };
     explicit WorkerServices(const Context& context)
         : context_(context),
@@ -97,6 +99,13 @@ class WorkerServices {
         // In this order: rules that are read under a lease are those of now.
         if (!mode_->leases_valid()) return std::nullopt;
         return (*context_.wills)(message);
+    }
+
+    [[nodiscard]] bool tracing() const {
+        return context_.sightings != nullptr && context_.sightings->on();
+    }
+    void report(const mqtt::Sighting& sighting) const {
+        if (context_.sightings != nullptr) context_.sightings->report(sighting);
     }
 
     // As OwnerHost::match.
