@@ -22,4 +22,5 @@ quorate_library(quorate_admin
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_metrics quorate_runtime quorate_link quorate_auth quorate_base
     PRIVATE_DEPS fmt::fmt prometheus-cpp::core nlohmann_json::nlohmann_json
-                 quorate_pem quorate_mqtt quorate_sparkplug_payload quorate_wire OpenSSL::Crypto)
+                 quorate_pem quorate_mqtt quorate_sparkplug_payload quorate_wire OpenSSL::Crypto
+                 quorate_tracing)

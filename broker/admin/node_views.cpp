@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/tracing/trace_join.h"
 
 namespace quorate::broker {
 namespace {
@@ -49,11 +50,10 @@ class Tail {
                 for (v1::TraceLine& line : *part.mutable_lines())
                     line.set_node(answer.node.value());
                 reply.mutable_lines()->MergeFrom(part.lines());
+                reply.mutable_reports()->MergeFrom(part.reports());
                 reply.set_dropped(reply.dropped() + part.dropped());
             }
         }
-        std::stable_sort(reply.mutable_lines()->begin(), reply.mutable_lines()->end(),
-                         [](const auto& a, const auto& b) { return a.at() < b.at(); });
         return {};
     }
 
@@ -70,10 +70,15 @@ grpc::Status trace(const NodeAsker& nodes, const v1::TraceTailRequest& request,
                            ? Clock::time_point::max()
                            : Clock::now() + std::chrono::seconds(request.seconds());
     const Tail tail(nodes, request.only());
-    for (bool first = true; Clock::now() < until; first = false) {
+    TraceJoin join;
+    for (bool first = true, last = false; !last; first = false) {
+        if (!first) std::this_thread::sleep_for(kTraceEvery);
+        const auto now = Clock::now();
+        last = now >= until;
         v1::TraceTailReply reply;
         if (Status taken = tail.take(reply); !taken.ok()) return status_of(taken.error());
-        std::this_thread::sleep_for(first ? kTraceBegins : kTraceEvery);
+        join.pass(reply, std::chrono::duration_cast<TraceJoin::Time>(now.time_since_epoch()), last);
+        if (first) std::this_thread::sleep_for(kTraceBegins);
         if (!sink(reply)) return cancelled();
     }
     return grpc::Status::OK;

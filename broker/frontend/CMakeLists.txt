@@ -1,6 +1,7 @@
 quorate_library(quorate_frontend
     SOURCES access_desk.cpp admission.cpp auth_failures.cpp authenticator.cpp client.cpp
-            client_event_recorder.cpp client_history.cpp
+            client_event_recorder.cpp client_history.cpp connection_log.cpp log_topics.cpp
+            outcome_tracer.cpp
             client_rates.cpp cluster_publisher.cpp end_reason.cpp event_notices.cpp front_end.cpp
             front_end_metrics.cpp gateway_desk.cpp
             limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp

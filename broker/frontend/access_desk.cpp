@@ -2,7 +2,10 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "broker/content/content_rules.h"
+#include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/base/hash.h"
@@ -114,12 +117,14 @@ bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
         const std::string_view birth = topic.substr(sparkplug::kCertificatePrefix.size());
         allowed = !birth.empty() && ask(client, kAllSubscribe, birth);
     }
+    if (!allowed && loop_.tracing()) loop_.outcomes().delivery_denied(client, topic);
     return count(AclResult::DeliverAllowed, AclResult::DeliverDenied, allowed);
 }
 
 PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
     loop_.log.debug({"publish_denied", "publish denied by the ACL"},
                     {{"client", client.channel().client_id()}, {"topic", publish.message.topic}});
+    if (loop_.tracing()) loop_.outcomes().denied_by_acl(client, publish.message);
     if (!loop_.options.denied_ends || !client.policy().has_session)
         return refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
     loop_.ending.push_back(
@@ -142,6 +147,25 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
     return {PublishVerdict::Kind::Done, reason};
 }
 
+std::string AccessDesk::denial(const Client& client, const AccessVerdict& verdict) const {
+    const AccessRule* const rule = verdict.allowed ? nullptr : verdict.rule;
+    const bool by_hook = asks_hook(client) && (rule == nullptr || rule->yields);
+    if (by_hook) return "the auth hook does not allow it, or has not answered";
+    if (rule == nullptr) return "no rule allows it";
+    return fmt::format("{}:{}: {}", rule->file, rule->line, rule->text);
+}
+
+std::string AccessDesk::denial(const Client& client, std::string_view topic,
+                               AccessKinds kinds) const {
+    return denial(client, rules(client).decide(client.principal(), topic, kinds));
+}
+
+std::string AccessDesk::denial(const Client& client, const SubscribeEntry& entry) const {
+    const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
+    return denial(client,
+                  rules(client).decide_subscription(client.principal(), entry.filter, kind));
+}
+
 // The client uses it for another message then, also if an earlier connection had this one accepted.
 void AccessDesk::free_identifier(Client& client, const InboundPublish& publish) {
     const bool outbox = client.session.durable && publish.message.qos == mqtt::QoS::ExactlyOnce;
@@ -160,6 +184,7 @@ ContentOutcome AccessDesk::judge_content(Client& client, mqtt::MessageView& mess
                     {"topic", message.topic},
                     {"why", fault->why},
                     {"rule_line", fault->rule->line}});
+    if (loop_.tracing()) loop_.outcomes().violates(*fault);
     switch (fault->rule->action) {
         case ContentAction::Reject:
             return {false, fault->check == ContentCheck::Text

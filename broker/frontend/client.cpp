@@ -143,6 +143,7 @@ void Client::attach(const AttachRequest& request) {
     if (request.keep_alive_seconds == 0 && transport_ != nullptr) {
         transport_->probe_when_idle(front_end_.channel_context().limits.tcp_keep_alive);
     }
+    front_end_.connection_log().attaching(*this, request);
     front_end_.sessions().attach(*this, request);
 }
 
@@ -170,24 +171,12 @@ bool Client::may_subscribe() {
 }
 
 void Client::subscribe(SubscribeRequest&& request) {
-    if (front_end_.tracer().traced()) {
-        for (const SubscribeEntry& entry : request.entries) {
-            front_end_.tracer().trace(*this, {.what = "subscribe",
-                                              .topic = entry.filter,
-                                              .qos = entry.qos,
-                                              .detail = entry.share_name});
-        }
-    }
+    if (front_end_.context().tracing()) front_end_.outcomes().subscribing(*this, request);
     front_end_.subscriptions().subscribe(*this, std::move(request));
 }
 
 void Client::unsubscribe(UnsubscribeRequest&& request) {
-    if (front_end_.tracer().traced()) {
-        for (const UnsubscribeEntry& entry : request.entries) {
-            front_end_.tracer().trace(
-                *this, {.what = "unsubscribe", .topic = entry.filter, .detail = entry.share_name});
-        }
-    }
+    if (front_end_.context().tracing()) front_end_.outcomes().unsubscribing(*this, request);
     front_end_.subscriptions().unsubscribe(*this, request);
 }
 
@@ -242,8 +231,25 @@ uint32_t Client::on_sampled(const mqtt::MessageView& message) {
     return front_end_.sampler().take(front_end_.now(), key_, message.topic, message.payload.size());
 }
 
-void Client::on_filter_refused(std::string_view filter, mqtt::ReasonCode /*reason*/) {
+void Client::on_filter_refused(std::string_view filter, mqtt::ReasonCode reason) {
     log_filter_refused(front_end_.context(), *this, filter);
+    if (front_end_.context().tracing())
+        front_end_.outcomes().filter_refused(*this, "subscribe", filter, reason);
+}
+
+void Client::on_filter_invalid(std::string_view filter) {
+    if (!front_end_.context().tracing()) return;
+    front_end_.outcomes().filter_refused(*this, "unsubscribe", filter,
+                                         mqtt::ReasonCode::TopicFilterInvalid);
+}
+
+void Client::on_publish_skipped(const mqtt::MessageView& message, mqtt::ReasonCode reason,
+                                const char* why) {
+    if (front_end_.context().tracing()) front_end_.outcomes().skipped(*this, message, reason, why);
+}
+
+void Client::on_connect_unfit(const AuthenticateRequest& request) {
+    front_end_.client_events().not_yet_accepted(*this, request);
 }
 
 const char* Client::quota_cause() {

@@ -230,6 +230,10 @@ class Client : public ChannelHost {
     Clearance clear(std::string_view topic, bool next) override;
     bool awaits_will(const mqtt::MessageView& will) override;
     void on_filter_refused(std::string_view filter, mqtt::ReasonCode reason) override;
+    void on_filter_invalid(std::string_view filter) override;
+    void on_publish_skipped(const mqtt::MessageView& message, mqtt::ReasonCode reason,
+                            const char* why) override;
+    void on_connect_unfit(const AuthenticateRequest& request) override;
     const char* quota_cause() override;
 
     SessionState session;

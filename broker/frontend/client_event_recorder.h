@@ -6,7 +6,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 #include "broker/frontend/client.h"
@@ -14,6 +16,13 @@
 #include "broker/net/connection.h"
 
 namespace quorate::broker {
+
+// Who has gone and why. Client ID and user are as claimed if the client was not accepted.
+struct ConnectionEnd {
+    std::string_view client_id;
+    std::string_view user;
+    CloseCause cause;
+};
 
 class ClientEventRecorder {
   public:
@@ -24,11 +33,14 @@ class ClientEventRecorder {
     void connected(const Client& client);
     // Comes just before closed(), whose cause does not say how a socket ended.
     void socket_ended(const Client& client, EndCause cause);
+    // Valid until closed().
+    [[nodiscard]] ConnectionEnd end_of(const Client& client, CloseCause cause) const;
     void closed(const Client& client, CloseCause cause);
 
   private:
     struct Claim {
-        uint64_t key = 0;  // of the client ID
+        std::optional<uint64_t> key;  // of the client ID, if there is one
+        std::string client_id;        // cut, as is the next
         std::string user;
     };
 

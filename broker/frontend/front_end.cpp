@@ -6,6 +6,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/socket_client.h"
 #include "broker/mqtt/bridge_state.h"
+#include "broker/tracing/trace_outcome.h"
 #include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/origin.h"
 
@@ -223,12 +224,25 @@ void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
 PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& publish) {
     MessageTracer::Traced traced{publish};
     tracer_.begin_publish(traced);
+    const bool tracing = loop_.tracing();
+    if (tracing) outcomes_.begin_publish(client, traced.publish.message, traced.began_ns());
     const uint64_t refusals = access_.refusals();
     const PublishVerdict verdict = this->publish(client, traced.publish);
     if (loop_.status.traces.tailing() && verdict.kind != PublishVerdict::Kind::Busy &&
         !mqtt::is_failure(verdict.reason) && access_.refusals() == refusals)
         loop_.status.traces.note_message(publish.message);
     tracer_.end_publish(client, traced, verdict);
+    if (!tracing) return verdict;
+    const mqtt::MessageView& message = publish.message;
+    if (message.topic.starts_with('$') && reserved(client, message)) {
+        outcomes_.stopped(outcome::kDenied, mqtt::ReasonCode::NotAuthorized, kReservedTopic);
+    } else if (message.retain && message.payload.size() > loop_.options.retained_bytes_max) {
+        outcomes_.stopped(outcome::kRefused, mqtt::ReasonCode::QuotaExceeded,
+                          "the retained message is too large; see mqtt.retained_max_bytes");
+    } else if (!admission_.leased() && mqtt::is_failure(verdict.reason)) {
+        outcomes_.stopped(outcome::kRefused, verdict.reason, "this node has no quorum");
+    }
+    outcomes_.end_publish(client, traced.publish, verdict);
     return verdict;
 }
 
@@ -332,11 +346,12 @@ void FrontEnd::after_event(Client& client) {
 
 void FrontEnd::close(Client& client, const CloseCause& cause) {
     client.lifecycle.closed = true;
-    if (tracer_.traced())
-        tracer_.trace(client, {.what = "disconnect", .reason = cause.reason, .detail = cause.text});
+    const ConnectionEnd end = client_events_.end_of(client, cause);
+    if (loop_.tracing()) outcomes_.closed(client, end);
+    log_end(loop_, client, end);
+    connection_log_.closed(client, end);
     client_events_.closed(client, cause);
     count_close(loop_.metrics, cause);
-    log_end(loop_, client, cause);
     // It lets go within a time that is shorter than any keep-alive, of which it may have none.
     if (cause.kind == CloseKind::TakenOver) watch_deadline(client);
     // A client that said good-bye may rely on it once the connection is closed: not before its
@@ -361,7 +376,8 @@ void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
     client.lifecycle.counted_connected = true;
     client_events_.connected(client);
     sparkplug_.connected(client);
-    if (tracer_.traced()) tracer_.trace(client, {.what = "connect"});
+    connection_log_.connected(client);
+    if (loop_.tracing() && !client.lifecycle.closed) outcomes_.connected(client);
     watch_deadline(client);
 }
 
@@ -388,6 +404,7 @@ void FrontEnd::forget_if_over(Client& client) {
     const uint32_t slot = client.slot();
     if (clients_[slot].get() != &client) return;
     tracer_.end_spans(client);
+    outcomes_.gone(client);
     sparkplug_.forget(client);
     over_.push_back(std::move(clients_[slot]));
     free_slots_.push_back(slot);
@@ -559,6 +576,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     sessions_.tick(loop_.now);
     gateways_.tick();
     admission_.watch_lease();
+    if (loop_.status.log_topics.on() && port_->loop() == LoopId(0)) publish_log();
     if (loop_.now - last_sweep_ < LoopTime(1000)) return;
     last_sweep_ = loop_.now;
     publishes_->sweep(loop_.now, loop_.options.publish_timeout);
@@ -573,6 +591,19 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     if (auto full = retained_watch_.look_again(loop_.options.retained)) log_limit(*full);
     loop_.limit_log.tick(loop_.now);
     update_metrics();
+}
+
+void FrontEnd::publish_log() {
+    const LogTopics::Batch batch = loop_.status.log_topics.take();
+    for (const LogTopics::Line& line : batch.lines) {
+        mqtt::MessageView message;
+        message.topic = line.topic;
+        message.payload = line.payload;
+        publishes_->publish_own(message);
+    }
+    if (batch.dropped == 0) return;
+    loop_.log.warn({"log_topics_dropped", "log lines were not published: too many at once"},
+                   {{"lines", batch.dropped}});
 }
 
 bool FrontEnd::on_publishes(cluster::PublishBatch& batch) {

@@ -20,6 +20,7 @@
 
 #include "broker/frontend/authenticator.h"
 #include "broker/frontend/client_event_recorder.h"
+#include "broker/frontend/connection_log.h"
 #include "broker/frontend/endpoint.h"
 #include "broker/frontend/event_notices.h"
 #include "broker/frontend/front_end_metrics.h"
@@ -27,6 +28,7 @@
 #include "broker/frontend/internal_client.h"
 #include "broker/frontend/node_mode.h"
 #include "broker/frontend/origin_stamper.h"
+#include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/payload_turns.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
@@ -91,6 +93,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] Authenticator& authenticator() { return authenticator_; }
     [[nodiscard]] AccessDesk& access() { return access_; }
     [[nodiscard]] MessageTracer& tracer() { return tracer_; }
+    [[nodiscard]] OutcomeTracer& outcomes() { return outcomes_; }
+    [[nodiscard]] ConnectionLog& connection_log() { return connection_log_; }
     [[nodiscard]] ClientEventRecorder& client_events() { return client_events_; }
     [[nodiscard]] OrderDesk& order() { return order_; }
     [[nodiscard]] PublishDesk& publishes() { return *publishes_; }
@@ -204,6 +208,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void watch_deadline(Client& client);
     void forget_if_over(Client& client);
     void update_metrics();
+    void publish_log();
 
     EventLoop& event_loop_;
     ConnectionSet& connections_ = event_loop_.connections();
@@ -223,6 +228,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     OrderDesk order_{loop_, sessions_};
     AccessDesk access_{loop_, sessions_, subscriptions_};
     LiveHolds holds_{loop_, access_};
+    OutcomeTracer outcomes_{loop_, access_};
+    ConnectionLog connection_log_{loop_};
     WindowWatch windows_{loop_};
     RetainedDesk retained_{loop_, holds_};
     SysDesk sys_{loop_, access_};

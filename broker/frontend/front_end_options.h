@@ -16,6 +16,7 @@
 #include "broker/frontend/auth_failures.h"
 #include "broker/frontend/client_history.h"
 #include "broker/frontend/client_rates.h"
+#include "broker/frontend/log_topics.h"
 #include "broker/frontend/memory_queues.h"
 #include "broker/frontend/shared_budgets.h"
 #include "broker/frontend/sparkplug/death_times.h"
@@ -51,6 +52,7 @@ struct NodeStatus {
     SharedBudgets budgets;
     QueueMemory queue_memory;
     TraceHub traces;
+    LogTopics log_topics;
     DeathTimes death_times;
     // Asks for SysDesk::on_values(). Thread: any. Null: none come. Set before the loops run.
     std::function<void()> want_sys_values;

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "broker/frontend/client_event_recorder.h"
 #include "broker/frontend/loop_context.h"
 #include "broker/net/listener.h"
 #include "proto/mqtt/topic.h"
@@ -169,7 +170,8 @@ bool is_routine(const CloseCause& cause) {
 
 }  // namespace
 
-void log_end(LoopContext& loop, Client& client, const CloseCause& cause) {
+void log_end(LoopContext& loop, Client& client, const ConnectionEnd& end) {
+    const CloseCause& cause = end.cause;
     const bool by_server = cause.kind == CloseKind::ServerDisconnect;
     // A limit has a line of its own, once per episode.
     const bool by_limit =
@@ -178,12 +180,19 @@ void log_end(LoopContext& loop, Client& client, const CloseCause& cause) {
          (cause.reason == mqtt::ReasonCode::QuotaExceeded ||
           cause.reason == mqtt::ReasonCode::MessageRateTooHigh));
     const bool routine = is_routine(cause);
-    if ((routine || by_limit) && !loop.log.debug_enabled()) return;
-    const auto write = routine || by_limit ? &Log::debug : by_server ? &Log::info : &Log::warn;
+    const bool each = loop.options.log_connections && client.policy().has_history;
+    if (each && routine && client.lifecycle.counted_connected) return;  // see ConnectionLog
+    const bool wanted = each && cause.kind == CloseKind::ConnectRefused;
+    const bool quiet = routine || by_limit;
+    if (quiet && !wanted && !loop.log.debug_enabled()) return;
+    const auto write = quiet && !wanted     ? &Log::debug
+                       : quiet || by_server ? &Log::info
+                                            : &Log::warn;
     const ClientTransport* transport = client.transport();
     (loop.log.*write)(
         routine ? LogMessage("client_disconnected", "connection ended") : end_message(cause),
-        {{"client", client.client_id()},
+        {{"client", end.client_id},
+         {"user", end.user},
          {"peer", transport != nullptr ? transport->peer().text() : std::string()},
          {"reason_code", mqtt::describe(cause.reason)},
          {"cause", cause.text}});

@@ -16,14 +16,19 @@ namespace quorate::broker {
 
 class Client;
 class LoopContext;
+struct ConnectionEnd;
 
 // For the client, and as the cause of a connection's end.
 inline constexpr const char* kDiskIsFull = "the server's disk is full";
+// For traces:
+inline constexpr const char* kNoQuorumInTime =
+    "no quorum answered in time; the message may still be delivered";
+inline constexpr const char* kReservedTopic = "only the broker may publish to this topic";
 
 void log_limit_on(LoopContext& loop, Client& client, LogMessage message, std::string_view option);
 
 // Logs why the connection ends.
-void log_end(LoopContext& loop, Client& client, const CloseCause& cause);
+void log_end(LoopContext& loop, Client& client, const ConnectionEnd& end);
 // For Connection::close_detail(). False, and nothing is logged, when no option decided that.
 [[nodiscard]] bool log_limit_end(LoopContext& loop, Client& client, std::string_view detail);
 // A PUBLISH waits for a rate or for memory. `ends`: a client above its own rate is disconnected.

@@ -6,6 +6,20 @@
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
+namespace {
+
+// This loop counts as a destination, and an owner in place of the shards and groups.
+mqtt::Sighting route_sighting(const mqtt::MessageView& message, const RoutePlan& plan,
+                              bool to_owner) {
+    const std::size_t replicated =
+        to_owner ? 1 : plan.remote.shards.size() + plan.remote.groups.size();
+    return {.mark = mqtt::trace_mark(message),
+            .routed = true,
+            .destinations = 1 + static_cast<uint32_t>(std::popcount(plan.remote.loops)) +
+                            static_cast<uint32_t>(replicated)};
+}
+
+}  // namespace
 
 PublishVerdict LocalPublisher::publish(Client& from, const InboundPublish& publish) {
     const std::string_view topic = publish.message.topic;
@@ -78,6 +92,8 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
         }
     }
     if (awaited > 0) loop_.note_passed_on(message.qos);
+    if (mqtt::is_traced(message)) [[unlikely]]
+        loop_.status.traces.report(route_sighting(message, plan, to_owner));
     const auto [receivers, code, hold_ms] = offer_local(plan, message);
     if (look_due(plan.local.size())) loop_.look_at_time();
     for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {

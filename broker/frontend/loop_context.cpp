@@ -25,6 +25,14 @@ void LoopContext::after_event(Client& client) {
     front_end_.after_event(client);
 }
 
+OutcomeTracer& LoopContext::outcomes() const {
+    return front_end_.outcomes();
+}
+
+ConnectionLog& LoopContext::connection_log() const {
+    return front_end_.connection_log();
+}
+
 void LoopContext::look_at_time() {
     constexpr std::chrono::milliseconds kReadingMax{20};
     channels.enough = channels.enough || loop_.turn_took() > kReadingMax;

@@ -18,7 +18,9 @@
 
 namespace quorate::broker {
 
+class ConnectionLog;
 class NodeMode;
+class OutcomeTracer;
 
 using ClientTable = std::vector<std::unique_ptr<Client>>;  // by slot
 
@@ -45,6 +47,10 @@ class LoopContext {
     }
     // After anything that may have let a paused channel go on, or have ended it.
     void after_event(Client& client);
+    [[nodiscard]] OutcomeTracer& outcomes() const;
+    [[nodiscard]] ConnectionLog& connection_log() const;
+    // An administrator traces: what outcomes() requires.
+    [[nodiscard]] bool tracing() const { return channels.traced && status.traces.on(); }
     // Runs `task` on the loop. Thread: any.
     void post(Task task) { tasks.push_reserved(std::move(task)); }
     // Makes the loop poll its sockets without waiting.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/tracing/trace_context.h"
+#include "broker/tracing/trace_outcome.h"
 #include "proto/mqtt/encoder.h"
 #include "proto/mqtt/properties.h"
 
@@ -29,20 +30,14 @@ uint64_t stamp_of(std::chrono::system_clock::time_point time) {
 
 }  // namespace
 
-void MessageTracer::trace(const Client& client, TraceEvent event) {
+void MessageTracer::log_step(const Client& client, const TraceEvent& event) {
+    if (!loop_.log.debug_enabled()) return;
     const std::string_view context = traceparent(event.properties);
-    const bool logged = loop_.log.debug_enabled() && (event.stamp != 0 || !context.empty());
-    if (!logged && !loop_.status.traces.on()) return;
-    const Principal who = client.principal();
-    event.client_id = who.client_id;
-    event.user = who.username;
-    event.peer = who.peer;
-    if (loop_.status.traces.on()) loop_.status.traces.note(event);
-    if (!logged) return;
+    if (event.stamp == 0 && context.empty()) return;
     loop_.log.debug({"message_traced", "message trace"},
                     {{"request_id", event.stamp == 0 ? "" : std::to_string(event.stamp)},
                      {"action", event.what},
-                     {"client", event.client_id},
+                     {"client", client.client_id()},
                      {"topic", event.topic},
                      {"traceparent", context}});
 }
@@ -64,14 +59,21 @@ void MessageTracer::trace_delivery(const Client& client, const mqtt::PublishFiel
         }
     }
     if (!traced()) return;
+    const Principal who = client.principal();
     const TraceEvent event{.what = "deliver",
+                           .client_id = who.client_id,
+                           .user = who.username,
+                           .peer = who.peer,
                            .topic = publish.topic,
                            .qos = publish.qos,
                            .bytes = publish.payload.size(),
                            .detail = publish.dup ? "again" : "",
                            .properties = publish.forward,
-                           .stamp = publish.stamp};
-    trace(client, event);
+                           .stamp = publish.stamp,
+                           .retain = publish.retain,
+                           .outcome = outcome::kSent};
+    if (loop_.status.traces.on()) loop_.status.traces.note(event);
+    log_step(client, event);
     if (exported(publish.forward)) loop_.options.traces.exporter->add(span_of(client, event));
 }
 
@@ -79,7 +81,7 @@ void MessageTracer::begin_publish(Traced& traced) {
     const bool timed = until_timed_ == 0;
     if (timed) until_timed_ = kTimedOneIn;
     if (loop_.options.stamps && (timed || loop_.log.debug_enabled()))
-        traced.publish.message.stamp = stamp_of(traced.began);
+        traced.publish.message.stamp = traced.began_ns() & ~mqtt::kTraceBits;
     traced.first = begin_trace(traced.publish.message, traced.place);
 }
 
@@ -93,7 +95,7 @@ void MessageTracer::end_publish(Client& client, const Traced& traced, PublishVer
                            .reason = verdict.reason,
                            .properties = message.forward,
                            .stamp = message.stamp};
-    trace(client, event);
+    log_step(client, event);
     if (!exported(message.forward)) return;
     MessageSpan span = span_of(client, event);
     span.first = traced.first;

@@ -1,5 +1,5 @@
-// What is told of clients and their messages: to administrators who trace, to the log, and to a
-// receiver of traces.
+// What is told of clients and their messages: to the log, to a receiver of traces, and of
+// deliveries to administrators who trace. OutcomeTracer tells them of the rest.
 //
 // Thread: the loop's. Owner: the front-end. Errors: none.
 #pragma once
@@ -19,6 +19,10 @@ class MessageTracer {
         std::string place{};  // of its properties, if a trace was added
         std::chrono::system_clock::time_point began = std::chrono::system_clock::now();
         bool first = false;  // the trace begins here
+
+        [[nodiscard]] uint64_t began_ns() const {
+            return static_cast<uint64_t>(began.time_since_epoch() / std::chrono::nanoseconds(1));
+        }
     };
 
     MessageTracer(LoopContext& loop, uint64_t seed) : loop_(loop), trace_ids_(seed) {}
@@ -31,7 +35,6 @@ class MessageTracer {
     [[nodiscard]] bool watched(std::string_view topic) const { return tailing_ && wanted(topic); }
     // Asked once for each PUBLISH: whether it is the one in kTimedOneIn whose delivery is timed.
     [[nodiscard]] bool time_next() { return --until_timed_ == 0; }
-    void trace(const Client& client, TraceEvent event);
     void trace_delivery(const Client& client, const mqtt::PublishFields& publish);
     void begin_publish(Traced& traced);
     void end_publish(Client& client, const Traced& traced, PublishVerdict verdict);
@@ -44,6 +47,7 @@ class MessageTracer {
   private:
     static constexpr uint32_t kTimedOneIn = 127;  // a prime: not always the same of a batch
 
+    void log_step(const Client& client, const TraceEvent& event);
     [[nodiscard]] bool wanted(std::string_view topic) const;
     // Gives the message a trace if it is its turn; its properties are in `place` then.
     [[nodiscard]] bool begin_trace(mqtt::MessageView& message, std::string& place);

@@ -16,6 +16,21 @@ constexpr std::size_t kKeepBytes = 64 << 10;
 // Some hundred microseconds.
 constexpr std::size_t kReceiversPerLook = 1000;
 
+void note_fate(mqtt::Sighting* sighting, const Client& client, mqtt::Fate fate) {
+    if (sighting != nullptr) [[unlikely]]
+        sighting->add(client.client_id(), fate);
+}
+
+void note_fate(mqtt::Sighting* sighting, const Client& client, OfferResult result) {
+    if (sighting == nullptr) [[likely]]
+        return;
+    mqtt::Fate fate = mqtt::Fate::Queued;
+    if (result == OfferResult::Rejected) fate = mqtt::Fate::QueueFull;
+    if (result == OfferResult::Dropped)
+        fate = client.lifecycle.closed ? mqtt::Fate::Offline : mqtt::Fate::Dropped;
+    sighting->add(client.client_id(), fate);
+}
+
 }  // namespace
 
 void PublishDesk::count_in_order(Waiting& waiting, Client& from, OrderMarks marks,
@@ -33,7 +48,18 @@ void PublishDesk::settle_order(Waiting& waiting) {
 
 PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
                                               const mqtt::MessageView& message) {
-    if (plan.local.empty()) return {};
+    if (!mqtt::is_traced(message)) [[likely]]
+        return plan.local.empty() ? Offered() : offer_to_clients(plan, message, nullptr);
+    mqtt::Sighting sighting{.mark = mqtt::trace_mark(message), .reached = 1};
+    const Offered offered =
+        plan.local.empty() ? Offered() : offer_to_clients(plan, message, &sighting);
+    loop_.status.traces.report(sighting);
+    return offered;
+}
+
+PublishDesk::Offered PublishDesk::offer_to_clients(const RoutePlan& plan,
+                                                   const mqtt::MessageView& message,
+                                                   mqtt::Sighting* sighting) {
     const LoopTime now = loop_.now;
     Offer offer;
     offer.message = &message;
@@ -58,9 +84,13 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
         Client* client = loop_.client(target.client);
         if (client == nullptr) continue;
         const bool own = message.publisher == client->publisher();
-        if (own && !target.own) continue;
+        if (own && !target.own) {
+            note_fate(sighting, *client, mqtt::Fate::NoLocal);
+            continue;
+        }
         if ((target.partly || parts_.access.looks_again()) &&
             !parts_.access.may_deliver(*client, message.topic)) {
+            note_fate(sighting, *client, mqtt::Fate::Denied);
             continue;
         }
         if (!fits) [[unlikely]] {
@@ -68,6 +98,7 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
             client->note_end(cluster::DisconnectCause::Server);
             loop_.ending.push_back(
                 {client->key(), mqtt::ReasonCode::QuotaExceeded, "the server is out of memory"});
+            note_fate(sighting, *client, mqtt::Fate::Dropped);
             continue;
         }
         offer.qos = std::min(message.qos, own ? target.own_qos : target.qos);
@@ -76,8 +107,10 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
         offer.subscription_ids = {plan.subscription_ids.data() + target.ids_begin,
                                   own ? target.own_ids_count : target.ids_count};
         ++offered.receivers;
-        if (parts_.holds.keep(*client, offer, message.retain)) continue;
-        const OfferResult result = client->channel().offer(now, offer);
+        const OfferResult result = parts_.holds.keep(*client, offer, message.retain)
+                                       ? OfferResult::Sent
+                                       : client->channel().offer(now, offer);
+        note_fate(sighting, *client, result);
         if (result == OfferResult::Queued) {
             offered.hold_ms = std::max(offered.hold_ms, client->channel().pace(now, &message));
         } else if (result == OfferResult::Rejected) [[unlikely]] {
@@ -163,6 +196,7 @@ void PublishDesk::answer(Waiting& waiting) {
     }
     loop_.note_ack(waiting.qos, waiting.since);
     parts_.tracer.end_span(*client, waiting.channel_ticket, code);
+    outcomes_.published(*client, waiting.channel_ticket, code);
     const bool held = !mqtt::is_failure(code) &&
                       parts_.pacer.hold(*client, waiting.channel_ticket, waiting.hold_ms);
     client->channel().on_published(waiting.channel_ticket, code, held);
@@ -185,6 +219,8 @@ void PublishDesk::sweep(LoopTime now, LoopTime limit) {
             if (client != nullptr) log_unanswered(loop_, *client);
             waiting.code = mqtt::ReasonCode::QuotaExceeded;
         }
+        if (client != nullptr)
+            outcomes_.published(*client, waiting.channel_ticket, waiting.code, kNoQuorumInTime);
         answer(waiting);
         // Its place stays taken until the answer that is still owed comes, so that a late one
         // cannot be mistaken for that of a newer publish, and its topic stays held.

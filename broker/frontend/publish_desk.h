@@ -15,6 +15,7 @@
 #include "broker/frontend/live_holds.h"
 #include "broker/frontend/message_tracer.h"
 #include "broker/frontend/order_desk.h"
+#include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/route_cache.h"
 #include "broker/mqtt/encoded_publish.h"
 
@@ -111,11 +112,15 @@ class PublishDesk {
     uint64_t unmatched_ = 0;
 
   private:
+    // `sighting`: null unless the message is traced.
+    [[nodiscard]] Offered offer_to_clients(const RoutePlan& plan, const mqtt::MessageView& message,
+                                           mqtt::Sighting* sighting);
     void arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::ReasonCode code);
     void answer(Waiting& waiting);
     void settle_order(Waiting& waiting);
 
     EncodedPublishCache encoded_;
+    OutcomeTracer& outcomes_ = loop_.outcomes();
     std::vector<Waiting> tickets_;
     std::vector<uint32_t> free_;
     std::vector<OwnAnswer> own_answers_;

@@ -115,6 +115,7 @@ uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
 SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequest& will,
                                                   std::string& flat) {
     if (!may_leave_will(front_end_.access(), client, will.message)) {
+        if (loop_.tracing()) front_end_.outcomes().will_denied(client, will.message);
         if (!client.policy().may_sleep && connects_without_will(loop_, client, will.message))
             return {};
         return {mqtt::ReasonCode::NotAuthorized,
@@ -122,7 +123,12 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     }
     mqtt::MessageView message = will.message;
     std::string place;
+    if (loop_.tracing()) front_end_.outcomes().begin_will();
     const ContentOutcome content = front_end_.access().judge_content(client, message, place);
+    if (!content.goes_on) {
+        if (loop_.tracing()) front_end_.outcomes().will_ruled(client, will.message);
+        if (client.has_extras()) client.extras().will_topic.clear();
+    }
     if (mqtt::is_failure(content.reason))
         return {content.reason, "a content rule rejects the will"};
     if (!content.goes_on) {
@@ -308,6 +314,8 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     if (refused && !will_denied) body.how = cluster::DetachHow::Refused;
     if (client.policy().may_sleep && how == DetachHow::Disconnected) ask_for_sleep(client, body);
     if (client.policy().may_sleep) front_end_.gateways().on_detaching(client, body);
+    if (loop_.tracing() && body.how == cluster::DetachHow::Normal && !client.policy().may_sleep)
+        front_end_.outcomes().will_ends(client, will_denied && how != DetachHow::Disconnected);
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
     // Also while events are off here: the shard may have announced the connection.
@@ -439,6 +447,12 @@ void SessionDesk::on_put(Client& client, const Putting& putting, LoopTime since,
     }
     loop_.note_ack(mqtt::QoS::ExactlyOnce, since);
     front_end_.tracer().end_span(client, putting.channel_ticket, code);
+    if (result != nullptr && result->already_received)
+        front_end_.outcomes().repeated(client, putting.channel_ticket);
+    const bool outbox_full = result != nullptr && mqtt::is_failure(code);
+    front_end_.outcomes().published(
+        client, putting.channel_ticket, code,
+        outbox_full ? "the shard's QoS 2 outbox is full; see mqtt.max_outbox_messages" : nullptr);
     const bool held = !mqtt::is_failure(code) &&
                       front_end_.pacer().hold(client, putting.channel_ticket, result->hold_ms);
     client.channel().on_published(putting.channel_ticket, code, held);

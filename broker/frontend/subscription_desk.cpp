@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "broker/frontend/event_notices.h"
+#include "broker/frontend/connection_log.h"
 #include "broker/frontend/limit_events.h"
+#include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/sys_desk.h"
@@ -525,6 +527,7 @@ void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
     const std::vector<mqtt::ReasonCode> codes(request.codes.size(),
                                               mqtt::ReasonCode::ImplementationSpecificError);
     const PacketId packet_id = request.packet_id;
+    report(*client, request, codes);
     if (request.subscribe) {
         client->channel().on_subscribed(packet_id, codes);
     } else if (client->channel().version() == mqtt::ProtocolVersion::V5) {
@@ -565,10 +568,20 @@ void SubscriptionDesk::undo_durable(uint64_t id, const Request& request, Slice s
     if (!filters.empty()) (void)loop_.port->command(client->session.shard, next_token(), body);
 }
 
+void SubscriptionDesk::report(const Client& client, const Request& request,
+                              std::span<const mqtt::ReasonCode> codes) {
+    // A closed connection hears no answer, and the codes may not be final.
+    if (client.lifecycle.closed) return;
+    loop_.outcomes().filters_answered(client, request.packet_id, request.subscribe, request.entries,
+                                      codes);
+    loop_.connection_log().filters_answered(client, request.subscribe, request.entries, codes);
+}
+
 void SubscriptionDesk::answer(uint64_t id) {
     Request request = close(id);
     Client* client = loop_.find(request.client);
     if (client != nullptr) {
+        report(*client, request, request.codes);
         if (request.subscribe) {
             if (client->session.durable && loop_.status.disk_full() &&
                 std::ranges::count(request.codes, mqtt::ReasonCode::QuotaExceeded) > 0) {

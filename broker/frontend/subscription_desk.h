@@ -182,6 +182,9 @@ class SubscriptionDesk {
     // request `id`.
     [[nodiscard]] bool named_since(uint64_t id, const Request& request,
                                    const SubscribeEntry& entry) const;
+    // To traces and the log.
+    void report(const Client& client, const Request& request,
+                std::span<const mqtt::ReasonCode> codes);
     void tell_sys_desk(Client& client, const Request& request);
     void send_notices(const Client& client, const Request& request);
     // Unless an UNSUBSCRIBE has come before the answer.

@@ -206,6 +206,7 @@ Result<std::string> record(const Inspector::Parts& parts, const v1::UpkeepQuesti
         on_loop(*loop, Inspector::kWithin, [] { return true; });
     v1::TraceTailReply reply;
     reply.mutable_lines()->Swap(part.mutable_lines());
+    reply.mutable_reports()->Swap(part.mutable_reports());
     if (part.dropped() > 0) {
         v1::MissingNode& rest = *reply.add_missing();
         rest.set_node(self);

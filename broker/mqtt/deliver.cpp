@@ -216,6 +216,7 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
     if (context_.traced || offer.message->stamp != 0) [[unlikely]] {
         mqtt::PublishFields fields = fields_of(*offer.message);
         fields.qos = offer.qos;
+        fields.retain = offer.retain;
         host_.on_sent(fields);
     }
     return true;

@@ -4,4 +4,4 @@ quorate_library(quorate_security
             will_rights.cpp
     DEPS quorate_runtime quorate_access quorate_audit quorate_auth quorate_content quorate_hook
          quorate_config quorate_queues quorate_net
-    PRIVATE_DEPS fmt::fmt)
+    PRIVATE_DEPS fmt::fmt quorate_tracing)

@@ -1,11 +1,16 @@
 #include "broker/security/will_rights.h"
 
 #include <algorithm>
+#include <chrono>
 #include <span>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "broker/access/will_author.h"
 #include "broker/net/stages/tls_context.h"
+#include "broker/tracing/trace_hub.h"
+#include "broker/tracing/trace_outcome.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/event_format.h"
@@ -39,7 +44,8 @@ const PasswordUser* user_of(const AuthChain& users, const WillAuthor& author) {
 }
 
 bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
-                 std::span<const std::string> groups, const mqtt::MessageView& will) {
+                 std::span<const std::string> groups, const mqtt::MessageView& will,
+                 std::string& rule) {
     if (known.rules == nullptr && !author.token) return true;
     if (author.prefix_bytes >= will.topic.size()) return false;
     const std::string_view topic = will.topic.substr(author.prefix_bytes);
@@ -58,12 +64,17 @@ bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
     // Without a delay its own node, which knows the listener, has watched over it until now.
     const auto tie = author.delayed ? AccessRules::Tie::AllAllow : AccessRules::Tie::AnyAllows;
     const AccessKinds kind = publish_kind(will.qos, will.retain || author.retain);
-    return rules.decide(who, topic, kind, tie).allowed;
+    const AccessVerdict verdict = rules.decide(who, topic, kind, tie);
+    if (verdict.allowed) return true;
+    rule = verdict.rule == nullptr ? "no rule allows it"
+                                   : fmt::format("{}:{}: {}", verdict.rule->file,
+                                                 verdict.rule->line, verdict.rule->text);
+    return false;
 }
 
-// Why a will is not published. Null: it is.
+// Why a will is not published. Null: it is. `rule` is set if access rules deny it.
 const char* fault(const WillRights::Known& known, const WillAuthor& author,
-                  const mqtt::MessageView& will) {
+                  const mqtt::MessageView& will, std::string& rule) {
     if (known.events_reserved && will.topic.starts_with(mqtt::kEventPrefix))
         return "$events/ is reserved while an events option is on";
     const bool banned =
@@ -105,7 +116,19 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
         if (changed) return "the user's password has changed";
         groups = user->groups;
     }
-    return rules_allow(known, author, groups, will) ? nullptr : "denied by access rules";
+    return rules_allow(known, author, groups, will, rule) ? nullptr : "denied by access rules";
+}
+
+TraceEvent will_event(const WillAuthor& author, const mqtt::MessageView& will) {
+    return {.what = "will",
+            .client_id = author.client_id,
+            .user = author.username,
+            .peer = author.peer,
+            .topic = will.topic,
+            .qos = will.qos,
+            .bytes = will.payload.size(),
+            .properties = will.forward,
+            .retain = will.retain};
 }
 
 }  // namespace
@@ -150,6 +173,21 @@ void WillRights::set(Known known) {
     known_ = std::make_shared<const Known>(std::move(known));
 }
 
+uint64_t WillRights::trace(const mqtt::MessageView& will) const {
+    if (traces_ == nullptr || !traces_->on()) return 0;
+    const auto author = read_author(will.author);
+    if (!author) return 0;
+    TraceEvent event = will_event(*author, will);
+    const auto now = static_cast<uint64_t>(SystemClock().wall() / std::chrono::nanoseconds(1));
+    const uint8_t traces = traces_->wanting(event);
+    const uint64_t stamp = traces == 0 ? 0 : (now & ~mqtt::kTraceBits) | traces;
+    event.mark = mqtt::trace_mark(stamp, will.publisher);
+    event.outcome = outcome::kPending;
+    traces_->note(event);
+    traces_->answer(event.mark, {outcome::kAccepted});
+    return stamp;
+}
+
 std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
     std::shared_ptr<const Known> known;
     {
@@ -158,9 +196,17 @@ std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
     }
     if (known == nullptr) return std::nullopt;
     const auto author = read_author(will.author);
+    std::string rule;
     const char* const why =
-        author ? fault(*known, *author, will) : "the will's author cannot be decoded";
+        author ? fault(*known, *author, will, rule) : "the will's author cannot be decoded";
     if (why == nullptr) return true;
+    if (author && traces_ != nullptr && traces_->on()) {
+        TraceEvent event = will_event(*author, will);
+        event.outcome = outcome::kDenied;
+        event.why = rule.empty() ? why : "";
+        event.rule = rule;
+        traces_->note(event);
+    }
     denied_.fetch_add(1, std::memory_order_relaxed);
     AuditEntry entry;
     entry.act = "will";

@@ -26,6 +26,7 @@
 namespace quorate::broker {
 
 class TlsContext;
+class TraceHub;
 struct TlsPeer;
 
 // How a will came to be left.
@@ -64,14 +65,18 @@ class WillRights {
         std::vector<Credentials> earlier{};
     };
 
-    explicit WillRights(const Log& log) : log_(log) {}
+    // `traces` outlives it, or is null.
+    explicit WillRights(const Log& log, TraceHub* traces = nullptr) : log_(log), traces_(traces) {}
     void set(Known known);
     // Nothing before set().
     [[nodiscard]] std::optional<bool> judge(const mqtt::MessageView& will) const;
+    // A cluster::WillTracer.
+    [[nodiscard]] uint64_t trace(const mqtt::MessageView& will) const;
     [[nodiscard]] uint64_t denied() const { return denied_.load(std::memory_order_relaxed); }
 
   private:
     const Log log_;
+    TraceHub* const traces_;
     mutable std::mutex mutex_;
     std::shared_ptr<const Known> known_;  // guarded by mutex_; null: nothing is known yet
     mutable std::atomic<uint64_t> denied_{0};

@@ -269,6 +269,8 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     };
     options.publish_timeout = node_.config.mqtt.publish_timeout;
     options.may_publish_will = [this](const auto& will) { return will_rights_.judge(will); };
+    options.trace_will = [this](const auto& will) { return will_rights_.trace(will); };
+    options.sightings = &node_.status.traces;
     node_.status.death_times.enable(node_.config.sparkplug.replace_death_time);
     options.rewrite_will = std::bind_front(&DeathTimes::replace, &node_.status.death_times);
     options.rights_changed = [this] { wake_for_rights(); };
@@ -528,6 +530,7 @@ void Broker::stop() {
     // Their last acknowledgements leave at the end of the turn that the first call sees.
     if (served && !fenced() && !cluster_->connectors()->empty() && loops_.loops_are_through())
         (void)loops_.loops_are_through();
+    node_.status.log_topics.follow(nullptr, {});
     loops_.stop();
     if (cluster_ != nullptr) cluster_->stop();
     if (spans_ != nullptr) spans_->stop();

@@ -91,7 +91,7 @@ class Broker {
     // The threads of the cluster use what stands before it; what follows it uses the cluster.
     NodeContext node_;
     const Log storage_log_{node_.logger, "storage"};  // the stores keep its address
-    WillRights will_rights_{node_.log.as("mqtt")};
+    WillRights will_rights_{node_.log.as("mqtt"), &node_.status.traces};
     std::atomic<bool> rights_changed_{false};
     LoopGroup loops_{node_};  // emptied by stop()
     NodeHealth health_{node_, loops_};

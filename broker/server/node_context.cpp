@@ -38,6 +38,8 @@ void NodeContext::note_limits() {
     loop_stall.store(bounded(config.limits.loop_stall));
     const Rate& failures = config.limits.auth_failure_rate;
     status.auth_failures.set_rate(failures.count, failures.per);
+    status.log_topics.follow(config.log.topics ? &logger : nullptr,
+                             deployment.has_peers ? node_name(config) : "");
 }
 
 }  // namespace quorate::broker

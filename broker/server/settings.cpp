@@ -243,6 +243,8 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     ASSERT(client_ids.ok(), "the configuration was checked");
     options.client_ids = std::move(client_ids).value();
     options.denied_ends = config.auth.deny_action == DenyAction::Disconnect;
+    options.log_connections = config.log.connections;
+    options.log_subscriptions = config.log.subscriptions;
     options.ordered_topics = mqtt.ordered_topics;
     options.sparkplug_aware = config.sparkplug.aware;
     options.sparkplug_death_time = config.sparkplug.replace_death_time;

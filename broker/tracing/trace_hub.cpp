@@ -1,6 +1,7 @@
 #include "broker/tracing/trace_hub.h"
 
 #include <algorithm>
+#include <unordered_map>
 #include <utility>
 
 #include <quorate/v1/inspect.pb.h>
@@ -11,7 +12,10 @@
 #include "broker/tracing/patterns.h"
 #include "broker/tracing/topic_tail.h"
 #include "broker/tracing/trace_context.h"
+#include "broker/tracing/trace_join.h"
+#include "broker/tracing/trace_outcome.h"
 #include "proto/base/environment.h"
+#include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -39,6 +43,45 @@ void fill(const TraceEvent& event, const std::string& at, v1::TraceLine& out) {
     out.set_reason_code(mqtt::number(event.reason));
     out.set_detail(std::string(event.detail));
     out.set_traceparent(std::string(traceparent(event.properties)));
+    out.set_retain(event.retain);
+    out.set_outcome(std::string(event.outcome));
+    out.set_why(std::string(event.why));
+    out.set_rule(std::string(event.rule));
+    out.set_packet(event.mark.packet);
+}
+
+const char* fate_text(mqtt::Fate fate) {
+    switch (fate) {
+        case mqtt::Fate::Queued:
+            return outcome::kQueued;
+        case mqtt::Fate::QueueFull:
+            return "queue_full";
+        case mqtt::Fate::Offline:
+            return "offline";
+        case mqtt::Fate::Denied:
+            return outcome::kDenied;
+        case mqtt::Fate::NoLocal:
+            return "no_local";
+        case mqtt::Fate::Dropped:
+            break;
+    }
+    return outcome::kDropped;
+}
+
+void fill(const mqtt::Sighting::Receiver& receiver, v1::TraceReceiver& out) {
+    constexpr std::string_view kConnector = "$connector/";  // then NAME/PARTITION
+    out.set_outcome(fate_text(receiver.fate));
+    if (receiver.group) {
+        out.set_kind("group");
+        out.set_name("$share/" + receiver.name);
+    } else if (receiver.name.starts_with(kConnector)) {
+        out.set_kind("connector");
+        out.set_name(
+            receiver.name.substr(kConnector.size(), receiver.name.rfind('/') - kConnector.size()));
+    } else {
+        out.set_kind("session");
+        out.set_name(receiver.name);
+    }
 }
 
 }  // namespace
@@ -49,7 +92,20 @@ struct TraceHub::Trace {
     v1::TracePart part;
     std::string name;         // of a recording
     Clock::time_point until;  // it takes lines
-    std::size_t bytes = 0;    // of `part`
+    std::size_t bytes = 0;    // of the lines of `part`
+    std::size_t report_bytes = 0;
+    std::unordered_map<uint64_t, int> reports{};  // their places in `part`, by packet
+
+    // The same on all nodes.
+    [[nodiscard]] uint8_t bit() const {
+        return static_cast<uint8_t>(1U << ((id ^ hash64(name)) % 8));
+    }
+    [[nodiscard]] bool takes(const TraceEvent& event) const {
+        return is_wanted(only, event) && Clock::now() <= until;
+    }
+    [[nodiscard]] bool has_room() const {
+        return part.lines_size() < kLinesMax && bytes < kBytesMax;
+    }
 };
 
 struct TraceHub::Tail {
@@ -85,13 +141,73 @@ void TraceHub::note(const TraceEvent& event) {
     const std::lock_guard lock(mutex_);
     end_idle();
     for (const auto& trace : traces_) {
-        if (!is_wanted(trace->only, event) || trace->until < Clock::now()) continue;
-        if (trace->part.lines_size() < kLinesMax && trace->bytes < kBytesMax) {
+        if (!trace->takes(event)) continue;
+        // Its answer would not come here if this trace had no room when the packet was marked.
+        const bool followed =
+            event.outcome != outcome::kPending || (event.mark.traces & trace->bit()) != 0;
+        if (followed && trace->has_room()) {
             fill(event, at, *trace->part.add_lines());
             trace->bytes += trace->part.lines().rbegin()->ByteSizeLong();
         } else {
             trace->part.set_dropped(trace->part.dropped() + 1);
         }
+    }
+}
+
+uint8_t TraceHub::wanting(const TraceEvent& event) {
+    const std::lock_guard lock(mutex_);
+    uint8_t traces = 0;
+    for (const auto& trace : traces_) {
+        if (trace->has_room() && trace->takes(event)) traces |= trace->bit();
+    }
+    return traces;
+}
+
+void TraceHub::answer(mqtt::TraceMark mark, const TraceAnswer& answer) {
+    v1::TraceReport made;
+    made.set_packet(mark.packet);
+    made.set_answered(true);
+    made.set_outcome(std::string(answer.outcome));
+    made.set_reason_code(mqtt::number(answer.reason));
+    made.set_why(std::string(answer.why));
+    made.set_rule(std::string(answer.rule));
+    add(mark.traces, made);
+}
+
+void TraceHub::report(const mqtt::Sighting& sighting) {
+    if (!on()) return;
+    v1::TraceReport made;
+    made.set_packet(sighting.mark.packet);
+    made.set_routed(sighting.routed);
+    made.set_reached(sighting.reached);
+    made.set_destinations(sighting.destinations);
+    made.set_queued_for(sighting.queued);
+    made.set_skipped(sighting.skipped);
+    for (const mqtt::Sighting::Receiver& each : sighting.receivers)
+        fill(each, *made.add_receivers());
+    if (mqtt::is_failure(sighting.code)) {
+        made.set_outcome(outcome::kDropped);
+        made.set_reason_code(mqtt::number(sighting.code));
+        made.set_why("a limit of retained messages was reached, or a queue or a disk is full");
+    }
+    add(sighting.mark.traces, made);
+}
+
+void TraceHub::add(uint8_t traces, const v1::TraceReport& report) {
+    const std::lock_guard lock(mutex_);
+    for (const auto& trace : traces_) {
+        // Answers, of which there is one a line, keep their room when receivers have used up
+        // theirs.
+        const std::size_t room = report.answered() ? kBytesMax * 3 / 2 : kBytesMax;
+        if ((traces & trace->bit()) == 0 || trace->report_bytes >= room) continue;
+        auto& reports = *trace->part.mutable_reports();
+        const auto [place, is_new] = trace->reports.try_emplace(report.packet(), reports.size());
+        v1::TraceReport& into = is_new ? *reports.Add() : reports[place->second];
+        // What a report takes in memory beside its fields, so that small ones are bounded too.
+        constexpr std::size_t kReportOverhead = 48;
+        trace->report_bytes -= into.ByteSizeLong();
+        merge_report(report, into);
+        trace->report_bytes += into.ByteSizeLong() + (is_new ? kReportOverhead : 0);
     }
 }
 
@@ -111,7 +227,8 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
             return Error{ErrorCode::AlreadyExists,
                          "trace " + name + " is already running; stop it first"};
         (*found)->until = until;
-        (*found)->bytes = 0;
+        (*found)->bytes = (*found)->report_bytes = 0;
+        (*found)->reports.clear();
         out = std::exchange((*found)->part, v1::TracePart());
         if (question.end()) traces_.erase(found);
         end_idle();

@@ -142,6 +142,7 @@ class ShardState::Impl {
         bool promoted = false;  // see Enqueue
         std::span<const SessionId> sleepers{};
         bool replayed = false;
+        mqtt::Sighting* sighting = nullptr;  // of a traced message
     };
 
     // How a connection ends.

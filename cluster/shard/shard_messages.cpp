@@ -51,8 +51,13 @@ void ShardState::Impl::on(const Enqueue& body) {
     EnqueueResult repeat;
     repeat.repeat = true;
     if (!take_from_outbox(body.source, repeat)) return;
-    const Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted,
-                            body.sleepers};
+    Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted,
+                      body.sleepers};
+    // A member's copy is not reported: its group has been.
+    if (mqtt::is_traced(*view) && !body.only) [[unlikely]] {
+        incoming.sighting = &actions_->sightings.emplace_back(
+            mqtt::Sighting{.mark = mqtt::trace_mark(*view), .reached = 1});
+    }
     EnqueueResult result;
     deliveries_.clear();
     ids_.clear();
@@ -103,6 +108,8 @@ void ShardState::Impl::match_session(const Incoming& incoming, std::size_t from,
     }
     if (!any) {
         ++result.no_local;
+        if (incoming.sighting != nullptr && !incoming.promoted)
+            incoming.sighting->add(delivery.session->client_id, mqtt::Fate::NoLocal);
         return;
     }
     delivery.id_count = ids_.size() - delivery.first_id;
@@ -177,7 +184,14 @@ void ShardState::Impl::deliver(const Incoming& incoming, EnqueueResult& result) 
     // A copy that may have to go back to its group needs a body of its own: apply reads nothing.
     const BodyId body = queued > 1 || shared ? bodies_.add(incoming.flat, *batch_) : BodyId();
     for (const Delivery& delivery : deliveries_) {
-        if (delivery.queued()) push(incoming, delivery, body, result);
+        if (!delivery.queued()) continue;
+        const uint32_t before = result.queued;
+        push(incoming, delivery, body, result);
+        if (incoming.sighting != nullptr) [[unlikely]] {
+            incoming.sighting->add(delivery.session->client_id, result.queued > before
+                                                                    ? mqtt::Fate::Queued
+                                                                    : mqtt::Fate::QueueFull);
+        }
     }
     if (body.value() != 0) bodies_.release(body);
 }
@@ -185,7 +199,12 @@ void ShardState::Impl::deliver(const Incoming& incoming, EnqueueResult& result) 
 void ShardState::Impl::live_copy(const Incoming& incoming, const Delivery& delivery,
                                  EnqueueResult& result) {
     const bool away = !delivery.session->attached();
-    if (away && !options_.queue_qos0) {
+    const bool lost = away && !options_.queue_qos0;
+    if (incoming.sighting != nullptr) [[unlikely]] {
+        incoming.sighting->add(delivery.session->client_id,
+                               lost ? mqtt::Fate::Offline : mqtt::Fate::Queued);
+    }
+    if (lost) {
         ++result.offline_qos0;
         ++counters_.offline_qos0;
         return;

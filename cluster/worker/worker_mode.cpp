@@ -1,5 +1,7 @@
 #include "cluster/worker/worker_mode.h"
 
+#include <bit>
+
 #include "cluster/group/follower_space.h"
 #include "cluster/worker/leader/user_tally.h"
 #include "proto/mqtt/origin.h"
@@ -31,6 +33,12 @@ WorkerMode::WorkerMode(WorkerServices& services, const RunnerTable& runners, Pol
       outbound_(services.outbound()),
       owner_(*this, services.layout(), {services.exchange().unread_bytes_max(), kWaitingBytesMax}),
       replayer_(*this, services, runners, owner_) {}
+
+void WorkerMode::report_copy(const mqtt::MessageView& message, uint64_t loops) {
+    report({.mark = mqtt::trace_mark(message),
+            .reached = 1,
+            .destinations = static_cast<uint32_t>(std::popcount(loops))});
+}
 
 void WorkerMode::give(const Unconfirmed& what) {
     if (const auto* done = std::get_if<HandOverDone>(&what)) return answer(*done);

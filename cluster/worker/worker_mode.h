@@ -54,6 +54,9 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     void pass_to_loops(uint64_t loops, const Series& series) override {
         outbound_.pass_to_loops(loops, series);
     }
+    void report(const mqtt::Sighting& sighting) final { services_.report(sighting); }
+    // A traced message of another node goes on to these loops.
+    void report_copy(const mqtt::MessageView& message, uint64_t loops);
 
     WorkerServices& services_;
     const RunnerTable& runners_;

@@ -272,6 +272,8 @@ void WorkerNodes::pass_to_loops(std::string_view run) {
     for_each_series(run, [this](const Series& series) {
         destinations_.clear();
         (void)services_.match(series.first.topic, destinations_, true);
+        if (mqtt::is_traced(series.first)) [[unlikely]]
+            report_copy(series.first, destinations_.loops);
         outbound_.pass_to_loops(destinations_.loops, series);
     });
 }
@@ -279,6 +281,8 @@ void WorkerNodes::pass_to_loops(std::string_view run) {
 uint32_t WorkerNodes::to_loops(uint64_t ticket, const mqtt::MessageView& message) {
     destinations_.clear();
     (void)services_.match(message.topic, destinations_, true);
+    if (mqtt::is_traced(message)) [[unlikely]]
+        report_copy(message, destinations_.loops);
     uint32_t loops = 0;
     for (uint64_t mask = destinations_.loops; mask != 0; mask &= mask - 1) {
         const LoopId loop(static_cast<uint16_t>(std::countr_zero(mask)));

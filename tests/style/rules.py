@@ -101,7 +101,7 @@ MAY_INCLUDE = {
     "broker/admin_types": ("proto/mqtt/types.h",),
     "broker/admin": (*CLUSTER_PUBLIC, "proto/pem", "broker/auth/secret.h", "proto/mqtt",
                      "proto/sparkplug", "broker/tracing/topic_tail.h", "broker/admin_types",
-                     "broker/metrics/http_endpoint.h"),
+                     "broker/tracing/trace_join.h", "broker/metrics/http_endpoint.h"),
     "broker/security": BROKER_PARTS,
     "broker/metrics": BROKER_PARTS,
     "broker/frontend": (*BROKER_PARTS, "proto/sparkplug",

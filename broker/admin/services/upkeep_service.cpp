@@ -9,6 +9,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/gathering.h"
+#include "broker/tracing/trace_join.h"
 
 namespace quorate::broker {
 namespace {
@@ -172,9 +173,7 @@ class UpkeepService final : public v1::Upkeep::Service {
                            v1::TraceTailReply* reply) override {
         return gate_.perform(*context, AdminRole::Operate, "trace stop", request->name(), [&] {
             grpc::Status status = ask("", of(&Question::mutable_stop_trace, *request), *reply);
-            auto& lines = *reply->mutable_lines();
-            std::stable_sort(lines.pointer_begin(), lines.pointer_end(),
-                             [](const auto* a, const auto* b) { return a->at() < b->at(); });
+            join_recording(*reply);
             return status;
         });
     }

@@ -66,7 +66,7 @@ void write_log_file(const Section& global, YamlWriter& out, Findings& findings) 
     constexpr auto kOthers = std::to_array<std::string_view>(
         {"stdout", "stderr", "syslog", "topic", "dlt", "android", "none"});
     for (const Setting* each : all) {
-        if (used != nullptr && each->text == used->text) continue;
+        if (each->text == "topic" || (used != nullptr && each->text == used->text)) continue;
         if (log_file_of(*each).empty() && std::ranges::count(kOthers, each->text) == 0) {
             findings.error(*each, "expected stdout, stderr, syslog, topic, dlt, none or file PATH");
         } else {
@@ -110,6 +110,30 @@ void write_log_level(const Section& global, YamlWriter& out, Findings& findings)
     if (from != nullptr) out.put("level", kLevels.at(level), from);
 }
 
+// mosquitto logs connections as notices, unless `connection_messages` is false.
+void write_log_clients(const Section& global, YamlWriter& out) {
+    const Setting* topic = nullptr;
+    bool silent = false;
+    for (const Setting* each : global.all("log_dest")) {
+        silent = each->text == "none";  // which cancels the lines before it
+        if (silent || each->text == "topic") topic = silent ? nullptr : each;
+    }
+    bool notices = global.find("log_type") == nullptr;
+    const Setting* filters = nullptr;
+    for (const Setting* each : global.all("log_type")) {
+        const std::string& type = each->text;
+        notices = type == "notice" || type == "all" || (notices && type != "none");
+        if (type == "subscribe" || type == "unsubscribe" || type == "all") filters = each;
+        if (type == "none") filters = nullptr;
+    }
+    if (silent) return;
+    const Setting* const messages = global.find("connection_messages");
+    if (notices && (messages == nullptr || messages->number != 0))
+        out.put("connections", "true", messages);
+    if (filters != nullptr) out.put("subscriptions", "true", filters);
+    if (topic != nullptr) out.put("topics", "true", topic);
+}
+
 void write_admin_off(YamlWriter& out) {
     out.section("admin");
     out.comment("Off, because it would let every user of this machine bypass the access rules.");
@@ -143,6 +167,7 @@ Result<Conversion> convert(std::string_view text, const std::string& file,
     out.section("log");
     write_log_level(conf.global, out, findings);
     write_log_file(conf.global, out, findings);
+    write_log_clients(conf.global, out);
     out.section("metrics");
     out.comment("Off, so that several instances can share a machine. The usual address is");
     out.comment(MetricsConfig{}.listen.text() + ".");

@@ -15,16 +15,43 @@ namespace {
 
 constexpr uint32_t kRecorded_s = 600;
 
+std::string receivers_text(const v1::TraceLine& line, bool queued) {
+    std::string out;
+    uint32_t named = 0;
+    for (const v1::TraceReceiver& each : line.receivers()) {
+        if ((each.outcome() == "queued") != queued) continue;
+        out += fmt::format("{}{}{}", named++ == 0 ? "" : ", ",
+                           each.kind() == "connector" ? "connector " : "", each.name());
+        if (!queued) out += " (" + each.outcome() + ")";
+    }
+    const uint32_t all = queued ? line.queued_for() : line.skipped();
+    return all > named ? fmt::format("{} and {} more", out, all - named) : out;
+}
+
+std::string outcome_text(const v1::TraceLine& line) {
+    if (line.outcome().empty()) return "outcome not reported: the node has an older version";
+    std::string out = line.outcome();
+    if (line.queued_for() > 0)
+        out += (out == "queued" ? " for " : ", but queued for ") + receivers_text(line, true);
+    if (line.skipped() > 0) out += "; not for " + receivers_text(line, false);
+    if (!line.rule().empty()) out += " [" + line.rule() + "]";
+    if (!line.why().empty()) out += ": " + line.why();
+    return out;
+}
+
 std::string line_of(const v1::TraceLine& line, const Output& form) {
     std::string out = fmt::format("{} node {} {:<11} {}", line.at(), form.node(line.node()),
                                   line.what(), line.client_id());
     if (!line.user().empty()) out += " (" + line.user() + ")";
+    const bool unsent = line.what() == "deliver" && line.outcome() == "denied";
     if (line.topic().empty()) {
         out += " " + line.address();
+    } else if (unsent) {
+        out += " " + line.topic();
     } else {
         out += fmt::format(" {} QoS {}", line.topic(), line.qos());
     }
-    if (line.what() == "publish" || line.what() == "deliver")
+    if (line.what() == "publish" || (line.what() == "deliver" && !unsent))
         out += " " + size_text(line.bytes(), form);
     if (line.reason_code() != 0) {
         out += form.for_people()
@@ -33,7 +60,7 @@ std::string line_of(const v1::TraceLine& line, const Output& form) {
     }
     if (!line.detail().empty()) out += ": " + line.detail();
     if (!line.traceparent().empty()) out += " traceparent=" + line.traceparent();
-    return out;
+    return out + " => " + outcome_text(line);
 }
 
 v1::TraceFilter filter_of(const Request& request) {
@@ -91,7 +118,7 @@ void add_trace_commands(CommandTable& table) {
     const Flag topic{"--topic", &to.value, "FILTER", "Only events on topics that match"};
     table.add_group("trace", "Trace client activity.");
     table.add_lasting("trace tail", tail_trace,
-                      "Print client events on all nodes as they happen. Runs until --timeout.",
+                      "Print client events on all nodes with their outcomes. Runs until --timeout.",
                       "--client pump-7\n--topic 'plant/#' --timeout 5m", table.clients,
                       table.address, topic);
     table.add(

@@ -159,6 +159,8 @@ std::string OutboxDriver::encode(mqtt::MessageView message) const {
             payload = (*rewrite)(message, clock_->wall());
     }
     if (payload) message.payload = *payload;
+    const WillTracer* const trace = services_.context().trace_will;
+    if (!message.author.empty() && trace != nullptr) message.stamp = (*trace)(message);
     message.author = {};
     std::string flat;
     mqtt::encode_message(flat, message);

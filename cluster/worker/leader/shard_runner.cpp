@@ -186,6 +186,8 @@ void ShardRunner::applied(LogIndex) {
             supervisor_.applied(*state_, actions_, group_->time());
         gate_.acknowledged(actions_.acknowledged);
         announcer_.log_skipped(*state_);
+        for (const mqtt::Sighting& sighting : actions_.sightings)
+            services_.report(sighting);
         send_answers();
         for (const LetGo& request : actions_.let_go)
             let_gos_.ask(request);
@@ -575,6 +577,8 @@ void ShardRunner::want(const Want& want) {
 void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedBytes* owner) {
     schedule_work();
     if (!leading()) return;
+    if (mqtt::is_traced(message) && services_.tracing()) [[unlikely]]
+        report_live(message);
     SharedBytes flat;                 // made for the first session that is away
     std::vector<SessionId> promoted;  // one command serves all sessions that queue it
     std::vector<SessionId> sleepers;  // of those
@@ -617,10 +621,37 @@ void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedByt
         delivery.subscription_ids = match.subscription_ids;
         outbound.pass_live(delivery);
     });
-    if (!promoted.empty()) promote(message, promoted, std::move(sleepers));
+    if (!promoted.empty() && !promote(message, promoted, std::move(sleepers)))
+        report_unpromoted(message, promoted);
 }
 
-void ShardRunner::promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
+void ShardRunner::report_live(const mqtt::MessageView& message) {
+    mqtt::Sighting sighting{.mark = mqtt::trace_mark(message), .reached = 1};
+    const auto note = [&](const MatchedSession& match) {
+        if (match.promotes || promotions_.names(match.session)) {
+            sighting.destinations = 1;  // the Enqueue reports them
+        } else if (const auto session = state_->session(match.session)) {
+            const bool lost = !match.away && !kept_qos0_.holds(match.session) &&
+                              !services_.mode().reachable(match.connection.incarnation);
+            sighting.add(session->client_id, lost ? mqtt::Fate::Offline : mqtt::Fate::Queued);
+        }
+    };
+    state_->match(message.topic, message.publisher, note, &sighting);
+    services_.report(sighting);
+}
+
+void ShardRunner::report_unpromoted(const mqtt::MessageView& message,
+                                    std::span<const SessionId> sessions) {
+    if (!mqtt::is_traced(message)) return;
+    mqtt::Sighting sighting{.mark = mqtt::trace_mark(message), .reached = 1};
+    for (const SessionId id : sessions) {
+        if (const auto session = state_->session(id))
+            sighting.add(session->client_id, mqtt::Fate::QueueFull);
+    }
+    services_.report(sighting);
+}
+
+bool ShardRunner::promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
                           std::vector<SessionId> sleepers) {
     const auto token =
         promotions_.take(mqtt::encoded_message_size(message) + sleepers.size() * sizeof(SessionId));
@@ -631,7 +662,7 @@ void ShardRunner::promote(const mqtt::MessageView& message, std::span<const Sess
                 LimitAction::Kind::Dropped, QueueLimit::Promotion, session, {}, 1};
             supervisor_.note(*state_, drop, group_->time());
         }
-        return;
+        return false;
     }
     std::string flat;
     mqtt::encode_message(flat, message);
@@ -641,6 +672,7 @@ void ShardRunner::promote(const mqtt::MessageView& message, std::span<const Sess
     promotions_.name(sleepers);
     command.sleepers = std::move(sleepers);
     propose_own(command, *token);
+    return true;
 }
 
 void ShardRunner::publish_group(const GroupPublish& publish) {

@@ -153,8 +153,11 @@ class ShardRunner final : public GroupRunnerBase {
                    std::span<const uint32_t> subscription_ids, std::optional<uint32_t> expiry_s);
     void send_kept(const Want& want);
     // Proposes a live message for the sessions that queue QoS 0. False: it is dropped.
-    void promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
+    bool promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
                  std::vector<SessionId> sleepers);
+    // Of a traced message, before publish_live() sends it.
+    void report_live(const mqtt::MessageView& message);
+    void report_unpromoted(const mqtt::MessageView& message, std::span<const SessionId> sessions);
     void send_answers();
     void drive_outbox();
     void report_done();

@@ -389,6 +389,8 @@ void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
         return;
     }
     const bool taken = result != nullptr && (result->queued || result->repeat);
+    if (taken || !publish.for_part)
+        report(publish, taken ? mqtt::Fate::Queued : mqtt::Fate::QueueFull);
     const uint16_t hold_ms = taken ? hold_of(publish, state) : uint16_t{0};
     if (publish.to_outbox && publish.source) {
         const OutboxSource& from = *publish.source;
@@ -425,6 +427,7 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     const bool anyone = group.dispatcher.members() > 0;
     if (!anyone) {
+        if (!publish.for_part) report(publish, std::nullopt);
         answer(publish, 0, mqtt::ReasonCode::Success);
         return;
     }
@@ -444,6 +447,7 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
                                   clock_());
             }
             ++refused_;
+            report(publish, mqtt::Fate::QueueFull);
             answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
             return;
         }
@@ -451,8 +455,17 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
         group.waiting_bytes += publish.message.size();
         waiting_bytes_ += publish.message.size();
     }
+    report(publish, sent || answered ? mqtt::Fate::Queued : mqtt::Fate::Dropped);
     answer(publish, 1, mqtt::ReasonCode::Success,
            !sent && answered ? hold_of(publish, state) : uint16_t{0});
+}
+
+void SharedLeader::report(const GroupPublish& publish, std::optional<mqtt::Fate> fate) const {
+    if (!services_.tracing() || is_returned(publish)) return;
+    mqtt::Sighting sighting{.mark = mqtt::trace_mark(view_of(publish.message)), .reached = 1};
+    if (!sighting.mark) return;
+    if (fate) sighting.add(publish.group.group, *fate, true);
+    services_.report(sighting);
 }
 
 WaitingShared SharedLeader::waiting(const SharedBytes& flat,

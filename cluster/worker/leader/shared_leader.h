@@ -210,6 +210,8 @@ class SharedLeader {
     [[nodiscard]] uint16_t hold_of(const GroupPublish& publish, const ShardState& state);
     void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message,
                  const ShardState& state);
+    // If the message is traced. No `fate`: the group has no members.
+    void report(const GroupPublish& publish, std::optional<mqtt::Fate> fate) const;
     // To the member of a flight; also again.
     void send(uint64_t ticket, const SharedFlight& flight, SharedBytes message);
     void member_ended(uint64_t ticket);

@@ -54,6 +54,8 @@ void Owner::pass_on(const Series& series) {
     destinations_.clear();
     // Who the match did not reach before it was cut off goes without.
     if (!match(series.first, false)) cut_off_ += messages_in(series.bytes);
+    if (mqtt::is_traced(series.first)) [[unlikely]]
+        report_route(series.first, destinations_.loops, true);
     host_.pass_to_loops(destinations_.loops, series);
     for (const Incarnation node : destinations_.nodes)
         host_.pass_on(node, series.bytes, shard);
@@ -173,6 +175,9 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     operation.from_outbox = item.from_outbox;
     if (item.from_outbox || message.qos == mqtt::QoS::ExactlyOnce) operation.source = item.source;
     operation.job = item.job;
+    if (mqtt::is_traced(message) && (item.from_outbox || message.qos == mqtt::QoS::AtMostOnce))
+        [[unlikely]]
+        operation.untold = mqtt::trace_mark(message);
     if (item.job == Job::Receipt) {
         probe_destinations(token, message);
         return false;
@@ -270,6 +275,8 @@ void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
     const bool repeat = source != nullptr && (here || !committed) && !host_.first_time(*source);
     // A QoS 0 will travels on without its source, so no destination would know it again.
     if (repeat && !committed) return arrived(token, 0, mqtt::ReasonCode::Success);
+    if (mqtt::is_traced(message)) [[unlikely]]
+        report_route(message, here && !repeat ? destinations_.loops : 0, !operation.skip_loops);
     if (here && !repeat) {
         for (uint64_t loops = destinations_.loops; loops != 0; loops &= loops - 1) {
             if (committed) ++operation.awaited;
@@ -279,6 +286,16 @@ void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
     }
     if (destinations_.replicated()) to_sessions(token, message, committed);
     arrived(token, 0, mqtt::ReasonCode::Success);
+}
+
+void Owner::report_route(const mqtt::MessageView& message, uint64_t loops, bool first) {
+    const std::size_t others =
+        destinations_.shards.size() + destinations_.groups.size() + destinations_.nodes.size();
+    host_.report({.mark = mqtt::trace_mark(message),
+                  .routed = first,
+                  .reached = first ? 0U : 1U,
+                  .destinations =
+                      static_cast<uint32_t>(others) + static_cast<uint32_t>(std::popcount(loops))});
 }
 
 // Where no loop of this node matches again: shards, groups, other nodes.
@@ -442,6 +459,8 @@ void Owner::arrived(uint64_t token, uint32_t receivers, mqtt::ReasonCode code) {
 
 void Owner::finish(Operation& operation) {
     if (operation.abandoned) return;
+    if (operation.untold && mqtt::is_failure(operation.code)) [[unlikely]]
+        host_.report({.mark = operation.untold, .code = operation.code});
     if (const auto* loop = std::get_if<LoopAsker>(&operation.asker)) {
         if (operation.job == Job::Receipt) {
             host_.receipt(loop->port, {operation.shard, loop->ticket});

@@ -31,6 +31,7 @@
 #include "cluster/shard/command.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/message.h"
+#include "proto/mqtt/trace_mark.h"
 
 namespace quorate {
 class Log;
@@ -108,6 +109,7 @@ class OwnerHost {
     virtual void count_lost(uint64_t /*messages*/) {}
     // QoS 0 messages that exceed OwnerLimits::unanswered_bytes_max.
     virtual void count_dropped(uint64_t /*messages*/) {}
+    virtual void report(const mqtt::Sighting& /*sighting*/) {}
     // Answers Owner::request_receipt.
     virtual void receipt(PortRef /*loop*/, const Receipt& /*answer*/) {}
 
@@ -216,6 +218,7 @@ class Owner {
         bool from_outbox = false;
         bool abandoned = false;  // nobody is told: a later owner does it
         uint32_t generation = 0;
+        mqtt::TraceMark untold;  // of a traced message whose publisher hears of no refusal
     };
     struct Waiting {
         Asker asker;
@@ -244,6 +247,8 @@ class Owner {
     // As start(), for a message that is not stored.
     bool start_unstored(uint64_t token, const mqtt::MessageView& message);
     void distribute(uint64_t token, const mqtt::MessageView& message);
+    // Of a traced message, with destinations_. `loops`: those that it goes to.
+    void report_route(const mqtt::MessageView& message, uint64_t loops, bool first);
     void probe_destinations(uint64_t token, const mqtt::MessageView& message);
     // As OwnerHost::match, into destinations_.
     [[nodiscard]] bool match(const mqtt::MessageView& message, bool from_outbox);

@@ -16,9 +16,14 @@ const DRAW_EVERY_MS = 400;
 // A trace slows a busy broker, so one that is forgotten has to end.
 const TRACE_MINUTES = 10;
 /** @type {Record<string, import("../lib/widgets.js").Tone>} */
-const TONES = { connect: "ok", disconnect: "warning", publish: "info", deliver: "info" };
+const TONES = { accepted: "ok", queued: "ok", sent: "ok", granted: "ok", removed: "ok",
+  stored: "ok", denied: "critical", refused: "critical", dropped: "warning",
+  no_subscriber: "warning", unknown: "warning", pending: "info", connection_lost: "warning",
+  keep_alive: "warning", taken_over: "warning", protocol_error: "critical",
+  not_authorized: "critical", quota_exceeded: "critical" };
 /** @type {Record<number, string>} */
-const REASONS = { 0x04: "disconnect with will", 0x10: "no matching subscribers",
+const REASONS = { 0x04: "disconnect with will", 0x83: "implementation specific error",
+  0x86: "bad user name or password", 0x88: "server unavailable", 0x8a: "banned",
   0x87: "not authorized", 0x8d: "keep alive timeout", 0x8e: "session taken over",
   0x8f: "topic filter invalid", 0x90: "topic name invalid", 0x95: "packet too large",
   0x97: "quota exceeded", 0x98: "administrative action", 0x99: "payload format invalid" };
@@ -32,18 +37,46 @@ function isMessage({ what }) {
 function details(line) {
   const code = line.reason_code;
   const reason = `${REASONS[code] ?? "reason"} (0x${code.toString(16).padStart(2, "0")})`;
-  return sentence(shortened([(isMessage(line) || line.what === "subscribe") && `QoS ${line.qos}`,
-    isMessage(line) && bytes(line.bytes), !line.topic && line.address,
-    !line.topic && line.user && `user ${line.user}`, code > 2 && reason, line.detail,
-    line.traceparent && `traceparent ${line.traceparent}`].filter(Boolean).join(", "), 500));
+  const sized = line.what === "publish" || (line.what === "deliver" && line.outcome !== "denied");
+  return sentence(shortened([(sized || ["subscribe", "will"].includes(line.what)) &&
+    `QoS ${line.qos}`, sized && bytes(line.bytes), line.retain && "retain",
+  !line.topic && line.address, !line.topic && line.user && `user ${line.user}`,
+  (code === 0x04 || code >= 0x80) && reason, line.detail,
+  line.traceparent && `traceparent ${line.traceparent}`].filter(Boolean).join(", "), 500));
+}
+
+/** @param {v1.TraceReceiver} receiver */
+function receiverName({ kind, name, outcome }) {
+  const shown = shortLiteral(name);
+  return [kind === "connector" && "connector ",
+    kind === "session" ? h("a", { href: href("client", { id: name }) }, shown) : shown,
+    outcome !== "queued" && ` (${outcome.replaceAll("_", " ")})`];
+}
+
+/** @param {string} label @param {v1.TraceReceiver[]} named @param {number} all */
+function receivers(label, named, all) {
+  return all > 0 && h("div", {}, `${label} `,
+    ...named.flatMap((each, at) => [at > 0 && ", ", ...receiverName(each)]),
+    all > named.length && ` and ${count(all - named.length)} more`);
+}
+
+/** @param {Line} line */
+function outcomeOf(line) {
+  if (!line.outcome) return h("small", {}, "Not reported by this node's version");
+  const queued = line.receivers.filter(({ outcome }) => outcome === "queued");
+  const others = line.receivers.filter(({ outcome }) => outcome !== "queued");
+  return h("div", { class: "outcome" },
+    badge(TONES[line.outcome] ?? "neutral", line.outcome.replaceAll("_", " ")), " ",
+    h("div", {}, receivers(line.outcome === "queued" ? "for" : "queued for", queued,
+      line.queued_for), receivers("not for", others, line.skipped),
+    ...[line.rule, line.why].map((text) => text && h("div", {}, sentence(shortened(text, 500))))));
 }
 
 /** @type {import("../lib/widgets.js").Column<Line>[]} */
 const COLUMNS = [
   { title: "Time", cell: ({ at }) => h("span", { class: "mono nowrap" },
     `${time(at)}.${String(new Date(at).getMilliseconds()).padStart(3, "0")}`) },
-  { title: "Event", cell: ({ what, reason_code: code }) =>
-    badge(code >= 0x80 && what !== "disconnect" ? "critical" : TONES[what] ?? "neutral", what) },
+  { title: "Event", cell: ({ what }) => what },
   { title: "Client", cell: ({ client_id: id }) =>
     h("a", { href: href("client", { id }) }, shortLiteral(id)) },
   { title: "Topic", cell: (line) => {
@@ -51,6 +84,7 @@ const COLUMNS = [
     return isMessage(line) ? h("a", { href: href("topics", { topic: line.topic }) }, shown) : shown;
   } },
   { title: "Details", cell: details },
+  { title: "Outcome", cell: outcomeOf },
   { title: "Node", optional: true,
     cell: ({ node }) => h("span", { class: "nowrap" }, nodeName(node)) },
 ];
@@ -89,8 +123,8 @@ class TracePage {
   }
 
   show() {
-    this.page.show({ title: "Trace", lead: "Connects, subscriptions and messages as they happen, " +
-      `without payloads. A trace slows a busy broker and ends after ${TRACE_MINUTES} minutes.` },
+    this.page.show({ title: "Trace", lead: "Connects, subscriptions and messages with their " +
+      `outcomes, without payloads. A trace slows a busy broker and ends after ${TRACE_MINUTES} minutes.` },
     topicTabs("Trace"),
     card({ title: "Filter" },
       h("form", { class: "row fields topic-form", oninput: () => this.#draw(),
@@ -148,12 +182,20 @@ class TracePage {
     this.#draw();
   }
 
+  /** Replaces the pending line of the same packet, if one is shown. @param {v1.TraceLine} line */
+  #settle(line) {
+    const shown = this.#lines.find((each) => each.outcome === "pending" &&
+      each.packet === line.packet);
+    return Boolean(shown && Object.assign(shown, line));
+  }
+
   /** @param {v1.TraceTailReply} reply */
   #take({ lines, dropped, missing }) {
     if (this.#begun && lines.length + Number(dropped) + missing.length === 0) return;
     this.#begun = true;
-    this.#seen += lines.length;
-    const fresh = lines.slice(-LINES_MAX).reverse()
+    const added = lines.filter((line) => !this.#settle(line));
+    this.#seen += added.length;
+    const fresh = added.slice(-LINES_MAX).reverse()
       .map((line, at) => ({ ...line, serial: this.#seen - at }));
     this.#lines = [...fresh, ...this.#lines].slice(0, LINES_MAX);
     this.#dropped += Number(dropped);
