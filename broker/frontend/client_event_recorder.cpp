@@ -60,10 +60,10 @@ std::string claimed_user(const Client& client, const AuthenticateRequest& reques
 void ClientEventRecorder::not_yet_accepted(const Client& client,
                                            const AuthenticateRequest& request) {
     if (!client.policy().counted || request.step != AuthenticateRequest::Step::Connect) return;
-    constexpr std::size_t kClientIdBytesMax = 256;
+    constexpr std::size_t kClaimBytesMax = 256;
     Claim& claim = claims_[client.slot()];
-    claim = {std::nullopt, mqtt::cut_text(request.client_id, kClientIdBytesMax),
-             mqtt::cut_text(claimed_user(client, request), ClientHistory::kUserBytesMax)};
+    claim = {std::nullopt, mqtt::cut_text(request.client_id, kClaimBytesMax),
+             mqtt::cut_text(claimed_user(client, request), kClaimBytesMax)};
     if (!request.client_id.empty()) claim.key = history_.key_of(request.client_id);
 }
 
@@ -104,7 +104,8 @@ void ClientEventRecorder::closed(const Client& client, CloseCause cause) {
         history_event(client, client.lifecycle.counted_connected ? ClientHistory::Kind::Disconnect
                                                                  : ClientHistory::Kind::Refused);
     event.cause = cause;
-    if (event.user.empty() && !claim.empty()) event.user = std::move(claim.mapped().user);
+    if (event.user.empty() && !claim.empty())
+        event.user = mqtt::cut_text(claim.mapped().user, ClientHistory::kUserBytesMax);
     history_.add(*key, std::move(event));
 }
 

@@ -350,6 +350,8 @@ void FrontEnd::close(Client& client, const CloseCause& cause) {
     if (loop_.tracing()) outcomes_.closed(client, end);
     log_end(loop_, client, end);
     connection_log_.closed(client, end);
+    if (!client.lifecycle.counted_connected)
+        notices_.refused(client, end.client_id, end.user, cause);
     client_events_.closed(client, cause);
     count_close(loop_.metrics, cause);
     // It lets go within a time that is shorter than any keep-alive, of which it may have none.

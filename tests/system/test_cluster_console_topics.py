@@ -418,6 +418,30 @@ class Topics(ConsoleCase):
         self.visit("trace", client=HOSTILE, topic=LEVEL)
         self.run_command(self.shown_command().replace("--timeout 10m", "--timeout 1s"))
 
+    def test_a_trace_shows_the_outcome_of_each_packet(self):
+        self.log_in("read")
+        self.durable(self.nodes[0], "archive").subscribe("site/#", qos=1)
+        self.client(self.nodes[2], HOSTILE).subscribe("site/+/state", qos=1)
+        self.client(self.nodes[2], "worker-1").subscribe("$share/billing/site/#", qos=1)
+        self.durable(self.nodes[0], "archive").disconnect()
+        self.visit("trace", client="sensor-*")
+        self.browser.click("Start")
+        self.browser.await_text("Tracing", ".trace-state")
+        sensor = self.client(self.nodes[1], "sensor-9", version=4)
+        sensor.publish("site/7/state", "on", qos=1)
+        sensor.publish("site/7/noise", "63")
+        sensor.publish("yard/7/state", "on", qos=1)
+        sensor.subscribe("site/7/command", qos=1)
+        sensor.publish("$SYS/broker/uptime", "0")
+        sensor.abort()
+        wanted = [
+            "connection lost", "denied only the broker may publish to this topic", "granted",
+            "no subscriber", "queued for $share/billing/site/# not for archive (offline)",
+            f"queued for $share/billing/site/#, {HOSTILE_SHOWN}, archive", "accepted"]
+        self.browser.wait(lambda: [" ".join(row[5].replace("not for", " not for").split())
+                                   for row in self.browser.rows()] == wanted, f"the rows {wanted}")
+        self.assert_presentable("trace-outcomes")
+
     # The last by its name, since the cluster is shared.
     def test_with_a_dead_node_the_watch_and_the_trace_name_it(self):
         self.log_in()

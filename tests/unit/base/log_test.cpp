@@ -1,6 +1,7 @@
 #include "proto/base/log.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -220,6 +221,36 @@ TEST_CASE("one cause gets its lines a second, the rest is counted and told", "[l
         std::this_thread::yield();
     }
     CHECK(told);
+}
+
+TEST_CASE("records behind a stalled output are counted aloud, and displace no line", "[log]") {
+    std::array<int, 2> ends{};
+    REQUIRE(::pipe(ends.data()) == 0);
+    auto logger =
+        Logger::open({.level = LogLevel::Warn, .file = "/dev/fd/" + std::to_string(ends[1])})
+            .value();
+    ::close(ends[1]);
+    const Log log(*logger, "test");
+    constexpr uint64_t kRecords = 20'000;
+    for (uint64_t i = 0; i < kRecords; ++i)
+        log.record({"test_record", "record"}, {{"i", i}});
+    log.warn({"test_warning", "warning"});
+    const uint64_t suppressed = logger->suppressed_lines();
+    CHECK(suppressed > 0);
+    CHECK(logger->lines(LogLevel::Info) + suppressed == kRecords);
+    logger->report_suppressed();
+    CHECK(logger->lost_lines() == 0);
+    std::string written;
+    std::thread reader([&] {
+        std::array<char, 4096> bytes{};
+        for (ssize_t got = 0; (got = ::read(ends[0], bytes.data(), bytes.size())) > 0;)
+            written.append(bytes.data(), static_cast<std::size_t>(got));
+    });
+    logger.reset();
+    reader.join();
+    ::close(ends[0]);
+    CHECK(written.find("event=test_warning") != std::string::npos);
+    CHECK(written.find("cause=record lines=" + std::to_string(suppressed)) != std::string::npos);
 }
 
 TEST_CASE("lines of several threads stay whole and in their order", "[log]") {

@@ -236,6 +236,19 @@ TEST_CASE("the data directory and the log follow the file", "[mosquitto]") {
     CHECK(converted("persistence_file b.db").config.node.data_dir == "./quorate-data-b");
 }
 
+TEST_CASE("connections are logged where mosquitto would log them", "[mosquitto]") {
+    CHECK(converted("listener 1").config.log.connections);
+    CHECK(converted("log_type error\nlog_type notice").config.log.connections);
+    CHECK_FALSE(converted("connection_messages false").config.log.connections);
+    CHECK_FALSE(converted("connection_messages true\nlog_type error").config.log.connections);
+    CHECK_FALSE(converted("log_dest none").config.log.connections);
+    CHECK_FALSE(converted("listener 1").config.log.subscriptions);
+    CHECK(converted("log_type subscribe").config.log.subscriptions);
+    const Converted both = converted("log_dest topic\nlog_dest stderr");
+    CHECK(both.config.log.topics);
+    CHECK_FALSE(both.warns("log_dest"));
+}
+
 TEST_CASE("the admin port is off if the file restricts access", "[mosquitto]") {
     const std::string open = "per_listener_settings true\nlistener 1\nallow_anonymous true\n";
     CHECK_FALSE(converted(open).config.admin.listen.empty());

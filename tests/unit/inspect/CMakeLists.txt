@@ -1,4 +1,5 @@
 quorate_test(inspect_test
     SOURCES client_history_test.cpp log_watches_test.cpp node_report_test.cpp trace_hub_test.cpp
             queue_page_test.cpp
+            trace_join_test.cpp
     DEPS quorate_server quorate_wire)
