@@ -29,6 +29,7 @@ class OneNode(TraceCases, unittest.TestCase):
 
     def test_a_connector_is_named_also_when_it_queues_qos_0(self):
         hook = Webhook()
+        hook.start()
         self.addCleanup(hook.stop)
         definition = (f"connectors:\n  archive:\n    from: [open/sink]\n"
                       f"    queue: {{bytes: 1MiB}}\n    http: {{url: '{hook.url}'}}\n")
