@@ -7,7 +7,7 @@ import { count, dateTime, plural, time } from "../lib/format.js";
 import { Page, href } from "../lib/page.js";
 import { badge, card, missingNotice, notice, region, table } from "../lib/widgets.js";
 import { originFacts, propertiesView } from "./message_facts.js";
-import { deleteButton deleteButton, deleteSubtreeButton } from "./topic_actions.js";
+import { deleteButton, deleteSubtreeButton } from "./topic_actions.js";
 import { valueView } from "./topic_value.js";
 
 const SUBSCRIBERS_EVERY_MS = 5000;
