@@ -27,7 +27,7 @@ build_requirements=(
     libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc
     librocksdb-dev libuv1-dev libssl-dev libspdlog-dev libfmt-dev libyaml-cpp-dev
     nlohmann-json3-dev libcli11-dev libxxhash-dev libjemalloc-dev libwslay-dev libboost-dev
-    prometheus-cpp-dev libre2-dev libargon2-dev ca-certificates dpkg-dev file
+    prometheus-cpp-dev libre2-dev libargon2-dev libcrypt-dev ca-certificates dpkg-dev file
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
     libpq-dev librdkafka-dev libnghttp2-dev
     libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev libjs-chart.js

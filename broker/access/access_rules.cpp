@@ -35,6 +35,13 @@ std::span<const std::string> token_filters(const Principal& who, AccessKinds kin
     return (kinds & kAllPublish) != 0 ? who.access->publish : who.access->subscribe;
 }
 
+bool token_allows(const Principal& who, std::string_view topic, AccessKinds kinds) {
+    return (who.access != nullptr && who.access->everything) ||
+           std::ranges::any_of(token_filters(who, kinds), [topic](const std::string& filter) {
+               return mqtt::filter_matches(filter, topic);
+           });
+}
+
 // How likely two URLs name the same listener, on nodes that may differ in address and port.
 // 0: they do not.
 int listener_likeness(std::string_view one, std::string_view other) {
@@ -149,25 +156,27 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
         return ask_listener(who, tie,
                             [&](const AccessRules& own) { return own.decide(who, topic, kinds); });
     }
+    if (who.access != nullptr && who.access->exclusive && !token_allows(who, topic, kinds))
+        return {};
     const OwnNames names(who);
     AccessVerdict verdict;
     AccessKinds open = kinds;  // not denied yet
+    bool yielded = false;      // no rule may allow it any more, but a token may
     each(who, topic, kinds, [&](const AccessRule& rule) {
-        if ((rule.kinds & open) == 0) return true;
+        if ((rule.kinds & open) == 0 || rule.subscribe_only || (rule.allow && yielded)) return true;
         const bool there = std::ranges::any_of(rule.topics, [&](const TopicPattern& pattern) {
             return pattern.matches(topic, names, !rule.allow);
         });
         if (!there || !fits(rule, who, names)) return true;
         verdict.allowed = rule.allow;
         verdict.rule = &rule;
+        yielded = yielded || rule.yields;
+        if (rule.yields) return true;
         open = static_cast<AccessKinds>(open & ~rule.kinds);
         return !rule.allow && open != 0;
     });
     if (verdict.allowed || open == 0) return verdict;
-    for (const std::string& filter : token_filters(who, kinds)) {
-        if (mqtt::filter_matches(filter, topic)) return {true, false, nullptr};
-    }
-    return verdict;
+    return token_allows(who, topic, kinds) ? AccessVerdict{true, false, nullptr} : verdict;
 }
 
 AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string_view filter,
@@ -188,20 +197,28 @@ AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string
 // common with the filter must be allowed by earlier ones, and the whole filter by all of them.
 AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_view filter,
                                               AccessKinds kind) const {
+    const bool exclusive = who.access != nullptr && who.access->exclusive;
+    if (exclusive && !covered(filter, token_filters(who, kind))) return {};
     const OwnNames names(who);
     std::vector<std::string> allowed;
     std::optional<AccessVerdict> verdict;
-    const AccessRule* last = nullptr;  // that allowed some of it
+    const AccessRule* last = nullptr;     // that allowed some of it
+    const AccessRule* yielded = nullptr;  // that denied all of it, unless a token allows it
+    // The rules of go-auth allow a subscription, and then judge each of its messages.
+    bool partly = false;
     each(who, filter, kind, [&](const AccessRule& rule) {
-        if (!fits(rule, who, names)) return true;
+        if (!fits(rule, who, names) || (rule.allow && yielded != nullptr)) return true;
         for (const TopicPattern& pattern : rule.topics) {
             const auto own = pattern.filter_for(names, !rule.allow);
             if (!own) continue;
             auto common = common_filter(filter, *own);
             if (!common) continue;
-            if (rule.allow) {
+            partly = partly || rule.yields || rule.subscribe_only;
+            if (rule.yields) {
+                if (*common == filter) yielded = &rule;
+            } else if (rule.allow) {
                 last = &rule;
-                if (*common == filter) verdict = {true, false, &rule};
+                if (*common == filter) verdict = {true, partly, &rule};
                 allowed.push_back(std::move(*common));
             } else if (!covered(*common, allowed)) {
                 verdict = {false, false, &rule};
@@ -213,8 +230,9 @@ AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_
     if (verdict) return *verdict;
     for (const std::string& own : token_filters(who, kind))
         allowed.push_back(own);
-    if (covered(filter, allowed)) return {true, false, last};
-    return {false, false, nullptr};
+    const bool everything = who.access != nullptr && who.access->everything;
+    if (everything || covered(filter, allowed)) return {true, partly, last};
+    return {false, false, yielded};
 }
 
 }  // namespace quorate::broker

@@ -24,11 +24,6 @@ namespace {
 
 constexpr std::size_t kCaBytesMax = 4U << 20;
 
-struct HttpTarget {
-    bool secure = false;
-    bool loopback = false;
-};
-
 struct HttpResponse {
     long status = 0;
     std::string body;
@@ -49,23 +44,6 @@ bool is_loopback_host(std::string host) {
     if (IN6_IS_ADDR_V4MAPPED(&address))
         return address.s6_addr[12] == 127 || address.s6_addr[12] == 0;
     return IN6_IS_ADDR_LOOPBACK(&address) || IN6_IS_ADDR_UNSPECIFIED(&address);
-}
-
-// By the parser that makes the request. Nothing: no http or https URL, or one with credentials.
-std::optional<HttpTarget> http_target(const std::string& url) {
-    const std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> parsed(curl_url(), curl_url_cleanup);
-    if (!parsed ||
-        curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK)
-        return std::nullopt;
-    const auto part = [&parsed](CURLUPart which) {
-        char* text = nullptr;
-        std::string out = curl_url_get(parsed.get(), which, &text, 0) == CURLUE_OK ? text : "";
-        curl_free(text);
-        return out;
-    };
-    const std::string scheme = part(CURLUPART_SCHEME);
-    if (scheme != "http" && scheme != "https") return std::nullopt;
-    return HttpTarget{scheme == "https", is_loopback_host(part(CURLUPART_HOST))};
 }
 
 std::size_t append_body(char* bytes, std::size_t, std::size_t count, void* into) noexcept {
@@ -153,6 +131,22 @@ Result<HttpResponse> http_get(const JwksSource& source, std::chrono::millisecond
 }
 
 }  // namespace
+
+std::optional<HttpTarget> http_target(const std::string& url) {
+    const std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> parsed(curl_url(), curl_url_cleanup);
+    if (!parsed ||
+        curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK)
+        return std::nullopt;
+    const auto part = [&parsed](CURLUPart which) {
+        char* text = nullptr;
+        std::string out = curl_url_get(parsed.get(), which, &text, 0) == CURLUE_OK ? text : "";
+        curl_free(text);
+        return out;
+    };
+    const std::string scheme = part(CURLUPART_SCHEME);
+    if (scheme != "http" && scheme != "https") return std::nullopt;
+    return HttpTarget{scheme == "https", is_loopback_host(part(CURLUPART_HOST))};
+}
 
 Result<std::string> read_jwks_ca(const std::string& file) {
     Result<std::string> text = read_text_file(file, kCaBytesMax);

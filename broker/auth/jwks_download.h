@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <optional>
 #include <string>
 
 #include "proto/base/result.h"
@@ -20,6 +21,14 @@ struct JwksSource {
     // PEM, and then the only CAs. Empty: the system's, SSL_CERT_FILE and SSL_CERT_DIR.
     std::string ca{};
 };
+
+struct HttpTarget {
+    bool secure = false;
+    bool loopback = false;
+};
+
+// By the parser that makes requests. Nothing: no http or https URL, or one with credentials.
+[[nodiscard]] std::optional<HttpTarget> http_target(const std::string& url);
 
 // For JwksSource::ca. The file must hold at least one certificate, and no damaged one.
 [[nodiscard]] Result<std::string> read_jwks_ca(const std::string& file);

@@ -41,7 +41,9 @@ std::string hash_problem(std::string_view text) {
         cause = "the user has no password";
     } else if (text.find_first_of("\"'") != std::string_view::npos && text.find('$') != text.npos) {
         cause = "remove the quotes";
-    } else if (!text.starts_with('$')) {
+    } else if (PasswordHash::parse_go_auth(text)) {
+        cause = "the hashes of mosquitto-go-auth work in auth.password_file only";
+    } else if (!text.starts_with('$') && !text.starts_with("PBKDF2$")) {
         cause =
             "this looks like a plain-text password; `mosquitto_passwd -U FILE` hashes a file of "
             "them";
@@ -52,14 +54,19 @@ std::string hash_problem(std::string_view text) {
         cause);
 }
 
+enum class UserSource : uint8_t { Cluster, File };
+
 // `entry` is "HASH" or "HASH:group,group".
-Result<PasswordUser> parse_user(std::string_view name, std::string_view entry, const TextLine& at) {
+Result<PasswordUser> parse_user(std::string_view name, std::string_view entry, const TextLine& at,
+                                UserSource source) {
     if (name.size() + 1 + entry.size() > kUserBytesMax)
         return at.error(fmt::format("expected a line of at most {} bytes", kUserBytesMax));
     if (!is_printable_name(name, kUserBytesMax))
         return at.error("expected a user name without control characters before the colon");
     const std::size_t colon = entry.find(':');
     auto hash = PasswordHash::parse(entry.substr(0, colon));
+    if (!hash && source == UserSource::File)
+        hash = PasswordHash::parse_go_auth(entry.substr(0, colon));
     if (!hash) return at.error(hash_problem(entry.substr(0, colon)));
     PasswordUser user{std::string(name), std::move(*hash), {}};
     if (colon == std::string_view::npos) return user;
@@ -86,7 +93,8 @@ class SavedUsers {
             warn(line, fmt::format("the line has no colon and is skipped; {}", kUserForm));
             return {};
         }
-        Result<PasswordUser> user = parse_user(written->name, written->entry, line);
+        Result<PasswordUser> user =
+            parse_user(written->name, written->entry, line, UserSource::File);
         if (!user) return user.error();
         review_name(*user, written->entry, line);
         return add(std::move(*user), line);
@@ -191,7 +199,8 @@ Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::strin
         if (line.text.empty() || line.text.starts_with('#')) continue;
         const std::size_t colon = line.text.find(':');
         if (colon == std::string_view::npos) return line.error(kUserForm);
-        auto user = parse_user(line.text.substr(0, colon), line.text.substr(colon + 1), line);
+        auto user = parse_user(line.text.substr(0, colon), line.text.substr(colon + 1), line,
+                               UserSource::Cluster);
         if (!user) return user.error();
         users.push_back(std::move(*user));
     }

@@ -209,6 +209,7 @@ std::optional<ScramSecret> PasswordHash::scram(ScramHash hash) const {
 }
 
 bool PasswordHash::matches(std::string_view password) const {
+    if (kind_ == Kind::GoAuthPbkdf2 || kind_ == Kind::Bcrypt) return matches_go_auth(password);
     return same_secret(derive(password), key_);
 }
 
@@ -232,6 +233,9 @@ std::string PasswordHash::derive(std::string_view password) const {
             return pbkdf2(password, salt_, passes_);
         case Kind::Sha512:
             return sha512(password, salt_);
+        case Kind::GoAuthPbkdf2:
+        case Kind::Bcrypt:
+            break;  // see matches_go_auth()
     }
     return {};
 }

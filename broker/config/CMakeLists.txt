@@ -3,6 +3,7 @@ quorate_library(quorate_config
             udp_checks.cpp units.cpp yaml_document.cpp yaml_loader.cpp
             mosquitto/bridge_topic.cpp mosquitto/bridges.cpp
             mosquitto/conf_file.cpp mosquitto/convert.cpp mosquitto/directives.cpp
+            mosquitto/go_auth.cpp
             mosquitto/limit_options.cpp mosquitto/listeners.cpp mosquitto/machine.cpp
             mosquitto/yaml_writer.cpp
     DEPS quorate_base

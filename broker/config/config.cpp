@@ -21,7 +21,8 @@ std::vector<AuthMethodOption> configured_methods(const AuthConfig& auth, const L
     if (!auth.password_file.empty() || !own.password_file.empty()) {
         out.push_back(AuthMethodOption::PasswordFile);
     }
-    if (!auth.hook.target.empty()) out.push_back(AuthMethodOption::Hook);
+    if (own.hook && (!auth.hook.target.empty() || auth.hook.over_http()))
+        out.push_back(AuthMethodOption::Hook);
     return out;
 }
 

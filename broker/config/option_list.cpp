@@ -26,6 +26,10 @@ constexpr std::array<std::string_view, 5> kMethodNames = {"certificate", "jwt", 
                                                           "password_file", "hook"};
 constexpr std::array<std::string_view, 6> kCertificateNames = {"none", "common_name", "dns",
                                                                "uri",  "email",       "subject"};
+constexpr std::array<std::string_view, 3> kHookFormatNames = {"quorate", "emqx", "go_auth"};
+constexpr std::array<std::string_view, 3> kHookMethodNames = {"post", "put", "get"};
+constexpr std::array<std::string_view, 2> kHookEncodingNames = {"json", "form"};
+constexpr std::array<std::string_view, 3> kHookResponseNames = {"status", "json", "text"};
 constexpr std::array<std::string_view, 2> kTlsVersionNames = {"1.2", "1.3"};
 constexpr std::array<std::string_view, 3> kQuicRetryNames = {"under_load", "always", "never"};
 constexpr std::array<std::string_view, 4> kLevelNames = {"error", "warn", "info", "debug"};
@@ -427,17 +431,58 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "it alone decides. A token without the claim grants nothing. Empty: not checked."),
     OPTION(auth.hook.target, 0, 0, Restart,
            "Address of your own gRPC authentication service, `host:port` or `unix:PATH` "
-           "(docs/authentication.md). It decides on credentials that no other method recognizes. "
+           "(docs/auth-hook.md). It decides on credentials that no other method recognizes. "
            "If it does not respond, those clients are refused with 0x88 (Server unavailable)."),
     OPTION(auth.hook.ca, 0, 0, Restart,
-           "CA file (PEM) used to verify the auth hook's certificate. Empty: no TLS, which is "
-           "allowed only for a service on this machine because it receives passwords."),
+           "CA file (PEM) used to verify the auth hook's certificate. Empty: for an `https` URL, "
+           "the system's CAs; for gRPC, no TLS, which is allowed only for a service on this "
+           "machine because it receives passwords."),
     OPTION(auth.hook.cert, 0, 0, Restart,
            "Client certificate file (PEM) presented to the auth hook. Empty: none."),
     OPTION(auth.hook.key, 0, 0, Restart, "Private key file (PEM) for `auth.hook.cert`."),
     OPTION(auth.hook.timeout, 10, kMinute, Restart, "Timeout of a request to the auth hook."),
     OPTION(auth.hook.remember, 0, kHour, Restart,
            "How long a successful auth hook result is cached. SIGHUP clears the cache."),
+    OPTION(auth.hook.url, 0, 0, Restart,
+           "URL of an HTTP endpoint that decides on logins, in place of `auth.hook.target` "
+           "(docs/auth-hook.md). Redirects are not followed, and no proxy is used."),
+    CHOICE(auth.hook.format, kHookFormatNames, Restart,
+           "Format of the endpoint's requests and responses: Quorate's, that of EMQX's HTTP "
+           "authentication, or that of mosquitto-go-auth's HTTP back end."),
+    OPTION(auth.hook.allow_plain_http, 0, 0, Restart,
+           "Allow `http://` URLs of other machines. Passwords then cross the network unencrypted."),
+    OPTION(auth.hook.verify, 0, 0, Restart,
+           "Verify the certificate of an `https://` endpoint. Turning it off gives a warning."),
+    CHOICE(auth.hook.method, kHookMethodNames, Restart,
+           "HTTP method, for the formats `emqx` and `go_auth`. With `emqx`, `get` sends the fields "
+           "as a query."),
+    CHOICE(auth.hook.encoding, kHookEncodingNames, Restart,
+           "Encoding of a request's body, for the formats `emqx` and `go_auth`."),
+    CHOICE(auth.hook.response, kHookResponseNames, Restart,
+           "How a `go_auth` endpoint says yes: by a 2xx status alone, by `{\"ok\": true}`, or by "
+           "the body `ok`."),
+    OPTION(auth.hook.body, 0, 0, Restart,
+           "Fields of an `emqx` request, as the text of a JSON object with placeholders such as "
+           "`${username}`. Empty: `username`, `password` and `clientid`."),
+    OPTION(auth.hook.headers_file, 0, 0, Restart,
+           "File of HTTP headers for the endpoint, one `Name: value` per line, such as an API key. "
+           "SIGHUP reads it again."),
+    OPTION(auth.hook.user_agent, 0, 0, Restart,
+           "User-Agent header of requests to the endpoint. Empty: `quorate`."),
+    OPTION(auth.hook.acl_url, 0, 0, Restart,
+           "URL of a `go_auth` ACL check. It decides on each publish, subscription and delivery "
+           "that no ACL rule decides, on the listeners that use the hook."),
+    OPTION(auth.hook.superuser_url, 0, 0, Restart,
+           "URL of a `go_auth` superuser check, which is made before the ACL check."),
+    OPTION(auth.hook.acl_remember, kSecond, kHour, Restart,
+           "How long an ACL answer is cached for a client, topic and action. A right that the "
+           "endpoint withdraws lasts that long. SIGHUP clears the cache."),
+    OPTION(auth.hook.acl_cache_bytes, 64 * kKib, kTib, Restart,
+           "Memory for cached ACL answers, per event loop. An answer takes about 200 bytes; the "
+           "least recently used ones are dropped."),
+    OPTION(auth.go_auth_files, 0, 0, Restart,
+           "Treat the files as mosquitto-go-auth does: ACL files have its meaning, and a password "
+           "that the password file rejects is passed on to `auth.hook.url`."),
     OPTION(
         auth.ban_file, 0, 0, Live,
         "File of bans, one per line: `user NAME`, `client ID` or `address 10.0.0.0/8`, optionally "

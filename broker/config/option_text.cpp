@@ -187,6 +187,8 @@ constexpr auto kListenerKeys = std::to_array<ListenerKey>({
     {"`auth.allow_empty_client_id`", "true or false", "true",
      "`false` refuses empty client IDs on this listener, whatever `auth.allow_empty_client_id` "
      "is."},
+    {"`auth.hook`", "true or false", "true",
+     "`false`: the auth hook is not asked about the clients of this listener."},
     {"`socket_mode`", "octal", "`0700`", "Permissions of the socket file of a `unix` listener."},
     {"`proxy_protocol`", "true or false", "false",
      "Require a PROXY protocol header (version 1 or 2) on every connection. An IPv4-mapped "

@@ -242,6 +242,7 @@ std::vector<PathOption> path_options(Config& config) {
     out.push_back({"auth.jwt.keys", &config.auth.jwt.keys});
     out.push_back({"auth.jwt.ca", &config.auth.jwt.ca});
     add_service_paths("auth.hook", config.auth.hook, out);
+    out.push_back({"auth.hook.headers_file", &config.auth.hook.headers_file});
     add_service_paths("tracing", config.tracing, out);
     out.push_back({"log.file", &config.log.file, PathKind::Output});
     if (config.audit.enabled) out.push_back({"audit.file", &config.audit.file, PathKind::AuditLog});

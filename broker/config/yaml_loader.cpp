@@ -588,7 +588,7 @@ class Reader {
     void read_auth(const YAML::Node& node, const std::string& option, ListenerAuth& out) {
         each_key(node, option,
                  {"chain", "allow_anonymous", "password_file", "acl", "certificate_name",
-                  "allow_empty_client_id"},
+                  "allow_empty_client_id", "hook"},
                  [&](const std::string& key, const YAML::Node& value, const std::string& here) {
                      if (key == "chain") {
                          read_methods(value, here, out.chain);
@@ -600,6 +600,8 @@ class Reader {
                          set_key(value, here, certificate_name_ref(out.certificate_name));
                      } else if (key == "allow_empty_client_id") {
                          set_key(value, here, &out.allow_empty_client_id);
+                     } else if (key == "hook") {
+                         set_key(value, here, &out.hook);
                      } else {
                          set_key(value, here, anonymous_ref(out.allow_anonymous));
                      }

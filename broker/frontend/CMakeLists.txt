@@ -4,6 +4,7 @@ quorate_library(quorate_frontend
             outcome_tracer.cpp
             client_rates.cpp cluster_publisher.cpp end_reason.cpp event_notices.cpp front_end.cpp
             front_end_metrics.cpp gateway_desk.cpp
+            hook_acl.cpp hook_rights.cpp
             limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
             origin_stamper.cpp payload_turns.cpp

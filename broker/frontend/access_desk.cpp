@@ -45,7 +45,7 @@ bool AccessDesk::guards_events(std::string_view topic) const {
 }
 
 bool AccessDesk::free(const Client& client) const {
-    return acl_of(client) == nullptr &&
+    return acl_of(client) == nullptr && !asks_hook(client) &&
            (client.auth.proof == nullptr || client.auth.proof->access == nullptr);
 }
 
@@ -84,7 +84,12 @@ void AccessDesk::note_denied(const Client& client, std::string_view act,
 
 bool AccessDesk::may_publish(const Client& client, const mqtt::MessageView& message) {
     if (free(client)) return true;
-    const bool allowed = ask(client, publish_kind(message.qos, message.retain), message.topic);
+    const AccessKinds kind = publish_kind(message.qos, message.retain);
+    const bool allowed =
+        ask(client, kind, message.topic) ||
+        (asks_hook(client) && by_rules(client, kind, message.topic) == Clearance::Unknown &&
+         hook_.ask(client, HookAct::Publish, message.topic, HookAcl::Need::None) ==
+             Clearance::Allowed);
     if (!allowed) [[unlikely]]
         note_denied(client, "publish", message.topic);
     return count(AclResult::PublishAllowed, AclResult::PublishDenied, allowed);
@@ -92,7 +97,11 @@ bool AccessDesk::may_publish(const Client& client, const mqtt::MessageView& mess
 
 bool AccessDesk::may_leave_will(const Client& client, std::string_view topic, AccessKinds kind) {
     if (free(client)) return true;
-    const bool allowed = ask(client, kind, topic);
+    // The hook was asked before the will was accepted, and need not have its answer any more.
+    const bool allowed =
+        ask(client, kind, topic) ||
+        (asks_hook(client) && by_rules(client, kind, topic) == Clearance::Unknown &&
+         hook_.ask(client, HookAct::Publish, topic, HookAcl::Need::None) != Clearance::Denied);
     if (!allowed) note_denied(client, "will", topic);
     return count(AclResult::WillAllowed, AclResult::WillDenied, allowed);
 }
@@ -102,6 +111,7 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
     AccessVerdict verdict =
         rules(client).decide_subscription(client.principal(), entry.filter, kind);
+    if (!verdict.allowed && asks_hook(client)) add_hook(client, entry, verdict);
     // Each certificate is checked by the topic of its birth as well.
     if (verdict.allowed && entry.filter.starts_with(kSparkplugRoot)) verdict.partly = true;
     if (!verdict.allowed) note_denied(client, "subscribe", entry.filter);
@@ -110,7 +120,7 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
 }
 
 bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
-    if (free(client)) return true;
+    if (free(client) || asks_hook(client)) return true;  // see clear()
     bool allowed = ask(client, kAllSubscribe, topic);
     if (allowed && guards_certificates(topic) && topic.starts_with(sparkplug::kCertificatePrefix))
         [[unlikely]] {
@@ -223,10 +233,6 @@ void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t ve
     look_at_ = 0;
     if (!std::exchange(looks_again_, true)) look_again();
     rules_version_.store(version, std::memory_order_release);
-}
-
-void AccessDesk::resume(Client& client) {
-    loop_.after_event(client);
 }
 
 void AccessDesk::on_address_changed(Client& client) {

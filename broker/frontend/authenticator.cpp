@@ -351,7 +351,9 @@ void Authenticator::log_refusal(const Attempt& attempt, const char* why) const {
 AuthOutcome Authenticator::check_password(Client& client, Attempt attempt, PasswordCheck check) {
     const ClientKey who = client.key();
     const auto queued_at = SystemClock().now();
-    auto task = [this, who, attempt, queued_at, check = std::move(check),
+    const std::vector<bool>& follows = loop_.options.hook_follows_at;
+    const bool hook_follows = attempt.listener < follows.size() && follows[attempt.listener];
+    auto task = [this, who, attempt, queued_at, hook_follows, check = std::move(check),
                  rehash = loop_.options.rehash,
                  abandoned = password_checks_.begin(who.slot, loop_.now)]() mutable {
         if (abandoned->load()) return;
@@ -365,6 +367,12 @@ AuthOutcome Authenticator::check_password(Client& client, Attempt attempt, Passw
             });
         }
         auto proof = check.run();
+        if (proof == nullptr && hook_follows) {
+            return loop_.post(
+                [this, who, attempt = std::move(attempt), shown = check.take_password()] {
+                    on_password_wrong(who, attempt, shown);
+                });
+        }
         if (proof != nullptr && proof->of_cluster && check.outdated() && rehash) {
             rehash(proof->username, check.take_password());
         }
@@ -406,6 +414,17 @@ void Authenticator::on_password_checked(ClientKey who, const Attempt& attempt,
     settle(who, outcome);
 }
 
+// In mosquitto-go-auth, any back end may let a client in.
+void Authenticator::on_password_wrong(ClientKey who, Attempt attempt, const SecretText& password) {
+    Client* const found = loop_.find(who);
+    if (found == nullptr) return on_password_checked(who, attempt, nullptr);
+    attempt.wrong_password = true;
+    const AuthOutcome outcome = ask_hook(*found, attempt, password.view());
+    if (outcome.kind == AuthOutcome::Kind::Pending) return;
+    loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now, attempt.mark);
+    settle(who, outcome);
+}
+
 void Authenticator::settle(ClientKey who, const AuthOutcome& outcome) {
     Client* const found = loop_.find(who);
     if (found == nullptr) return;
@@ -421,11 +440,13 @@ AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
     asked.username = attempt.username;
     asked.password = SecretText(password);
     asked.address = attempt.peer.host();
+    asked.port = attempt.peer.port;
     asked.listener = loop_.listener_url(attempt.listener);
     const TlsPeer* const peer = client.transport() != nullptr ? client.transport()->tls() : nullptr;
     if (peer != nullptr && peer->verified) {
         asked.certificate = true;
         asked.common_name = peer->common_name;
+        asked.subject = peer->subject;
         asked.fingerprint_sha256 = peer->fingerprint_sha256;
         asked.dns_names = peer->dns_names;
         asked.uris = peer->uris;
@@ -450,7 +471,11 @@ AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
 void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict) {
     loop_.metrics.observe<Metric::AuthHook>(std::chrono::nanoseconds(loop_.now - attempt.since));
     if (!verdict.answered) {
-        // Nobody knows who it is: it failed at nothing.
+        // Nobody knows who it is: it failed at nothing. But the passwords of the file must not be
+        // free to guess for as long as the hook is away.
+        if (attempt.wrong_password)
+            loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now,
+                                              attempt.mark);
         loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
         const char* text = "the auth hook did not respond";
         log_refusal(attempt, text);

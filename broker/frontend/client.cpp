@@ -144,6 +144,7 @@ void Client::attach(const AttachRequest& request) {
         transport_->probe_when_idle(front_end_.channel_context().limits.tcp_keep_alive);
     }
     front_end_.connection_log().attaching(*this, request);
+    if (front_end_.access().asks_hook(*this)) channel_.check_deliveries();
     front_end_.sessions().attach(*this, request);
 }
 
@@ -256,12 +257,13 @@ const char* Client::quota_cause() {
     return front_end_.context().status.disk_full() ? kDiskIsFull : nullptr;
 }
 
-Clearance Client::clear(std::string_view, bool) {
-    return Clearance::Allowed;
+Clearance Client::clear(std::string_view topic, bool next) {
+    return front_end_.access().clear(*this, topic, next);
 }
 
-bool Client::awaits_will(const mqtt::MessageView&) {
-    return false;
+bool Client::awaits_will(const mqtt::MessageView& will) {
+    AccessDesk& access = front_end_.access();
+    return access.asks_hook(*this) && access.awaits_publish(*this, will);
 }
 
 bool Client::may_receive(std::string_view topic) {

@@ -107,6 +107,7 @@ void FrontEnd::reconfigure(const FrontEndOptions& options) {
         endpoint->reconfigure();
     sparkplug_.reconfigure();
     authenticator_.end_withdrawn();
+    access_.reconfigure();
 }
 
 void FrontEnd::adopt(AcceptedSocket accepted) {
@@ -151,6 +152,8 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     const bool follows = client.channel().awaits_subscription() || client.order.awaits_will ||
                          client.order.in_turn > 0;
     if (follows && !order_.may_publish(client, publish.message, *publishes_)) [[unlikely]]
+        return {PublishVerdict::Kind::Busy, {}};
+    if (access_.asks_hook(client) && access_.awaits_publish(client, publish.message)) [[unlikely]]
         return {PublishVerdict::Kind::Busy, {}};
     const std::size_t bytes = publish_bytes(publish.message);
     if (!admission_.take(client, bytes)) return {PublishVerdict::Kind::Busy, {}};
@@ -568,6 +571,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     });
     update_packet_limit();
     admission_.tick();
+    access_.tick();
     shared_.tell_room();
     windows_.tick();
     loop_.channels.payloads.sweep();

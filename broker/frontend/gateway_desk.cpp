@@ -86,6 +86,7 @@ bool GatewayDesk::update_will(Client& client, uint64_t token,
         const bool supported = valid_topic(will->topic) && will->qos <= limits.max_qos &&
                                (!will->retain || limits.retain_available) &&
                                will->topic.size() + will->payload.size() <= limits.max_packet_size;
+        if (supported && client.awaits_will(request.message)) return false;  // it is tried again
         if (!supported ||
             mqtt::is_failure(front_end_.sessions().encode_will(client, request, flat).reason)) {
             client.extras().will_topic = earlier_topic;

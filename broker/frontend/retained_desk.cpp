@@ -390,8 +390,12 @@ void RetainedDesk::sweep() {
 uint32_t RetainedDesk::room(const Client& client, const SubscribeEntry& entry) const {
     const ChannelLimits& limits = loop_.channels.limits;
     if (output_leaves_no_room(client, limits)) return 0;
-    if (client.session.durable || entry.qos == mqtt::QoS::AtMostOnce) return kPage;
     const Channel& channel = client.channel();
+    // At QoS 0 they are queued only while they wait for the auth hook.
+    if ((client.session.durable || entry.qos == mqtt::QoS::AtMostOnce) &&
+        (loop_.options.hook_acl_at.empty() || channel.queued_messages() == 0)) {
+        return kPage;
+    }
     const MemoryQueueLimits share = channel.replay_limits();
     const uint32_t most = share.messages_max;
     if (channel.queued_messages() == 0) return std::clamp<uint32_t>(most, 1, kPage);
@@ -406,7 +410,8 @@ bool RetainedDesk::takes(const Client& client, const SubscribeEntry& entry,
                          std::size_t bytes) const {
     const ChannelLimits& limits = loop_.channels.limits;
     if (client.session.durable || entry.qos == mqtt::QoS::AtMostOnce) {
-        return client.output_bytes() <= limits.max_output_bytes * 3 / 4;
+        if (client.output_bytes() > limits.max_output_bytes * 3 / 4) return false;
+        if (loop_.options.hook_acl_at.empty()) return true;
     }
     const Channel& channel = client.channel();
     const MemoryQueueLimits share = channel.replay_limits();

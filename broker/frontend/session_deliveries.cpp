@@ -48,6 +48,15 @@ const mqtt::MessageView* message_of(const cluster::DeliveryView& view, const Cli
     return &*pooled;
 }
 
+// By the auth hook. A message without its answer stays in the session's queue.
+Clearance clearance_of(AccessDesk& access, const Client& client, const cluster::DeliveryView& view,
+                       bool next) {
+    if (!access.asks_hook(client) || view.pubrec_known) [[likely]]
+        return Clearance::Allowed;
+    if (client.channel().retained_waits()) return Clearance::Unknown;
+    return access.clear(client, view.message.topic, next);
+}
+
 }  // namespace
 
 // Half the room is left at the least when more is asked for, so that deliveries do not pause; with
@@ -119,14 +128,16 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     }
     if (view.from > expected) {
         if (!client.session.gap_asked) want_again(client);
+        (void)clearance_of(front_end_.access(), client, view, false);
         return;
     }
     if (client.session.woken && !front_end_.gateways().may_deliver(client, view.number)) {
         client.session.gap_asked = false;
         return;
     }
-    if (!output_takes(client, view)) [[unlikely]] {
-        // Those that follow leave a gap, and must not ask before there is room.
+    const Clearance clearance = clearance_of(front_end_.access(), client, view, true);
+    if (clearance == Clearance::Unknown || !output_takes(client, view)) [[unlikely]] {
+        // Those that follow leave a gap, and must not ask before there is an answer, or room.
         client.session.want_again = true;
         client.session.gap_asked = true;
         return;
@@ -140,7 +151,8 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     delivery.dup = view.dup;
     delivery.pubrec_known = view.pubrec_known;
     delivery.denied =
-        !view.pubrec_known && !front_end_.access().may_deliver(client, view.message.topic);
+        clearance == Clearance::Denied ||
+        (!view.pubrec_known && !front_end_.access().may_deliver(client, view.message.topic));
     delivery.subscription_ids = view.subscription_ids;
     // Settled unsent: its number is free without a packet from the client.
     const DeliverResult result = client.channel().deliver(delivery);
@@ -165,6 +177,12 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
 void SessionDesk::want_again(Client& client) {
     if (!client.session.gap_asked) gaps_.push_back(client.key());
     client.session.gap_asked = true;
+    client.session.want_again = true;
+    window_open(client);
+}
+
+void SessionDesk::on_cleared(Client& client) {
+    if (!client.session.gap_asked) return;
     client.session.want_again = true;
     window_open(client);
 }

@@ -72,6 +72,24 @@ bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView&
     return true;
 }
 
+// The node that publishes a will cannot wait for the auth hook, so its answer is stored with the
+// will, like that of a token.
+Principal will_principal(const AccessDesk& access, const Client& client,
+                         const mqtt::MessageView& will) {
+    static const TokenAccess kNothing;
+    static const TokenAccess kEverything{{}, {}, true, false};
+    Principal who = client.principal();
+    if (!access.asks_hook(client)) return who;
+    const AccessRules* const acl = access.acl_of(client);
+    if (acl == nullptr ||
+        !acl->decide(who, will.topic, publish_kind(will.qos, will.retain)).allowed) {
+        who.access = &kEverything;
+    } else if (who.access == nullptr) {
+        who.access = &kNothing;
+    }
+    return who;
+}
+
 // A bridge leaves a will by default, and mosquitto accepts a bridge whose will it would not
 // publish. ACLs written for mosquitto therefore seldom allow that will.
 bool connects_without_will(LoopContext& loop, Client& client, const mqtt::MessageView& will) {
@@ -147,7 +165,9 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     origin.delayed = will.delay_seconds > 0 || client.policy().may_sleep;
     origin.tls = client.transport()->tls();
     origin.tls_mark = client.transport()->tls_mark();
-    const std::string author = will_author(client.principal(), origin, will.message, message.topic);
+    const std::string author =
+        will_author(will_principal(front_end_.access(), client, will.message), origin, will.message,
+                    message.topic);
     message.author = client.policy().trusted ? mqtt::kTrustedAuthor : std::string_view(author);
     front_end_.stamp_origin(client, message);
     front_end_.admission().limit_expiry(message);

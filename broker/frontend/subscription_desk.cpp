@@ -170,7 +170,7 @@ bool SubscriptionDesk::work_on_backlog() {
     // at the shards.
     const auto ready = [this](const auto& entry) {
         const Request& request = requests_.at(entry.second.front());
-        return request.told || request.awaited == 1;
+        return request.told || (request.awaited == 1 && !asking_.contains(entry.first));
     };
     auto next = std::find_if(backlog_.upper_bound(last_served_), backlog_.end(), ready);
     if (next == backlog_.end()) next = std::find_if(backlog_.begin(), backlog_.end(), ready);
@@ -415,6 +415,7 @@ void SubscriptionDesk::drop_all(Client& client) {
     held_.erase(client.slot());
     untold_.erase(client.key());
     reviews_.erase(client.slot());
+    asking_.erase(client.slot());
     if (const auto left = backlog_.extract(client.slot())) {
         for (const uint64_t id : left.mapped()) {
             requests_.at(id).told = true;  // nobody is left to answer
@@ -500,6 +501,7 @@ void SubscriptionDesk::arrived(uint64_t id) {
 void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
     std::vector<uint64_t> late;
     for (const auto& [id, request] : requests_) {
+        if (asking_.contains(request.client.slot)) continue;  // HookAcl limits that wait
         if (!request.told && now - request.since >= limit) late.push_back(id);
     }
     for (const uint64_t id : late) {

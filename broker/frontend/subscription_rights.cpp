@@ -30,7 +30,13 @@ void log_revoked(const Log& log, const Client& client, std::string_view filter) 
 }  // namespace
 
 bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
-    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+    // Each verdict is kept as it comes, since the first may leave the cache before the last is in.
+    for (; request.judged < slice.end; ++request.judged) {
+        const std::size_t i = request.judged;
+        if (access_.asks_hook(client) && access_.awaits_subscription(client, request.entries[i])) {
+            asking_.insert(client.slot());
+            return false;
+        }
         const AccessVerdict verdict = access_.may_subscribe(client, request.entries[i]);
         if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
         request.partly[i] = verdict.partly;
@@ -38,6 +44,13 @@ bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
     }
     loop_.look_at_time();
     return true;
+}
+
+void SubscriptionDesk::on_cleared(const Client& client) {
+    if (asking_.erase(client.slot()) == 0) return;
+    for (const uint64_t id : backlog_.at(client.slot()))
+        requests_.at(id).since = loop_.now;
+    plan_work();
 }
 
 void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {

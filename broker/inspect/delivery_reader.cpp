@@ -58,9 +58,14 @@ void keep_relevant_filters(const std::string& topic, DeliveryFilters& filters) {
     filters.Swap(matches.empty() ? &misses : &matches);
 }
 
+// The hook is not asked for an explanation, so it stands in as a token that allows everything.
+const TokenAccess kLeftToHook{{}, {}, true, false};
+
 std::string deciding_rule(const AccessVerdict& verdict, const Principal& who) {
     constexpr std::size_t kRuleBytesMax = 512;
     if (verdict.rule == nullptr && !verdict.allowed) return "no rule allows it";
+    if (verdict.rule == nullptr && who.access == &kLeftToHook)
+        return "no rule denies it; the auth hook decides";
     if (verdict.rule == nullptr)
         return who.access != nullptr ? "its token allows it" : "no rule limits it";
     const AccessRule& rule = *verdict.rule;
@@ -109,8 +114,10 @@ struct DeliveryConnectionReader {
         if (!loop.access().free(client)) {
             const AccessRules token_only;
             const AccessRules* acl = loop.access().acl_of(client);
-            judge_access(loop.access(), acl != nullptr ? *acl : token_only, client.principal(),
-                         request.topic(), *out.mutable_access());
+            Principal who = client.principal();
+            if (loop.access().asks_hook(client)) who.access = &kLeftToHook;
+            judge_access(loop.access(), acl != nullptr ? *acl : token_only, who, request.topic(),
+                         *out.mutable_access());
         }
         if (client.session.durable) return;
         for (const std::string& filter : client.subscriptions.filters) {
@@ -161,6 +168,7 @@ void judge_absent_client(FrontEnd& loop, const v1::DeliveryExplainRequest& reque
                     bans->holds(who.username, who.client_id, who.peer, SystemClock().wall()));
     const AccessRules* rules = loop.access().rules_in_force();
     if (rules == nullptr || !part.has_session()) return;
+    if (!loop.context().options.hook_acl_at.empty()) who.access = &kLeftToHook;
     judge_access(loop.access(), *rules, who, request.topic(),
                  *part.mutable_session()->mutable_access());
 }

@@ -175,11 +175,8 @@ bool Channel::watch_window(LoopTime now, LoopTime& full_since) {
 }
 
 void Channel::fill_window(LoopTime now) {
-    if (durable_) {
-        host_.window_open();
-    } else {
-        pump(now);
-    }
+    if (!durable_ || checks_deliveries_) pump(now);
+    if (durable_) host_.window_open();
 }
 
 }  // namespace quorate::broker

@@ -74,6 +74,10 @@ void Channel::on_connect(const mqtt::Frame& frame) {
         keep_handshake(frame, connect);
     }
     judge(outcome, &connect);
+    if (awaits_will_ && handshake_->connect.empty()) {
+        handshake_->connect = as_text(frame.body);
+        handshake_->flags = frame.flags;
+    }
 }
 
 mqtt::DecodeResult Channel::check_connect(const mqtt::Connect& connect) const {
@@ -157,22 +161,37 @@ void Channel::judge(const AuthOutcome& outcome, const mqtt::Connect* connect) {
         start_attach(*connect, outcome.identity);
         return;
     }
-    const std::string body = std::exchange(handshake_->connect, std::string());
+    std::string body = std::exchange(handshake_->connect, std::string());
     const mqtt::Frame frame{PacketType::Connect, handshake_->flags, as_bytes(body)};
     mqtt::Connect again;
     const mqtt::DecodeResult result =
         mqtt::decode_connect(frame, context_.limits.decode, context_.scratch, again);
     if (result.ok()) {
         start_attach(again, outcome.identity);
+        if (awaits_will_) handshake_->connect = std::move(body);
     } else {  // only when the limits were lowered in the meantime
         refuse_connect({CloseKind::ConnectRefused, result.reason, result.why}, result.why, {});
     }
 }
 
+// Whoever has the bytes of the CONNECT keeps them then.
+bool Channel::waits_for_will(const mqtt::Connect& connect, std::string_view identity) {
+    if (!connect.will || !host_.awaits_will(will_of(*connect.will, publisher_).message))
+        return false;
+    if (!handshake_) handshake_ = std::make_unique<Handshake>();
+    handshake_->identity = identity;
+    awaits_will_ = true;
+    awaiting_client_ = false;
+    last_packet_ += kVerdictWait;
+    return true;
+}
+
 void Channel::start_attach(const mqtt::Connect& connect, std::string_view identity) {
     assigned_id_ = connect.client_id.empty();
-    client_id_ = assigned_id_ ? host_.make_client_id() : std::string(connect.client_id);
+    if (client_id_.empty())  // else it has waited for its will
+        client_id_ = assigned_id_ ? host_.make_client_id() : std::string(connect.client_id);
     publisher_ = mqtt::publisher_of(client_id_, identity);
+    if (waits_for_will(connect, identity)) return;
     if (handshake_) handshake_->connect = std::string();
     AttachRequest request;
     request.client_id = client_id_;

@@ -98,6 +98,9 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
     if (state_ != State::Connected) {
         return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
     }
+    if (checks_deliveries_) [[unlikely]] {
+        if (const auto screened = screen(now, offer)) return *screened;
+    }
     if (offer.qos == QoS::AtMostOnce) {
         const std::size_t output = host_.output_bytes();
         if (output > context_.limits.max_output_bytes ||
@@ -232,8 +235,10 @@ OfferResult Channel::drop(DropCause cause, AckKind kind, uint64_t ticket) {
     return OfferResult::Dropped;
 }
 
-// Sends what waits, as far as window and output allow. Requires: an expiry-0 session.
+// Sends what waits, as far as window and output allow. A durable session has nothing here,
+// unless its deliveries are checked.
 void Channel::pump(LoopTime now) {
+    if (checks_deliveries_) return pump_checked(now);
     if (evicted()) return;
     PendingQueue::Entry entry;
     while (pending_ && !pending_->empty() && window_.open() && !output_full()) {

@@ -12,10 +12,11 @@ namespace quorate::broker {
 
 // From CONNECT to CONNACK; with enhanced authentication until the end.
 struct Channel::Handshake {
-    std::string connect;  // body of the packet while its verdict is awaited
-    uint8_t flags = 0;    // of its fixed header
-    std::string method;   // of enhanced authentication; empty: none
-    std::string data;     // for CONNACK
+    std::string connect;   // body of the packet while its verdict is awaited
+    uint8_t flags = 0;     // of its fixed header
+    std::string method;    // of enhanced authentication; empty: none
+    std::string data;      // for CONNACK
+    std::string identity;  // while the right to its will is awaited
 };
 
 // What the host was asked and has not answered. Bounded by max_pending_subscribes and by the

@@ -6,13 +6,29 @@
 #include <utility>
 #include <vector>
 
+#include "broker/access/rules_go_auth.h"
 #include "broker/access/rules_text.h"
+#include "broker/auth/password_file.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
 
 using SharedRules = std::shared_ptr<const AccessRules>;
+
+// go-auth knows the users of its ACL file from its password file, if it has one.
+Result<AccessRules> parse_as_go_auth(const Config& config, const AccessText& from) {
+    std::string passwords = config.auth.password_file;
+    for (const ListenerConfig& listener : config.listeners) {
+        if (acl_file_of(config, listener) == from.file && !listener.auth.password_file.empty())
+            passwords = listener.auth.password_file;
+    }
+    if (passwords.empty()) return parse_go_auth_rules(from, [](std::string_view) { return true; });
+    const Result<PasswordFile> users = PasswordFile::load(passwords, 0);
+    if (!users) return users.error();
+    return parse_go_auth_rules(
+        from, [&users](std::string_view name) { return users->find(name) != nullptr; });
+}
 
 Result<SharedRules> load_acl_file(const Config& config, const std::string& file) {
     if (file.empty()) return SharedRules();
@@ -23,7 +39,9 @@ Result<SharedRules> load_acl_file(const Config& config, const std::string& file)
     for (const ListenerConfig& listener : config.listeners) {
         if (acl_file_of(config, listener) == file) used_by.push_back(listener.url.text());
     }
-    Result<AccessRules> rules = parse_access_rules({*bytes, file, listeners, false, used_by});
+    const AccessText text{*bytes, file, listeners, false, used_by};
+    Result<AccessRules> rules =
+        config.auth.go_auth_files ? parse_as_go_auth(config, text) : parse_access_rules(text);
     if (!rules) return rules.error();
     return std::make_shared<const AccessRules>(std::move(rules).value());
 }

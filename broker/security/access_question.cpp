@@ -138,7 +138,11 @@ ExitNow answer_access(const Config& config, const std::vector<std::string>& word
     if (!rules.ok()) return wrong(rules.error().message);
     const auto answer = explain_access(listener_urls(config), rules->get(), *question);
     if (!answer.ok()) return wrong(answer.error().message);
-    return {answer->allowed ? 0 : 1, answer->text + "\n", ""};
+    const char* const note =
+        config.auth.hook.checks_access()
+            ? "The auth hook was not asked. It decides on what no rule allows or denies.\n"
+            : "";
+    return {answer->allowed ? 0 : 1, answer->text + "\n" + note, ""};
 }
 
 }  // namespace quorate::broker

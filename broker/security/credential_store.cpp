@@ -7,6 +7,7 @@
 #include "broker/auth/user_form.h"
 #include "broker/security/cluster_bans.h"
 #include "broker/security/cluster_tokens.h"
+#include "broker/security/settings_hook.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
@@ -45,10 +46,10 @@ Status CredentialStore::open(const CredentialState* carried) {
         return Error{ErrorCode::InvalidArgument,
                      problems.front().option + ": " + problems.front().expected};
     }
-    if (const HookConfig& from = config.auth.hook; !from.target.empty()) {
-        auto opened = AuthHook::open(
-            {{from.target, from.ca, from.cert, from.key}, from.timeout, from.remember},
-            parts_.log.as("hook"));
+    if (const HookConfig& from = config.auth.hook; !from.target.empty() || from.over_http()) {
+        HookOptions options = hook_options(from);
+        options.http.headers = auth_.files.hook_headers;
+        auto opened = AuthHook::open(options, parts_.log.as("hook"));
         if (!opened.ok()) return Error{opened.error().code, "auth.hook: " + opened.error().message};
         hook_ = std::move(opened).value();
     }
@@ -307,7 +308,10 @@ bool CredentialStore::reload_auth(Config& config) {
     if (config.auth.jwt.issuer != parts_.config.auth.jwt.issuer) auth_.token_keys = nullptr;
     auth_.files = std::move(fresh);
     join_bans();
-    if (hook_ != nullptr) hook_->forget();
+    if (hook_ != nullptr) {
+        hook_->set_headers(auth_.files.hook_headers).ignore_because("they were checked when read");
+        hook_->forget();
+    }
     cluster_users_ = nullptr;  // to be put into the new chain
     start_passwords(config);
     use_cluster_users();

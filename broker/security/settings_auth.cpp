@@ -7,6 +7,7 @@
 #include "broker/auth/jwks_download.h"
 #include "broker/auth/key_url.h"
 #include "broker/content/content_text.h"
+#include "broker/security/settings_hook.h"
 #include "proto/base/environment.h"
 #include "proto/base/text_file.h"
 
@@ -149,6 +150,7 @@ AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
     AuthFiles files;
     files.chain = read_chain(config, secrets, problems);
     files.jwks_ca = read_jwt_ca(config.auth.jwt, problems);
+    files.hook_headers = check_http_hook(config.auth.hook, problems);
     if (config.auth.ban_file.empty()) return files;
     Result<BanList> bans = read_bans(config.auth.ban_file);
     if (bans) {

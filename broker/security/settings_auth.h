@@ -24,6 +24,7 @@ struct AuthFiles {
     std::shared_ptr<const AuthChain> chain;  // null: no method is configured
     std::shared_ptr<const BanList> bans;     // null: no list is configured
     std::string jwks_ca{};                   // PEM of auth.jwt.ca
+    std::string hook_headers{};              // the text of auth.hook.headers_file
 };
 // Whether the cluster, `auth` or a listener has users with passwords.
 [[nodiscard]] bool checks_passwords(const Config& config);

@@ -177,6 +177,15 @@ void set_rates(FrontEndOptions& options, const LimitsConfig& limits) {
     options.shared = shared_limits(limits);
 }
 
+void set_hook_listeners(const Config& config, FrontEndOptions& options) {
+    std::vector<bool> asked;
+    for (const ListenerConfig& listener : config.listeners)
+        asked.push_back(std::ranges::count(config.auth_methods(listener), AuthMethodOption::Hook) >
+                        0);
+    if (config.auth.hook.checks_access()) options.hook_acl_at = asked;
+    if (config.auth.go_auth_files && !config.auth.hook.url.empty()) options.hook_follows_at = asked;
+}
+
 }  // namespace
 
 uint16_t loop_count(const Config& config) {
@@ -239,6 +248,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
         options.client_id_needed_at.push_back(!config.auth.allow_empty_client_id ||
                                               !listener.auth.allow_empty_client_id);
     }
+    set_hook_listeners(config, options);
     auto client_ids = ClientIdRule::parse(config.auth.client_ids);
     ASSERT(client_ids.ok(), "the configuration was checked");
     options.client_ids = std::move(client_ids).value();

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/mosquitto/go_auth.h"
 #include "proto/base/ascii.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
@@ -84,7 +85,9 @@ class ConfReader {
                                                    setting.place, displayed(name.substr(0, 64))));
             return std::nullopt;
         }
-        if (setting.directive->syntax == Syntax::Unread) return setting;
+        if (setting.directive->name.ends_with('*')) setting.name = displayed(name.substr(0, 64));
+        const bool unread = setting.directive->syntax == Syntax::Unread;
+        if (unread && !is_go_auth_option(setting.name)) return setting;
         const std::string_view rest = trim_blanks(line.text.substr(name.size()));
         Result<std::string> value =
             setting.directive->syntax == Syntax::Raw ? std::string(rest) : value_of(rest);
@@ -105,7 +108,9 @@ class ConfReader {
         if (!is_printable_name(text, kValueBytesMax)) {
             return "expected text without control characters";
         }
-        if (syntax != Syntax::Text && syntax != Syntax::Raw && first_word(text) != text) {
+        const bool one_word =
+            syntax == Syntax::Flag || syntax == Syntax::Number || syntax == Syntax::Word;
+        if (one_word && first_word(text) != text) {
             findings_.warn(setting, "the text after the first word is ignored, as in mosquitto");
             text.resize(first_word(text).size());
         }
@@ -131,6 +136,11 @@ class ConfReader {
         if (directive.scope == Scope::Bridge) return take_bridge(std::move(setting), at);
         if (directive.name == "include_dir") return include(setting, at);
         report_support(setting);
+        if (directive.name == "plugin" || directive.name == "auth_plugin") {
+            conf_.plugins.push_back({{setting}});
+        } else if (!setting.name.empty() && !conf_.plugins.empty()) {
+            return conf_.plugins.back().settings.push_back(std::move(setting));
+        }
         if (directive.name == "per_listener_settings" && !may_set_per_listener(setting)) return;
         if (directive.name == "listener") {
             at.listener = conf_.listeners.size();
@@ -245,11 +255,11 @@ bool Section::enabled(std::string_view flag) const {
 }
 
 void Findings::error(const Setting& at, std::string_view cause) {
-    errors.push_back(fmt::format("{}: {}: {}", at.place, at.directive->name, cause));
+    errors.push_back(fmt::format("{}: {}: {}", at.place, at.written_name(), cause));
 }
 
 void Findings::warn(const Setting& at, std::string_view cause) {
-    warnings.push_back(fmt::format("{}: {}: {}", at.place, at.directive->name, cause));
+    warnings.push_back(fmt::format("{}: {}: {}", at.place, at.written_name(), cause));
 }
 
 std::string displayed(std::string_view text) {

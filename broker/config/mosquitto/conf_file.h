@@ -20,6 +20,11 @@ struct Setting {
     std::string place;   // "mosquitto.conf:12"
     std::string text{};  // no control characters; of a flag: true or false
     int64_t number = 0;  // of a number or a flag
+    std::string name{};  // as written, where that of the directive ends in *
+
+    [[nodiscard]] std::string_view written_name() const {
+        return name.empty() ? directive->name : name;
+    }
 };
 
 struct Section {
@@ -44,6 +49,7 @@ struct ConfFile {
     Section default_listener;        // listener directives before the first `listener` of a file
     std::vector<Section> listeners;  // each begins with its `listener`
     std::vector<Section> bridges;    // each begins with its `connection`
+    std::vector<Section> plugins;    // each begins with its `plugin`; the rest are its options
 
     [[nodiscard]] bool per_listener() const { return global.enabled("per_listener_settings"); }
 };

@@ -23,7 +23,7 @@ enum class Syntax : uint8_t {
     Word,
     Text,    // the rest of the line
     Raw,     // the same, with its quotes and #
-    Unread,  // may be a secret, and is never kept
+    Unread,  // may be a secret, and is never kept; but see is_go_auth_option()
 };
 
 enum class Support : uint8_t {

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/config/address.h"
+#include "broker/config/mosquitto/go_auth.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 
@@ -39,7 +40,8 @@ bool opens_default_listener(const Setting& setting) {
     if (name == "require_certificate" || name.starts_with("use_")) return setting.number != 0;
     return name == "cafile" || name == "capath" || name == "certfile" || name == "keyfile" ||
            name == "crlfile" || name == "ciphers" || name == "psk_hint" || name == "psk_file" ||
-           name == "socket_domain" || name == "bind_interface" || name == "password_file";
+           name == "socket_domain" || name == "bind_interface" || name == "password_file" ||
+           name == "plugin" || name == "auth_plugin";
 }
 
 // Owner: write_listeners().
@@ -65,6 +67,9 @@ class ListenerWriter {
             findings_.warn(*total, "applies to each listener, not to their sum");
         }
         write_global_auth(written);
+        if (std::ranges::any_of(written,
+                                [this](const Section* each) { return uses_go_auth(*each); }))
+            go_auth_.write(out_);
         const bool restricted =
             std::ranges::any_of(written, [this](const Section* each) { return restricts(*each); });
         return {std::move(written), local_only_, restricted};
@@ -183,9 +188,18 @@ class ListenerWriter {
         return anonymous != nullptr ? anonymous->number != 0 : local_only_;
     }
 
+    [[nodiscard]] bool uses_go_auth(const Section& section) const {
+        return GoAuth::plugin_of(security_of(section)) != nullptr;
+    }
+
+    // go-auth denies every topic to a client without a user name.
+    [[nodiscard]] bool accepts_anonymous(const Section& section) const {
+        return allows(anonymous_setting(section)) && !uses_go_auth(section);
+    }
+
     [[nodiscard]] bool restricts(const Section& section) const {
         const Section& security = security_of(section);
-        return !allows(anonymous_setting(section)) || security.find("password_file") != nullptr ||
+        return !accepts_anonymous(section) || security.find("password_file") != nullptr ||
                security.find("acl_file") != nullptr || section.find("psk_hint") != nullptr ||
                section.enabled("require_certificate");
     }
@@ -238,11 +252,16 @@ class ListenerWriter {
         const bool passwords = security_of(section).find("password_file") != nullptr;
         const Setting* const acl = security_of(section).find("acl_file");
         const Setting* const anonymous = anonymous_setting(section);
-        if (hint != nullptr && (passwords || acl != nullptr || !allows(anonymous))) {
+        if (hint != nullptr && (passwords || acl != nullptr || !accepts_anonymous(section))) {
             findings_.error(*hint,
                             "not supported without use_identity_as_username true, and it "
                             "affects access: the PSK identity is always the user name, and "
                             "no password is checked");
+        } else if (uses_go_auth(section)) {
+            if (anonymous == nullptr || !allows(anonymous)) return;
+            findings_.warn(*anonymous,
+                           "clients without a user name are refused, since go-auth would deny "
+                           "them every topic");
         } else if (!passwords && allows(anonymous) && acl != nullptr) {
             findings_.warn(*acl,
                            "without password_file, all clients count as anonymous, whatever user "
@@ -400,15 +419,17 @@ class ListenerWriter {
         if (identity != nullptr && section.find("psk_hint") == nullptr) {
             const bool subject = identity->directive->name == "use_subject_as_username";
             out_.put("auth.certificate_name", subject ? "subject" : "common_name", identity);
-            out_.put("auth.chain", "[certificate]");
+            const bool hook = go_auth_.has_hook() && uses_go_auth(section);  // for its ACL
+            out_.put("auth.chain", hook ? "[certificate, hook]" : "[certificate]");
         }
         if (conf_.per_listener() || section.find("listener_allow_anonymous") != nullptr) {
-            const Setting* const anonymous = anonymous_setting(section);
-            out_.put("auth.allow_anonymous", allows(anonymous) ? "true" : "false", anonymous);
+            out_.put("auth.allow_anonymous", accepts_anonymous(section) ? "true" : "false",
+                     anonymous_setting(section));
         }
         if (!conf_.per_listener()) return;
-        if (identity == nullptr) put_path("auth.password_file", section.find("password_file"));
-        put_path("auth.acl", section.find("acl_file"));
+        if (identity == nullptr) put_path("auth.password_file", go_auth_.password_file(section));
+        put_path("auth.acl", go_auth_.acl_file(section));
+        if (go_auth_.has_hook() && !uses_go_auth(section)) out_.put("auth.hook", "false");
         put_empty_client_id("auth.allow_empty_client_id", section);
     }
 
@@ -418,16 +439,17 @@ class ListenerWriter {
     }
 
     void write_global_auth(const std::vector<const Section*>& listeners) {
-        if (conf_.per_listener()) return;
         out_.section("auth");
+        if (conf_.per_listener()) return;
         const Setting* const anonymous = conf_.global.find("allow_anonymous");
-        out_.put("allow_anonymous", allows(anonymous) ? "true" : "false", anonymous);
+        const bool open = allows(anonymous) && GoAuth::plugin_of(conf_.global) == nullptr;
+        out_.put("allow_anonymous", open ? "true" : "false", anonymous);
         // A password file that no listener asks would be refused.
         if (std::ranges::any_of(
                 listeners, [](const Section* each) { return identity_of(*each) == nullptr; })) {
-            put_path("password_file", conf_.global.find("password_file"));
+            put_path("password_file", go_auth_.password_file(conf_.global));
         }
-        put_path("acl", conf_.global.find("acl_file"));
+        put_path("acl", go_auth_.acl_file(conf_.global));
         put_empty_client_id("allow_empty_client_id", conf_.global);
     }
 
@@ -435,6 +457,7 @@ class ListenerWriter {
     const Machine& machine_;
     YamlWriter& out_;
     Findings& findings_;
+    const GoAuth go_auth_{conf_, findings_};
     bool local_only_ = false;  // the file names no listener
 };
 

@@ -60,7 +60,7 @@ void YamlWriter::line(std::string_view text, const Setting* from, bool cite) {
     }
     body_.yaml += text;
     if (cite && from != nullptr) {
-        body_.yaml += fmt::format("  # {} ({})", from->directive->name,
+        body_.yaml += fmt::format("  # {} ({})", from->written_name(),
                                   from->place.substr(from->place.rfind('/') + 1));
     }
     body_.yaml += '\n';

@@ -1,3 +1,4 @@
 quorate_test(access_test
-    SOURCES access_rules_test.cpp ban_list_test.cpp client_id_rule_test.cpp filter_sets_test.cpp rules_text_test.cpp
+    SOURCES access_rules_test.cpp ban_list_test.cpp client_id_rule_test.cpp filter_sets_test.cpp
+            go_auth_rules_test.cpp rules_text_test.cpp
     DEPS quorate_access)

@@ -338,6 +338,80 @@ TEST_CASE("what affects access or is wrong stops the start at its line", "[mosqu
               .warnings.empty());
 }
 
+const std::string kGoAuthLines =
+    "auth_plugin /usr/share/mosquitto/go-auth.so\nauth_opt_backends files, http\n"
+    "auth_opt_files_password_path /pw\nauth_opt_files_acl_path /acl\n"
+    "auth_opt_http_host 127.0.0.1\nauth_opt_http_port 80\nauth_opt_http_getuser_uri /user\n"
+    "auth_opt_http_superuser_uri /super\nauth_opt_http_aclcheck_uri /acl\n";
+
+TEST_CASE("go-auth's files and http become options of auth", "[mosquitto]") {
+    const Converted made = converted(kGoAuthLines +
+                                     "auth_opt_cache true\nplugin_opt_acl_cache_seconds 300\n"
+                                     "auth_opt_http_response_mode json\nauth_opt_http_method PUT\n"
+                                     "auth_opt_hasher pbkdf2\nlistener 1\n");
+    const AuthConfig& auth = made.config.auth;
+    CHECK(made.warnings.empty());
+    CHECK((auth.password_file == "/pw" && auth.acl == "/acl" && auth.go_auth_files));
+    CHECK(auth.hook.url == "http://127.0.0.1:80/user");
+    CHECK(auth.hook.superuser_url == "http://127.0.0.1:80/super");
+    CHECK(auth.hook.acl_url == "http://127.0.0.1:80/acl");
+    CHECK((auth.hook.format == HookFormatOption::GoAuth && !auth.hook.allow_plain_http));
+    CHECK(auth.hook.response == HookResponseOption::Json);
+    CHECK(auth.hook.method == HookMethodOption::Put);
+    CHECK((auth.hook.timeout == 5s && auth.hook.remember == 30s && auth.hook.acl_remember == 300s));
+}
+
+TEST_CASE("go-auth's back ends make only the checks that they are registered for", "[mosquitto]") {
+    const auto auth_of = [](const std::string& more) {
+        return converted(kGoAuthLines + more + "listener 1\n").config.auth;
+    };
+    CHECK_FALSE(auth_of("auth_opt_http_register user\n").hook.checks_access());
+    CHECK(auth_of("auth_opt_http_register acl\n").hook.url.empty());
+    CHECK(auth_of("auth_opt_disable_superuser true\n").hook.superuser_url.empty());
+    CHECK(auth_of("auth_opt_files_register user\n").acl.empty());
+    CHECK_FALSE(auth_of("auth_opt_backends files\n").hook.over_http());
+    CHECK(auth_of("auth_opt_backends http\n").password_file.empty());
+    const AuthConfig own = auth_of("acl_file /own\n");
+    CHECK((own.acl == "/own" && !own.go_auth_files && !own.hook.checks_access()));
+}
+
+TEST_CASE("go-auth without TLS implies plain HTTP, with a warning", "[mosquitto]") {
+    const Converted plain = converted(kGoAuthLines + "auth_opt_http_host auth.example\nlistener 1");
+    CHECK(plain.config.auth.hook.allow_plain_http);
+    CHECK(plain.warns("m.conf:10: auth_opt_http_host: passwords and answers cross the network"));
+    const std::string tls = kGoAuthLines + "auth_opt_http_with_tls true\n";
+    CHECK_FALSE(converted(tls).config.auth.hook.verify);
+    CHECK(converted(tls + "auth_opt_http_verify_peer true").config.auth.hook.verify);
+}
+
+TEST_CASE("go-auth applies to the listeners that load it, and to no anonymous client",
+          "[mosquitto]") {
+    const Config config = converted(
+                              "per_listener_settings true\nlistener 1\nallow_anonymous true\n"
+                              "listener 2\nallow_anonymous true\n" +
+                              kGoAuthLines)
+                              .config;
+    CHECK(config.auth_methods(config.listeners.at(0)).empty());
+    CHECK(config.allow_anonymous(config.listeners.at(0)));
+    CHECK(config.auth_methods(config.listeners.at(1)) ==
+          std::vector{AuthMethodOption::PasswordFile, AuthMethodOption::Hook});
+    CHECK_FALSE(config.allow_anonymous(config.listeners.at(1)));
+}
+
+TEST_CASE("what go-auth does beyond files and http stops the start", "[mosquitto]") {
+    const std::string other =
+        refusal(kGoAuthLines + "auth_opt_backends files,postgres\nauth_opt_pg_password hush");
+    CHECK(other.starts_with("m.conf:10: auth_opt_backends: the back end \"postgres\" is not"));
+    CHECK(other.find("hush") == std::string::npos);
+    for (const char* line : {"auth_opt_check_prefix true", "auth_opt_http_register all",
+                             "auth_opt_http_getuser_uri user", "auth_opt_http_timeout 5s",
+                             "password_file /second", "auth_plugin /other/go-auth.so"}) {
+        INFO(line);
+        CHECK(refusal(kGoAuthLines + line).starts_with("m.conf:10: "));
+    }
+    CHECK(refusal("plugin go-auth.so").find("expected auth_opt_backends") != std::string::npos);
+}
+
 TEST_CASE("docs/mosquitto-conf.md has the table of directives", "[mosquitto]") {
     const Result<std::string> page = read_text_file(QUORATE_MOSQUITTO_PAGE, 1U << 20U);
     REQUIRE(page.ok());

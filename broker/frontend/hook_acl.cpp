@@ -1,0 +1,170 @@
+#include "broker/frontend/hook_acl.h"
+
+#include <algorithm>
+
+#include "broker/hook/auth_hook.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
+
+// The format needs a user name. Endpoints put names into topic filters, and rely on mosquitto to
+// keep wildcards out. A user name is the operator's choice, and may be an e-mail address with a +.
+bool may_be_asked_about(const Client& client) {
+    if (client.auth.proof == nullptr) return false;
+    const std::string& user = client.auth.proof->username;
+    const bool wild_user = user.find_first_of("+#") != user.npos && mqtt::valid_topic_filter(user);
+    return !wild_user && !mqtt::has_wildcard(client.client_id());
+}
+
+}  // namespace
+
+Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic, Need need) {
+    if (!may_be_asked_about(client)) return Clearance::Denied;
+    const AuthHook& hook = *loop_.options.hook;
+    // No part can hold a NUL.
+    key_.assign(1, static_cast<char>(act));
+    key_.append(client.auth.proof->username).append(1, '\0');
+    key_.append(client.client_id()).append(1, '\0').append(topic);
+    const auto has_room = [&] { return open_.size() < kUnderWayMax && !hook.failing(); };
+    if (const auto found = by_key_.find(key_); found != by_key_.end()) {
+        const Answer& answer = *found->second;
+        const LoopTime age = loop_.now - answer.at;
+        const LoopTime life = hook.options().acl_remember;
+        // Another thread begins a generation. What was known a moment ago, for Need::Now, must not
+        // be unknown to the verdict that follows.
+        if (age < life && (need == Need::None || answer.generation == hook.generation())) {
+            answers_.splice(answers_.begin(), answers_, found->second);
+            if (need != Need::None && age > life - life / 4 && has_room()) open(client, act, topic);
+            return answer.allowed ? Clearance::Allowed : Clearance::Denied;
+        }
+    }
+    if (need == Need::Soon && has_room()) open(client, act, topic);
+    if (need != Need::Now) return Clearance::Unknown;
+    std::vector<Waiter>& waiters = open(client, act, topic).waiters;
+    if (std::ranges::find(waiters, client.key(), &Waiter::client) == waiters.end())
+        waiters.push_back({client.key(), loop_.now});
+    return Clearance::Unknown;
+}
+
+HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view topic) {
+    const auto [entry, is_new] = open_.try_emplace(key_);
+    if (is_new) {
+        entry->second.question = {client.auth.proof->username, std::string(client.client_id()),
+                                  std::string(topic), act};
+        line_.push_back(key_);
+        send_next();
+    }
+    return entry->second;
+}
+
+void HookAcl::send_next() {
+    AuthHook& hook = *loop_.options.hook;
+    for (; under_way_ < kUnderWayMax && !line_.empty(); line_.pop_front()) {
+        const auto found = open_.find(line_.front());
+        const auto gone = [this](const Waiter& each) { return loop_.find(each.client) == nullptr; };
+        std::vector<Waiter>& waiters = found->second.waiters;
+        if (std::erase_if(waiters, gone) > 0 && waiters.empty()) {
+            open_.erase(found);
+            continue;
+        }
+        ++under_way_;
+        hook.ask_acl(found->second.question, [this, key = line_.front(),
+                                              generation = hook.generation()](HookAclAnswer got) {
+            loop_.post([this, key, generation, got] { on_answer(key, generation, got); });
+        });
+    }
+}
+
+void HookAcl::on_answer(const std::string& key, uint64_t generation, HookAclAnswer answer) {
+    --under_way_;
+    const auto found = open_.find(key);
+    if (answer == HookAclAnswer::Unavailable) {
+        loop_.metrics.add<Metric::AuthHookAcl>(HookAclResult::Unavailable);
+        if (found->second.waiters.empty()) {
+            open_.erase(found);
+        } else {
+            retries_.emplace_back(loop_.now + kRetryAfter, key);
+        }
+        return send_next();
+    }
+    const bool allowed = answer == HookAclAnswer::Allowed;
+    loop_.metrics.add<Metric::AuthHookAcl>(allowed ? HookAclResult::Allowed
+                                                   : HookAclResult::Denied);
+    keep(key, generation, allowed);
+    const std::vector<Waiter> waiters = std::move(found->second.waiters);
+    open_.erase(found);
+    send_next();
+    for (const Waiter& waiter : waiters) {
+        if (Client* client = loop_.find(waiter.client)) resume_(*client);
+    }
+}
+
+void HookAcl::keep(const std::string& key, uint64_t generation, bool allowed) {
+    if (const auto older = by_key_.find(key); older != by_key_.end()) forget(older->second);
+    const std::size_t bytes = key.size() + kAnswerOverheadBytes;
+    while (!answers_.empty() && bytes_ + bytes > loop_.options.hook->options().acl_cache_bytes)
+        forget(std::prev(answers_.end()));
+    answers_.push_front({key, loop_.now, generation, allowed});
+    by_key_.emplace(answers_.front().key, answers_.begin());
+    bytes_ += bytes;
+}
+
+void HookAcl::forget(std::list<Answer>::iterator answer) {
+    bytes_ -= answer->key.size() + kAnswerOverheadBytes;
+    by_key_.erase(answer->key);
+    answers_.erase(answer);
+}
+
+void HookAcl::tick() {
+    const AuthHook* const hook = loop_.options.hook;
+    if (hook == nullptr) return;
+    // An endpoint that is down is not asked once a second for each of many thousand clients.
+    std::size_t room = hook->failing() ? kUnderWayMax : retries_.size();
+    for (; room > 0 && !retries_.empty() && retries_.front().first <= loop_.now; --room) {
+        std::string key = std::move(retries_.front().second);
+        retries_.pop_front();
+        if (open_.at(key).waiters.empty()) {
+            open_.erase(key);
+        } else {
+            line_.push_back(std::move(key));
+        }
+    }
+    send_next();
+    constexpr int kForgottenATick = 4096;
+    for (int left = kForgottenATick; left > 0 && !answers_.empty(); --left) {
+        if (loop_.now - answers_.back().at < hook->options().acl_remember) break;
+        forget(std::prev(answers_.end()));
+    }
+    loop_.metrics.set<Metric::AuthHookAclCache>(bytes_);
+    if (loop_.now - looked_at_ >= kRetryAfter) end_late();
+}
+
+// A delivery waits for as long as flow control lets it (G11). So does a client whose session in
+// memory holds messages, which its end would lose.
+void HookAcl::end_late() {
+    looked_at_ = loop_.now;
+    for (auto& entry : open_) {
+        const bool delivery = entry.second.question.act == HookAct::Receive;
+        std::erase_if(entry.second.waiters, [&](const Waiter& waiter) {
+            const Client* const client = loop_.find(waiter.client);
+            if (client == nullptr || client->lifecycle.closed) return true;
+            if (delivery || loop_.now - waiter.since < loop_.options.publish_timeout) return false;
+            if (!client->session.durable && client->channel().queued_messages() > 0) return false;
+            loop_.log_limit({{"auth_hook_acl_timeout",
+                              "connection closed: the auth hook did not answer an ACL check"},
+                             client->client_id(),
+                             "mqtt.publish_timeout"});
+            const bool connected = client->channel().state() == Channel::State::Connected;
+            loop_.ending.push_back(
+                {waiter.client,
+                 connected ? mqtt::ReasonCode::ServerBusy : mqtt::ReasonCode::ServerUnavailable,
+                 "the auth hook did not answer an ACL check"});
+            return true;
+        });
+    }
+}
+
+}  // namespace quorate::broker
