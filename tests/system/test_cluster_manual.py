@@ -97,7 +97,7 @@ class Manual(unittest.TestCase):
 
     def test_pages_that_use_the_cluster(self):
         self.follow(commands("docs/cluster.md", "Start three nodes"))
-        for page in ("quoratectl", "monitoring", "backup"):
+        for page in ("troubleshooting", "quoratectl", "monitoring", "backup"):
             self.follow(commands(f"docs/{page}.md"))
         self.assert_no_broker_is_left()
 
