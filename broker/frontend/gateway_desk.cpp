@@ -75,7 +75,6 @@ bool GatewayDesk::register_topic(Client& client, uint64_t token, const Registere
 bool GatewayDesk::update_will(Client& client, uint64_t token,
                               const std::optional<GatewayWill>& will) {
     std::string flat;
-    const std::string earlier_topic = std::exchange(client.extras().will_topic, {});
     if (will) {
         const ChannelLimits& limits = loop_.channels.limits;
         WillRequest request;
@@ -87,12 +86,18 @@ bool GatewayDesk::update_will(Client& client, uint64_t token,
                                (!will->retain || limits.retain_available) &&
                                will->topic.size() + will->payload.size() <= limits.max_packet_size;
         if (supported && client.awaits_will(request.message)) return false;  // it is tried again
+        const std::string earlier_topic(client.will_topic());
+        const AccessKinds earlier_kind = client.extras().will_kind;
         if (!supported ||
             mqtt::is_failure(front_end_.sessions().encode_will(client, request, flat).reason)) {
+            // A content rule refuses a will after the ACL has recorded it.
             client.extras().will_topic = earlier_topic;
+            client.extras().will_kind = earlier_kind;
             refuse(client, token);
             return true;
         }
+    } else if (client.has_extras()) {
+        client.extras().will_topic.clear();
     }
     return send(client, token, cluster::SetWill{client.session.id, client.session.epoch, flat});
 }
@@ -154,8 +159,10 @@ void GatewayDesk::on_attached(Client& client, const cluster::AttachResult& resul
         for (const auto& [id, name] : result.gateway->topics)
             session.topics.push_back({id, name});
         session.will = will_as_given(result.gateway->will);
-        if (session.will && client.will_topic().empty())
+        if (session.will && client.will_topic().empty()) {
             client.extras().will_topic = session.will->topic;
+            client.extras().will_kind = publish_kind(session.will->qos, session.will->retain);
+        }
         session.sleep_s = result.gateway->sleep_s;
         session.notes = result.gateway->notes;
     }

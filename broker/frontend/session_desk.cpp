@@ -149,10 +149,7 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     }
     if (mqtt::is_failure(content.reason))
         return {content.reason, "a content rule rejects the will"};
-    if (!content.goes_on) {
-        client.extras().will_topic.clear();
-        return {};
-    }
+    if (!content.goes_on) return {};
     std::string unforged;
     if (front_end_.reads_as_dead_letter(message.topic, message.forward)) {
         unforged = mqtt::without_dead_letter_properties(message.forward);
