@@ -64,6 +64,11 @@ export function trafficCard({ traffic }) {
     h("small", {}, "Rates cover the last 5 to 10 seconds, and totals this connection.")));
 }
 
+/** The server has shortened it, so a link would lead nowhere. @param {string} name */
+function isCut(name) {
+  return name.endsWith("...") && new TextEncoder().encode(name).length >= 256;
+}
+
 /** @param {v1.OverviewReply} overview */
 function topPublishers({ top_publishers: rows }) {
   const all = h("a", { href: href("clients", { sort: "rate", order: "descending" }) },
@@ -73,7 +78,8 @@ function topPublishers({ top_publishers: rows }) {
       empty: "No connected client has published in the last seconds.",
       columns: [
         { title: "Client ID", cell: ({ client_id: id, sessionless }) =>
-          (sessionless ? [shortLiteral(id), muted(" (no session)")] : clientLink(id)) },
+          (sessionless || isCut(id) ? [shortLiteral(id), sessionless && muted(" (no session)")]
+            : clientLink(id)) },
         { title: "User", optional: true, cell: (each) => userName(each.user) },
         { title: "Node", optional: true, cell: (each) => nodeName(each.node) },
         { title: "Messages/s", numeric: true, cell: (each) => decimal(each.rate) },
@@ -89,8 +95,9 @@ function topTopics({ top_topics: rows, top_publishers: publishers }) {
         empty: publishers.length ? "No topic stands out: the messages are spread over many."
           : "Nothing was published in the last seconds.",
         columns: [
-          { title: "Topic", cell: ({ topic }) =>
-            h("a", { class: "client-id", href: href("topics", { topic }) }, shortLiteral(topic)) },
+          { title: "Topic", cell: ({ topic }) => h("a",
+            { class: "client-id", href: !isCut(topic) && href("topics", { topic }) },
+            shortLiteral(topic)) },
           { title: "Messages/s", numeric: true, cell: ({ rate, rate_error: error }) =>
             h("span", { class: "nowrap", title: error > 0 && `± ${decimal(error)}` },
               error > 0 && "≈ ", decimal(rate)) },
