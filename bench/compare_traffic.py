@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from clusters import BIN, Quorate
+from process_counters import Sample
 
 CPU_RATIO_MAX = 1.02
 BYTES_MAX = 64
@@ -39,20 +40,31 @@ def running(binary: str) -> Iterator[Quorate]:
 
 
 def report(options: argparse.Namespace, broker: Quorate, load: str) -> Any:
-    done = subprocess.run(
-        [options.bench, *load.split(), "--host", f"127.0.0.1:{broker.mqtt[0]}", "--pid",
-         str(broker.pids()[0]), "--json"], capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise RuntimeError(done.stdout + done.stderr)
-    return json.loads(done.stdout)
+    """Adds `cpu_us_per_s`: the report's own figures are too coarse for a limit of 2 %."""
+    command = [options.bench, *load.split(), "--host", f"127.0.0.1:{broker.mqtt[0]}", "--pid",
+               str(broker.pids()[0]), "--json", "--marks"]
+    samples, said = {}, []
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as bench:
+        assert bench.stdout is not None and bench.stderr is not None
+        for line in bench.stderr:
+            samples[line.strip()] = Sample(broker.pids())
+            said.append(line)
+        out = bench.stdout.read()
+    if bench.returncode != 0:
+        raise RuntimeError(out + "".join(said))
+    found = json.loads(out)
+    if "measured" in samples:
+        used = samples["measured"].since(samples["measuring"])
+        seconds = samples["measured"].at - samples["measuring"].at
+        found["cpu_us_per_s"] = sum(each.cpu_us for each in used.values()) / seconds
+    return found
 
 
 def cpu_us(options: argparse.Namespace, broker: Quorate, name: str) -> float:
     load = f"{LOADS[name]} --seconds {options.seconds} --warmup 1 --verify"
     found = report(options, broker, load)
-    each, cores = found["broker"]["cpu_us_per_delivered"], found["broker"]["cores"]
-    # The report rounds both to the same decimals, so the larger one is the more exact.
-    return float(each if each > cores else cores * 1e6 / found["delivered_per_s"])
+    return float(found["cpu_us_per_s"] / found["delivered_per_s"])
 
 
 def compare_cpu(options: argparse.Namespace, names: list[str]) -> bool:
