@@ -52,6 +52,10 @@ class Tail {
                 reply.mutable_lines()->MergeFrom(part.lines());
                 reply.mutable_reports()->MergeFrom(part.reports());
                 reply.set_dropped(reply.dropped() + part.dropped());
+            } else {
+                fill(NodeAnswer{answer.node,
+                                Error{ErrorCode::Corrupt, "its events cannot be decoded"}},
+                     *reply.add_missing());
             }
         }
         return {};

@@ -160,7 +160,7 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
 std::string AccessDesk::denial(const Client& client, const AccessVerdict& verdict) const {
     const AccessRule* const rule = verdict.allowed ? nullptr : verdict.rule;
     const bool by_hook = asks_hook(client) && (rule == nullptr || rule->yields);
-    if (by_hook) return "the auth hook does not allow it, or has not answered";
+    if (by_hook) return "the auth hook does not allow it";
     if (rule == nullptr) return "no rule allows it";
     return fmt::format("{}:{}: {}", rule->file, rule->line, rule->text);
 }

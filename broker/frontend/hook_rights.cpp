@@ -1,5 +1,6 @@
 // What the access rules leave to the auth hook (G9).
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/sparkplug/topic.h"
@@ -102,6 +103,8 @@ Clearance AccessDesk::clear(const Client& client, std::string_view topic, bool n
     }
     if (clearance == Clearance::Denied || (clearance == Clearance::Allowed && next))
         count(AclResult::DeliverAllowed, AclResult::DeliverDenied, clearance == Clearance::Allowed);
+    if (clearance == Clearance::Denied && next && loop_.tracing())
+        loop_.outcomes().delivery_denied(client, topic);
     return clearance;
 }
 

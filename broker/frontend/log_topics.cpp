@@ -8,6 +8,7 @@
 
 #include "proto/base/environment.h"
 #include "proto/mqtt/cut_text.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 namespace {
@@ -33,15 +34,16 @@ void LogTopics::follow(Logger* logger, std::string_view node) {
 std::string LogTopics::name(std::string_view text) {
     constexpr std::size_t kNameBytesMax = 1024;
     const std::string cut = mqtt::cut_text(text, kNameBytesMax);
+    const bool is_text = mqtt::valid_utf8_payload(cut);
     std::string out;
     for (std::size_t i = 0; i < cut.size(); ++i) {
         const auto byte = static_cast<unsigned char>(cut[i]);
         // U+0080 to U+009F are control characters too.
-        const bool c1 =
-            byte == 0xC2 && i + 1 < cut.size() && static_cast<unsigned char>(cut[i + 1]) < 0xA0;
+        const bool c1 = is_text && byte == 0xC2 && i + 1 < cut.size() &&
+                        static_cast<unsigned char>(cut[i + 1]) < 0xA0;
         if (c1) {
             out += fmt::format("\\u{:04x}", static_cast<unsigned char>(cut[++i]));
-        } else if (byte < 0x20 || byte == 0x7F) {
+        } else if (byte < 0x20 || byte == 0x7F || (byte > 0x7F && !is_text)) {
             out += fmt::format("\\x{:02x}", byte);
         } else {
             out += cut[i];

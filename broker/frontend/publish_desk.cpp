@@ -93,6 +93,13 @@ PublishDesk::Offered PublishDesk::offer_to_clients(const RoutePlan& plan,
             note_fate(sighting, *client, mqtt::Fate::Denied);
             continue;
         }
+        // Its channel would drop it without saying why.
+        if (sighting != nullptr && parts_.access.asks_hook(*client) &&
+            parts_.access.clear(*client, message.topic, false) == Clearance::Denied) [[unlikely]] {
+            sighting->add(client->client_id(), mqtt::Fate::Denied);
+            ++offered.receivers;  // as without a trace
+            continue;
+        }
         if (!fits) [[unlikely]] {
             // As shedding would, but before the copy is made.
             client->note_end(cluster::DisconnectCause::Server);

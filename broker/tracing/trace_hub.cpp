@@ -17,6 +17,7 @@
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 namespace {
@@ -31,22 +32,34 @@ bool is_wanted(const v1::TraceFilter& only, const TraceEvent& event) {
     return !event.topic.empty() && mqtt::filter_matches(only.topic(), event.topic);
 }
 
+// A refused client ID or a rule's text may be any bytes, and one string that is not UTF-8 would
+// make the node's whole answer unreadable.
+std::string as_utf8(std::string_view text) {
+    if (mqtt::valid_utf8_payload(text)) return std::string(text);
+    std::string out;
+    for (const char each : text) {
+        const auto byte = static_cast<unsigned char>(each);
+        out += byte < 0x80 ? std::string(1, each) : fmt::format("\\x{:02x}", byte);
+    }
+    return out;
+}
+
 void fill(const TraceEvent& event, const std::string& at, v1::TraceLine& out) {
     out.set_at(at);
     out.set_what(event.what);
-    out.set_client_id(std::string(event.client_id));
-    out.set_user(std::string(event.user));
+    out.set_client_id(as_utf8(event.client_id));
+    out.set_user(as_utf8(event.user));
     out.set_address(event.peer.text());
-    out.set_topic(std::string(event.topic));
+    out.set_topic(as_utf8(event.topic));
     out.set_qos(static_cast<uint32_t>(event.qos));
     out.set_bytes(event.bytes);
     out.set_reason_code(mqtt::number(event.reason));
-    out.set_detail(std::string(event.detail));
+    out.set_detail(as_utf8(event.detail));
     out.set_traceparent(std::string(traceparent(event.properties)));
     out.set_retain(event.retain);
     out.set_outcome(std::string(event.outcome));
-    out.set_why(std::string(event.why));
-    out.set_rule(std::string(event.rule));
+    out.set_why(as_utf8(event.why));
+    out.set_rule(as_utf8(event.rule));
     out.set_packet(event.mark.packet);
 }
 
@@ -169,8 +182,8 @@ void TraceHub::answer(mqtt::TraceMark mark, const TraceAnswer& answer) {
     made.set_answered(true);
     made.set_outcome(std::string(answer.outcome));
     made.set_reason_code(mqtt::number(answer.reason));
-    made.set_why(std::string(answer.why));
-    made.set_rule(std::string(answer.rule));
+    made.set_why(as_utf8(answer.why));
+    made.set_rule(as_utf8(answer.rule));
     add(mark.traces, made);
 }
 

@@ -144,29 +144,33 @@ void TraceJoin::finish(v1::TraceLine&& line, bool gives_up, v1::TraceTailReply& 
     *reply.add_lines() = std::move(line);
 }
 
-void TraceJoin::follow_up(v1::TraceTailReply& reply, Time now, bool last) {
+std::size_t TraceJoin::follow_up(v1::TraceTailReply& reply, Time now, bool last) {
+    std::size_t bytes = 0;
     for (Held& each : std::exchange(late_, {})) {
         const Known& known = known_[each.line.packet()];
         const bool answered = known.report.answered();
         const bool over =
             answered ? now - known.changed >= kReportsWithin : now - each.since >= kAnswerWithin;
-        if (over || settled(each.line, now) || (last && answered)) {
+        if (bytes < kReplyBytesMax && (over || settled(each.line, now) || (last && answered))) {
+            held_bytes_ -= each.line.ByteSizeLong();
             finish(std::move(each.line), true, reply);
+            bytes += reply.lines().rbegin()->ByteSizeLong();
         } else {
             late_.push_back(std::move(each));
         }
     }
+    return bytes;
 }
 
 void TraceJoin::pass(v1::TraceTailReply& reply, Time now, bool last) {
     take(reply, now);
-    follow_up(reply, now, last);
-    for (std::size_t bytes = 0; !held_.empty() && bytes < kReplyBytesMax; held_.pop_front()) {
+    std::size_t bytes = follow_up(reply, now, last);
+    for (; !held_.empty() && bytes < kReplyBytesMax; held_.pop_front()) {
         Held& first = held_.front();
         const bool known = last || settled(first.line, now);
         if (!known && now - first.since < kHeldMax) break;
-        held_bytes_ -= first.line.ByteSizeLong();
         if (known || late_.size() >= kLateMax) {
+            held_bytes_ -= first.line.ByteSizeLong();
             finish(std::move(first.line), !last, reply);
         } else {
             v1::TraceLine& shown = *reply.add_lines() = first.line;

@@ -54,13 +54,14 @@ class TraceJoin {
 
     void take(v1::TraceTailReply& reply, Time now);
     [[nodiscard]] bool settled(const v1::TraceLine& line, Time now) const;
-    void follow_up(v1::TraceTailReply& reply, Time now, bool last);
+    // Returns the bytes that it has added.
+    [[nodiscard]] std::size_t follow_up(v1::TraceTailReply& reply, Time now, bool last);
     // With all that is known. `gives_up`: a packet without an answer is not pending any more.
     void finish(v1::TraceLine&& line, bool gives_up, v1::TraceTailReply& reply);
 
-    std::deque<Held> held_;  // by time
-    std::size_t held_bytes_ = 0;
-    std::vector<Held> late_;  // shown as pending
+    std::deque<Held> held_;       // by time
+    std::size_t held_bytes_ = 0;  // with late_
+    std::vector<Held> late_;      // shown as pending
     std::unordered_map<uint64_t, Known> known_;
 };
 

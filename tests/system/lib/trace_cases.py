@@ -195,6 +195,8 @@ class TraceCases(TraceSteps):
             self.line("subscribe", client_id=name, outcome="refused", reason_code=0x8F)
             self.line("unsubscribe", client_id=name, topic="open/f", outcome="removed")
             self.line("unsubscribe", client_id=name, topic="open/never", outcome="no_subscription")
+        self.attempt(b"asker-\xff")
+        self.line("connect", client_id="asker-\\xff", outcome="refused")
         self.attempt("asker-wrong", username="alice", password=b"guess")
         self.assert_outcome(self.line("connect", client_id="asker-wrong", user="alice"), "refused",
                             "wrong password")
