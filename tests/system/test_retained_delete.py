@@ -11,6 +11,7 @@ from lib.case import quorate_only
 from lib.ctl_case import CONFLICT, OK, USAGE
 from lib.retained_delete_cases import OPTIONS, RetainedDeleteCases
 from lib.users import ctl
+from lib.wait import wait_until
 
 TOPICS = int(os.environ.get("QUORATE_RETAINED_TOPICS", "100"))
 
@@ -38,6 +39,22 @@ class OneNode(RetainedDeleteCases, unittest.TestCase):
             self.assertEqual((code, "reserved for the broker" in err), (CONFLICT, True), err)
         self.assertEqual(ctl(broker, "config", "unset", "events.notices")[0], OK)
         self.assertEqual(self.delete("$events/#", "--yes"), 1)
+
+    def test_the_value_of_a_connected_client_outlasts_the_events_options(self):
+        broker = Broker(OPTIONS)
+        self.addCleanup(broker.stop)
+        self.nodes = [broker.start()]
+        self.assertEqual(
+            ctl(broker, "config", "set", "events.clients=true", "events.online=true")[0], OK)
+
+        def online():
+            self.retain([])
+            return self.left("$events/online/+")
+        topic = wait_until(online, "a client is listed")[0]
+        self.assertEqual(ctl(broker, "config", "unset", "events.online", "events.clients")[0], OK)
+        self.assertEqual(self.delete("$events/#", "--yes"), 0)
+        self.assertEqual(ctl(broker, "retained", "delete", topic, "--yes")[0], USAGE)
+        self.assertIn(topic, self.left("$events/online/+"))
 
     def test_long_topics_and_large_payloads_are_deleted_and_stay_so_after_a_kill(self):
         self.retain([f"many/{at}" for at in range(TOPICS)])

@@ -229,10 +229,16 @@ Result<Removal> ShardLook::take_dead_letters(std::string_view client_id, TakeDea
 }
 
 Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect) const {
+    bool presence = false;
     const Status found = read([&](const ShardRunner& shard) {
-        return find_retained(shard, topic, [](const RetainedView&) {});
+        return find_retained(shard, topic,
+                             [&](const RetainedView& held) { presence = held.message.exempt; });
     });
     if (!found.ok()) return found.error();
+    if (presence) {
+        return Error{ErrorCode::InvalidArgument,
+                     "the broker keeps this message until its client disconnects"};
+    }
     if (effect == Effect::Real) {
         const std::string flat = empty_retained(topic);
         if (const auto done = commit(Retain{flat}); !done.ok()) return done.error();
@@ -248,6 +254,7 @@ Result<RetainedStep> ShardLook::remove_matching(std::string_view filter, std::st
     std::size_t topic_bytes = 0;
     std::size_t payload_bytes = 0;
     const auto add = [&](const RetainedView& retained) {
+        if (retained.message.exempt) return true;  // it ends with its client's connection (G12)
         topic_bytes += step.topics.emplace_back(retained.message.topic).size();
         payload_bytes += retained.message.payload.size();
         return step.topics.size() < RetainedStep::kTopicsMax &&
