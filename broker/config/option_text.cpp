@@ -277,6 +277,13 @@ std::string type_text(const OptionRow& row, const OptionRef& ref) {
 
 std::string value_text(const OptionRow& row, const Config& config) {
     Config copy = config;
+    // These may hold the key of an API, and the text goes to operators and into the audit log.
+    HookConfig& hook = copy.auth.hook;
+    for (std::string* url : {&hook.url, &hook.acl_url, &hook.superuser_url}) {
+        if (const std::size_t query = url->find('?'); query != std::string::npos)
+            url->replace(query, std::string::npos, "?(secret)");
+    }
+    if (!hook.body.empty()) hook.body = "(secret)";
     return std::visit(
         Overloaded{
             [](const bool* value) { return std::string(*value ? "true" : "false"); },

@@ -8,6 +8,8 @@
 namespace quorate::broker {
 namespace {
 
+// A PUBLISH, a SUBSCRIBE, and the first message of the queues in memory and in the shard.
+constexpr std::size_t kOpenPerClient = 4;
 constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
 
 // The format needs a user name. Endpoints put names into topic filters, and rely on mosquitto to
@@ -28,7 +30,7 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     key_.assign(1, static_cast<char>(act));
     key_.append(client.auth.proof->username).append(1, '\0');
     key_.append(client.client_id()).append(1, '\0').append(topic);
-    const auto has_room = [&] { return open_.size() < kUnderWayMax && !hook.failing(); };
+    const bool has_room = open_.size() < kUnderWayMax;
     if (const auto found = by_key_.find(key_); found != by_key_.end()) {
         const Answer& answer = *found->second;
         const LoopTime age = loop_.now - answer.at;
@@ -37,12 +39,19 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
         // be unknown to the verdict that follows.
         if (age < life && (need == Need::None || answer.generation == hook.generation())) {
             answers_.splice(answers_.begin(), answers_, found->second);
-            if (need != Need::None && age > life - life / 4 && has_room()) open(client, act, topic);
+            if (need != Need::None && age > life - life / 4 && has_room) open(client, act, topic);
             return answer.allowed ? Clearance::Allowed : Clearance::Denied;
         }
     }
-    if (need == Need::Soon && has_room()) open(client, act, topic);
+    if (need == Need::Soon && has_room) open(client, act, topic);
     if (need != Need::Now) return Clearance::Unknown;
+    // A queue that drops its oldest message leaves a question behind for each. Beyond the bound,
+    // the empty key stands for all that were not asked; see tick().
+    if (open_.size() >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
+        !open_.contains(key_) && act == HookAct::Receive) {
+        if (open_.try_emplace("").second) retries_.emplace_back(loop_.now + kRetryAfter, "");
+        return Clearance::Unknown;
+    }
     std::vector<Waiter>& waiters = open(client, act, topic).waiters;
     if (std::ranges::find(waiters, client.key(), &Waiter::client) == waiters.end())
         waiters.push_back({client.key(), loop_.now});
@@ -83,11 +92,8 @@ void HookAcl::on_answer(const std::string& key, uint64_t generation, HookAclAnsw
     const auto found = open_.find(key);
     if (answer == HookAclAnswer::Unavailable) {
         loop_.metrics.add<Metric::AuthHookAcl>(HookAclResult::Unavailable);
-        if (found->second.waiters.empty()) {
-            open_.erase(found);
-        } else {
-            retries_.emplace_back(loop_.now + kRetryAfter, key);
-        }
+        // Also without waiters: until then it is not asked again for each message.
+        retries_.emplace_back(loop_.now + kRetryAfter, key);
         return send_next();
     }
     const bool allowed = answer == HookAclAnswer::Allowed;
@@ -126,10 +132,15 @@ void HookAcl::tick() {
     for (; room > 0 && !retries_.empty() && retries_.front().first <= loop_.now; --room) {
         std::string key = std::move(retries_.front().second);
         retries_.pop_front();
-        if (open_.at(key).waiters.empty()) {
-            open_.erase(key);
-        } else {
+        if (!open_.at(key).waiters.empty()) {
             line_.push_back(std::move(key));
+            continue;
+        }
+        open_.erase(key);
+        for (uint32_t slot = 0; key.empty() && slot < loop_.clients.size(); ++slot) {
+            Client* const client = loop_.client(slot);
+            if (client != nullptr && client->channel().state() == Channel::State::Connected)
+                resume_(*client);
         }
     }
     send_next();
