@@ -25,7 +25,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def do_POST(self):
-        length = int(self.headers["Content-Length"])
+        length = int(self.headers.get("Content-Length", 0))
         body = self.rfile.read(length)
         if len(body) < length:
             return
@@ -33,7 +33,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         for part in [answer] if isinstance(answer, bytes) else answer or []:
             self.wfile.write(part)
 
-    do_PUT = do_POST
+    do_GET = do_PUT = do_POST
 
     def log_message(self, *_):
         pass

@@ -105,6 +105,17 @@ TEST_CASE("the nearest option is the one with the fewest edits, or the same name
     CHECK(nearest_option(std::string(100'000, 'x')) == "");
 }
 
+TEST_CASE("what may hold a key of the auth hook is not shown", "[config]") {
+    Config config;
+    config.auth.hook.url = config.auth.hook.acl_url = "https://users.example/a?key=hush";
+    config.auth.hook.superuser_url = config.auth.hook.url;
+    config.auth.hook.body = R"({"key": "hush"})";
+    for (const OptionRow& row : option_rows())
+        CHECK(value_text(row, config).find("hush") == std::string::npos);
+    CHECK(value_text(*find_option("auth.hook.url"), config).find("users.example/a") !=
+          std::string::npos);
+}
+
 TEST_CASE("the reference page in the repository is what the option list gives", "[config]") {
     std::ifstream in(QUORATE_REFERENCE_PAGE);
     const std::string page((std::istreambuf_iterator<char>(in)), std::istreambuf_iterator<char>());
