@@ -3,6 +3,7 @@
 
 #include <quorate/v1/views.pb.h>
 
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "broker/ctl/commands/commands.h"
