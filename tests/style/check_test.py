@@ -109,7 +109,7 @@ class Manual(Sample):
                      "| `a.count` | count | `1000` |\n| `a.time` | duration | `30m` |\n"}
         self.assert_good(rules.documented_defaults, {
             **reference, "docs/a.md": "`a.size` (3 MiB), `a.count` (1,000), `a.time` (30 minutes), "
-                                      "twice or 16 times `a.time` (8 hours)\n"})
+                                      "`a.time` (1,800 s), 16 times `a.time` (8 hours)\n"})
         self.assert_bad(rules.documented_defaults,
                         {**reference, "docs/a.md": "`a.size`\n(1 MiB)\n"}, "is 3MiB")
 

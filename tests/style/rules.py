@@ -391,12 +391,15 @@ def documented_defaults(tree):
     return [f"{path}:{line}: the default of {match[1]} is {defaults[match[1]]}, not {match[2]}"
             for path in tree.files if path.endswith(".md") and path != "docs/upgrading.md"
             for line, match in matches(tree.read(path), pattern)
-            if match[1] in defaults and defaults[match[1]] != as_option_value(match[2])]
+            if match[1] in defaults and normalized(defaults[match[1]]) != normalized(match[2])]
 
 
-def as_option_value(quantity):
-    """1,000 as 1000, 3 MiB as 3MiB, and 30 minutes as 30m."""
-    return re.sub(r"[, ]", "", re.sub(r" (s|m|h|d)(econd|inute|our|ay)s?$", r"\1", quantity))
+def normalized(quantity):
+    """Without blanks and separators, and a duration in seconds: 1 minute, 1m and 60 s are equal."""
+    text = re.sub(r"[, ]", "", quantity)
+    duration = re.fullmatch(r"(\d+)([smhd])(?:(?:econd|inute|our|ay)s?)?", text)
+    seconds = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+    return f"{int(duration[1]) * seconds[duration[2]]}s" if duration else text
 
 
 def present_manual(tree):
