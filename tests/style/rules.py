@@ -18,7 +18,8 @@ from tree import CPP, code_only, functions, python_code, types
 CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
                   "cluster/runtime/start_check.h", "cluster/link/system/tls_files.h",
                   "cluster/port/loop_port.h", "cluster/sessions/queue_limits.h",
-                  "cluster/link/transport.h", "cluster/link/system/bounded_port.h")
+                  "cluster/link/transport.h", "cluster/link/system/bounded_port.h",
+                  "cluster/meta/features.h")
 CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics", "cluster/shard",
                 "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
                 "cluster/node", "cluster/backup", "cluster/lease", "cluster/stream",
