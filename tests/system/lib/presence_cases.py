@@ -144,7 +144,7 @@ class Presence:
                 "reason": "disconnect"})
             self.await_online()
             for version, name in ((3, "3.1"), (4, "3.1.1")):
-                self.attempt(f"v{version}", version=version, username="unproved")
+                self.attempt(f"v{version}", version=version)
                 old, = self.monitor.await_events(f"v{version}", 1)
                 self.assertEqual((old["protocol"], old["user"]), (name, None))
 
@@ -250,7 +250,7 @@ class Presence:
             self.assertEqual(sensor.connect("sn-forger"), 0)
             self.assertNotEqual(sensor.publish(sensor.register(topic).tid, b"x", qos=1), 0)
             sensor.disconnect()
-            for arguments in (("publish", topic, "x"), ("acl", "test", "publish", topic)):
+            for arguments in (("topic", "publish", topic, "x"), ("acl", "test", "publish", topic)):
                 code, out, errors = self.nodes[-1].ctl(*arguments)
                 self.assertNotEqual(code, 0)
                 self.assertIn("reserved", out + errors)
@@ -265,7 +265,7 @@ class Presence:
             reader = self.client("reader")
             reader.subscribe("#", "+/client/+", "$SYS/client/#", qos=1)
             self.assertIn(self.post("posted"), (200, 202))
-            self.command("publish", "tested", "x")
+            self.command("topic", "publish", "tested", "x")
             metrics_with_a_connector(self.nodes, self.folder)
             self.remove_all()
             self.client("device").disconnect()
