@@ -16,6 +16,7 @@ from tree import CPP, code_only, functions, python_code, types
 
 # The only headers of cluster that broker may include.
 CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
+                  "cluster/sessions/client_facts.h",
                   "cluster/runtime/start_check.h", "cluster/link/system/tls_files.h",
                   "cluster/port/loop_port.h", "cluster/sessions/queue_limits.h",
                   "cluster/link/transport.h", "cluster/link/system/bounded_port.h",

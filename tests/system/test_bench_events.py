@@ -17,7 +17,7 @@ class EventsBench(unittest.TestCase):
         done = subprocess.run(
             [sys.executable, os.path.join(ROOT, "bench", "events.py"), "--quorate", BINARY,
              "--baseline", BINARY, "--nodes", "1", "--runs", "1", "--scale", "0.005",
-             "--set", "cluster.shards=2"], capture_output=True, text=True, timeout=300, check=False)
+             "--set", "cluster.shards=6"], capture_output=True, text=True, timeout=300, check=False)
         self.assertIn(done.returncode, (0, 1), done.stderr)
         targets = rows(done.stdout.strip().split("\n\n")[-1])
         self.assertEqual(len(targets), 8)
