@@ -157,7 +157,7 @@ class Pages(ConsoleCase):
         browser.await_text("Queue of $share/audit/meters/#")
         browser.fill("Topic filter", "meters/+/alarm")
         browser.click("Filter")
-        browser.await_text("1 of 120 messages searched")
+        browser.await_text("Found 1 in 120 messages")
         self.assert_presentable("queue-shared")
         browser.click("Show")
         self.await_facts(shown)

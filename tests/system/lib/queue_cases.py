@@ -150,7 +150,7 @@ class QueueCases:
         sensor = SnClient(UdpLink(self.nodes[0].ports["sn"]))
         self.addCleanup(sensor.close)
         sensor.connect("sensor")
-        sensor.publish("ways/sn", b"m", qos=1, retain=True)
+        sensor.publish(sensor.register("ways/sn").tid, b"m", qos=1, retain=True)
         dying = self.connected("dying", will={"topic": "ways/will", "payload": b"m", "qos": 1,
                                               "retain": True}, **ANN)
         died = time.time()
@@ -189,8 +189,8 @@ class QueueCases:
         self.connected("teller").publish("guarded", "m", 1, retain=True, props=PROPERTIES)
         token = self.reply("token", "issue", "looker", "--role", "read")["token"]
         wait_until(lambda: ctl(self.nodes[0], "role", "show", token=token)[0] == OK, "the token")
-        for words in ("queue show guarded", "retained list --topic guarded", "topic tree guarded",
-                      "topic search guarded"):
+        for words in ("queue show guarded", "retained list --topic guarded", "topic search guarded",
+                      "topic tree guarded --no-payloads"):
             code, out, err = ctl(self.nodes[0], "-o", "json", *words.split(), token=token)
             self.assertEqual((code, "teller" in out, "secret-1" in out), (OK, True, False), err)
         for words in ("queue peek guarded", "retained get guarded"):

@@ -5,7 +5,7 @@ import { commandLine, quoratectl } from "../lib/command.js";
 import { block, h, literal, update } from "../lib/dom.js";
 import { bytes, count, duration, fromBase64, plural } from "../lib/format.js";
 import { href } from "../lib/page.js";
-import { card, facts, notice, region, table } from "../lib/widgets.js";
+import { card, notice, region, table } from "../lib/widgets.js";
 import { originFacts, propertiesView, receivedAt, sender, senderUser } from "./message_facts.js";
 
 /** One of the two is empty. @typedef {{client_id: string, group: string}} Queue */
@@ -106,7 +106,7 @@ function showPayload(queue, { number, topic, part }) {
   return showMessage([`Message ${number} on `, literal(topic)],
     quoratectl("queue peek", [group || id], { shared: group !== "", part, number }),
     call("Shards/QueuePeek", { ...queue, part, number })
-      .then(({ message, payload, properties }) => [message && facts(originFacts(message)),
+      .then(({ message, payload, properties }) => [message && originFacts(message),
         propertiesView(properties), payloadView(payload, Number(message?.bytes))]));
 }
 
@@ -116,7 +116,7 @@ export function messageTable(queue, entries, empty) {
   const columns = [
     { title: "Number", optional: true, cell: (entry) => entry.number },
     { title: "Topic", cell: (entry) => literal(entry.topic) },
-    { title: "Received", optional: true, cell: receivedAt },
+    { title: "Received", cell: receivedAt },
     { title: "Sender", optional: true, cell: sender },
     { title: "User", optional: true, cell: senderUser },
     { title: "State", optional: true, cell: ({ state, seconds_left: left }) =>

@@ -11,8 +11,7 @@ const CORRELATION_BYTES_MAX = 256;
 
 /** @param {Origin} message */
 export function receivedAt({ received_at: at }) {
-  return at ? h("time", { class: "nowrap", datetime: at, title: at }, dateTime(at))
-    : muted("unknown");
+  return at ? h("time", { datetime: at, title: at }, dateTime(at)) : muted("unknown");
 }
 
 /** @param {Origin} message */
@@ -27,10 +26,10 @@ export function senderUser({ received_at: at, client_id: id, user }) {
   return at || id ? userName(user) : muted("unknown");
 }
 
-/** @param {Origin} message @returns {[string, import("../lib/dom.js").Content][]} */
+/** @param {Origin} message */
 export function originFacts(message) {
-  return [["Received", receivedAt(message)], ["Sender", sender(message)],
-    ["User", senderUser(message)]];
+  return h("div", {}, facts([["Received", receivedAt(message)], ["Sender", sender(message)],
+    ["User", senderUser(message)]]));
 }
 
 /** As text if it is printable ASCII, else in hexadecimal. @param {string} base64 */

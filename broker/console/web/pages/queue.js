@@ -95,7 +95,7 @@ class QueueBrowser {
       messageTable(this.queue, entries, empty),
       h("div", { class: "row end" },
         h("small", { class: "scanned" }, topic
-          ? `${entries.length} of ${plural(scanned, "message")} searched match.`
+          ? `Found ${entries.length} in ${plural(scanned, "message")}.`
           : `${plural(entries.length, "message")} on this page.`),
         button("First page", after !== "", () => {
           this.#earlier = [];

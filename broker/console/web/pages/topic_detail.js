@@ -158,11 +158,10 @@ export class TopicDetail {
       h("button", { type: "button", class: "small", onclick: () => this.reload() }, "Reload"),
       value && deleteButton(this.node.topic, () => this.reload()));
     update(this.#retained, missingNotice(missing),
-      value ? valueView(value, [...originFacts(value), ["Expires", expiry]],
-        "quoratectl retained get prints more.")
+      value ? valueView(value, [["Expires", expiry]], "quoratectl retained get prints more.")
         : h("p", { class: "muted" }, missing.length > 0 ? "No retained message is known."
           : "This topic has no retained message."),
-      propertiesView(properties),
+      value && originFacts(value), propertiesView(properties),
       value && !hasRole("inspect") &&
         h("p", { class: "muted" }, "The payload needs the role admin or inspect."),
       certificate && [h("h3", {}, "Birth certificate"), ...valueView(certificate, [])]);
