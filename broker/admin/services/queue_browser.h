@@ -15,7 +15,7 @@
 
 #include <quorate/v1/inspect.pb.h>
 
-#include "cluster/topics/destination.h"
+#include "cluster/runtime/cluster.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 
