@@ -51,7 +51,7 @@ TEST_CASE("What fits a limit without a brief origin fits it with one", "[G11]") 
 }
 
 TEST_CASE("A page from the newest end keeps its limits and skips settled messages") {
-    constexpr uint64_t kLast = 5000;
+    constexpr uint64_t kLast = 1000;  // one purge takes them all
     Harness harness;
     run_line(harness, "attach c1 rm=1");
     run_line(harness, "subscribe c1 t,1");
