@@ -3,7 +3,8 @@
 // Time is cut into periods. The meter keeps the counts of the last two and shifts them when it is
 // next used, so an idle connection needs no timer and a message reads no clock.
 //
-// Pure. Thread: the owner's. Bounded: a period holds 67 million messages and 274 GB.
+// Pure. Thread: the owner's. Bounded: a period holds 67 million messages and 274 GB; the
+// totals wrap at 17 trillion messages and 4.5 PB.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +21,8 @@ struct TrafficRate {
     double bytes = 0;
 };
 
-class TrafficMeter {
+// Packed into 28 bytes: with 32, a client would need the allocator's next size, 128 bytes more.
+class [[gnu::packed, gnu::aligned(4)]] TrafficMeter {
   public:
     static constexpr LoopTime kPeriod{5'000};
 
@@ -53,6 +55,8 @@ class TrafficMeter {
 
   private:
     static constexpr unsigned kMessageBits = 26;
+    static constexpr unsigned kTotalMessageBits = 44;
+    static constexpr unsigned kTotalByteBits = 52;
     static constexpr unsigned kDroppedBits = 15;
 
     // A float without its sign and the low bits of its mantissa: exact up to 512, then to 0.2 %.
@@ -73,8 +77,8 @@ class TrafficMeter {
         const bool adjacent = period == period_ + 1;
         previous_messages_ = narrow(adjacent ? current_messages() : 0);
         previous_bytes_ = narrow(adjacent ? current_bytes() : 0);
-        earlier_messages_ = messages();
-        earlier_bytes_ = bytes();
+        earlier_messages_ = messages() & ((uint64_t{1} << kTotalMessageBits) - 1);
+        earlier_bytes_ = bytes() & ((uint64_t{1} << kTotalByteBits) - 1);
         current_ = 0;
         period_ = period;
     }
@@ -83,8 +87,8 @@ class TrafficMeter {
     uint32_t period_ = 0;
     uint16_t previous_messages_ = 0;  // see narrow()
     uint16_t previous_bytes_ = 0;
-    uint64_t earlier_messages_ = 0;  // of all periods before the current one
-    uint64_t earlier_bytes_ = 0;
+    uint64_t earlier_messages_ : kTotalMessageBits = 0;  // of all periods before the current one
+    uint64_t earlier_bytes_ : kTotalByteBits = 0;
 };
 
 static_assert(2 * sizeof(TrafficMeter) <= 64, "the memory that a connection spends on its traffic");

@@ -79,6 +79,7 @@ TEST_CASE("A client on an in-memory transport connects, subscribes, publishes an
 
 TEST_CASE("A client on a socket fits the memory budget of an idle connection") {
     CHECK(sizeof(SocketClient) - sizeof(Channel) <= 192);
+    CHECK(sizeof(SocketClient) <= 512);  // jemalloc's next size is 640
 }
 
 }  // namespace quorate::broker::test

@@ -50,6 +50,14 @@ TEST_CASE("A rate is 0 ten seconds after the last message, and an old burst does
     CHECK(meter.messages() == 905);
 }
 
+TEST_CASE("Totals go far beyond 32 bits") {
+    TrafficMeter meter;
+    for (uint32_t period = 1; period <= 10'000; ++period)
+        meter.add(period, 60'000'000, 250'000'000'000);
+    CHECK(meter.messages() == 600'000'000'000);
+    CHECK(meter.bytes() == 2'500'000'000'000'000);
+}
+
 TEST_CASE("The first message of a connection is not a high rate") {
     TrafficMeter meter;
     count_at(meter, LoopTime(7'001), 1, 20);
