@@ -81,7 +81,7 @@ void add_traffic_rows(const v1::Client& client, const Output& form, Rows& out) {
 void add_traffic_columns(const v1::ClientSearchReply& reply, bool all, const Output& form,
                          Rows& out) {
     out.titles.insert(out.titles.end(), {"IN/S", "OUT/S"});
-    if (all) out.titles.insert(out.titles.end(), {"BYTES IN/S", "BYTES OUT/S", "IDLE"});
+    if (all) out.titles.insert(out.titles.end(), {"BYTES IN/S", "BYTES OUT/S", "SILENT"});
     auto row = out.rows.begin();
     for (const v1::Client& client : reply.clients()) {
         const v1::ClientTraffic& traffic = client.traffic();

@@ -23,8 +23,8 @@ namespace quorate::ctl {
 
 // Of `client show`. Nothing if the client is away, or its node does not report traffic.
 void add_traffic_rows(const v1::Client& client, const Output& form, Rows& out);
-// Appends the rates, and if `all` also the byte rates and the idle time. `out` has a row for each
-// client of the reply, in its order.
+// Appends the rates, and if `all` also the byte rates and the time since its last packet. `out` has
+// a row for each client of the reply, in its order.
 void add_traffic_columns(const v1::ClientSearchReply& reply, bool all, const Output& form,
                          Rows& out);
 
