@@ -110,9 +110,10 @@ def compare_memory(options: argparse.Namespace) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--baseline", required=True, metavar="BINARY")
-    parser.add_argument("--quorate", default=os.path.join(BIN, "quorate"), metavar="BINARY")
-    parser.add_argument("--bench", default=os.path.join(BIN, "quorate-bench"), metavar="BINARY")
+    for name, default in (("--baseline", None), ("--quorate", os.path.join(BIN, "quorate")),
+                          ("--bench", os.path.join(BIN, "quorate-bench"))):
+        parser.add_argument(name, default=default, required=default is None, metavar="BINARY",
+                            type=lambda path: os.path.abspath(str(path)))
     parser.add_argument("--only", nargs="+", choices=[*LOADS, "memory"], default=[*LOADS, "memory"])
     parser.add_argument("--runs", type=int, default=7)
     parser.add_argument("--seconds", type=int, default=2)
@@ -123,7 +124,7 @@ def main() -> int:
         met = [compare_cpu(options, names)] if names else []
         if "memory" in options.only:
             met.append(compare_memory(options))
-    except RuntimeError as failure:
+    except (OSError, RuntimeError) as failure:
         print(f"compare_traffic.py: {failure}", file=sys.stderr)
         return 2
     return 0 if all(met) else 1

@@ -49,6 +49,8 @@ class Traffic(ConsoleCase):
         self.assert_presentable("overview-traffic")
 
         self.await_under_load(".top-publishers", ["pump-173"])
+        browser.script("document.querySelector('.top').scrollIntoView()")
+        browser.screenshot("overview-top")
         browser.click("All clients by rate")
         self.await_under_load("[data-page=clients]", ["pump-173", HOSTILE_SHOWN, "pump-7"])
         self.assert_presentable("clients-by-rate")

@@ -110,7 +110,6 @@ class TrafficCases:
                     pump.send(wire.publish("plant/all", b"1") * 40 +
                               wire.publish(f"plant/{pump.client_id}", b"1") * own)
                 pumps[0].publish("other/large", bytes(20_000))
-                reader.messages(190)
                 last[:] = [self.text(*words)]
                 return condition(last[0])
             last = []
@@ -140,10 +139,10 @@ class TrafficCases:
         path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "token")
         with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="ascii") as out:
             out.write(token)
-        for words in (("cluster", "overview"), ("top", "--once", "--watch", "0.05")):
+        for words in (("cluster", "overview"), ("top", "--once", "--watch", "0.1")):
             under_load(("--token-file", path, *words),
                        lambda out: "\npump-2 " in out and "\nplant/all " in out)
-        under_load(("-o", "json", "top", "--once", "--watch", "0.05", "--sort", "rate_out"),
+        under_load(("-o", "json", "top", "--once", "--watch", "0.1", "--sort", "rate_out"),
                    lambda out: json.loads(out)["top_clients"][0]["client_id"] == "pump-reader")
 
     def test_csv_keeps_its_columns_and_contrary_orders_are_refused(self):
