@@ -398,14 +398,23 @@ void WorkerNodes::answer(PortRef asker, const TakenBatch::Taken& taken) {
 }
 
 void WorkerNodes::pass_on(Incarnation node, std::string_view run, ShardId of) {
-    if (node_of(node) == node_of(services_.incarnation()) || down(node)) return;
-    copies_.pass_on(node, {of, term_of(of)}, run);
+    if (node_of(node) != node_of(services_.incarnation()) && !down(node))
+        return copies_.pass_on(node, {of, term_of(of)}, run);
+    if (!services_.tracing()) return;
+    // The owner has counted it as a destination, and it will not report.
+    for_each_series(run, [this](const Series& series) {
+        if (mqtt::is_traced(series.first)) report_copy(series.first, 0);
+    });
 }
 
 bool WorkerNodes::to_node(Incarnation node, uint64_t token, const SharedBytes& flat,
                           const OutboxSource* source, ShardId of) {
     // This node's loops are reached by themselves, those of an earlier start not at all.
-    if (node_of(node) == node_of(services_.incarnation()) || down(node)) return false;
+    if (node_of(node) == node_of(services_.incarnation()) || down(node)) {
+        const auto message = services_.tracing() ? mqtt::decode_message(flat.text()) : std::nullopt;
+        if (message && mqtt::is_traced(*message)) report_copy(*message, 0);  // as in pass_on()
+        return false;
+    }
     Copy copy;
     copy.fence = {of, term_of(of)};
     copy.message = flat;

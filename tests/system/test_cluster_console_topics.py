@@ -433,6 +433,7 @@ class Topics(ConsoleCase):
         sensor.publish("yard/7/state", "on", qos=1)
         sensor.subscribe("site/7/command", qos=1)
         sensor.publish("$SYS/broker/uptime", "0")
+        sensor.ping()
         sensor.abort()
         wanted = [
             "connection lost", "denied only the broker may publish to this topic", "granted",

@@ -11,6 +11,7 @@ from lib import transport
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.client import Client
+from lib.go_auth import UserStore
 from lib.ports import free_port
 from lib.scram import Scram
 from lib.trace_cases import TraceCases, make_options
@@ -41,6 +42,21 @@ class OneNode(TraceCases, unittest.TestCase):
             writer.publish("open/sink", b"1", qos)
             self.assertEqual(self.line("publish", qos=qos)["receivers"],
                              [{"kind": "connector", "name": "archive", "outcome": "queued"}])
+
+    def test_what_the_auth_hook_denies_is_told_as_its_decision(self):
+        store = UserStore().start()
+        self.addCleanup(store.stop)
+        self.nodes = [Broker(store.options())]
+        self.addCleanup(self.nodes[0].stop)
+        self.nodes[0].start()
+        self.trace()
+        client = self.join("asks", "a/#", "a/no-4", username="bob", password=b"right")
+        client.publish("a/no-2", b"m", 1)
+        client.publish("a/no-1", b"m", 1)
+        for what, topic in ("subscribe", "a/no-4"), ("publish", "a/no-2"), ("deliver", "a/no-1"):
+            self.assert_outcome(self.line(what, topic=topic), "denied", "the auth hook")
+        client.publish("a/no-1", b"again", 1)
+        self.assertEqual(self.line("publish", bytes=5)["receivers"][0]["outcome"], "denied")
 
     def test_more_connections_than_the_rate_limit_of_the_log_are_all_logged(self):
         broker = Broker({"log.connections": True, "log.level": "error", "log.lines_per_second": 1})
@@ -78,8 +94,8 @@ class AsMosquitto(unittest.TestCase):
             client.connect(name, **options)
             return client
 
-        def hear(last):
-            while not heard or not heard[-1].endswith(last):
+        def hear(*ends):
+            while not all(any(each.endswith(end) for each in heard) for end in ends):
                 message = reader.message()
                 text = re.sub(r"^\d+: |:\d+", "", message.payload.decode())
                 if not message.topic.endswith(("/I", "/W")) and "New connection" not in text:
@@ -93,13 +109,13 @@ class AsMosquitto(unittest.TestCase):
         client.subscribe("x/#", qos=1)
         client.unsubscribe("x/#")
         client.disconnect()
-        hear("Client a disconnected.")
+        hear("a 1 x/#", "a x/#", "Client a disconnected.")
         join("b", 3, clean=False).close()
         hear("Client b closed its connection.")
         join("c", 5)
         join("c", 5).disconnect()
-        hear("Client c disconnected.")
-        return heard
+        hear("closing old connection.", "Client c disconnected.")
+        return sorted(heard, key=lambda each: each.split()[0])  # order holds per topic
 
     def start(self, text):
         broker, port = conf.ConfBroker(), free_port()

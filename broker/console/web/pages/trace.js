@@ -41,7 +41,7 @@ function details(line) {
   return sentence(shortened([(sized || ["subscribe", "will"].includes(line.what)) &&
     `QoS ${line.qos}`, sized && bytes(line.bytes), line.retain && "retain",
   !line.topic && line.address, !line.topic && line.user && `user ${line.user}`,
-  (code === 0x04 || code >= 0x80) && reason, line.detail,
+  (code === 0x04 || code > 0x80) && reason, line.detail,
   line.traceparent && `traceparent ${line.traceparent}`].filter(Boolean).join(", "), 500));
 }
 
