@@ -416,7 +416,7 @@ class Pages(ConsoleCase):
         hook.stop()
         browser.click("Dry run")
         self.await_dialog("The test of alarms failed on n")
-        self.await_dialog("Save anyway")
+        browser.await_text("Save anyway", "dialog")
         self.assert_presentable("connectors-add-failed")
         hook.start()
         browser.click("Dry run")

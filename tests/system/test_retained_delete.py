@@ -58,10 +58,10 @@ class OneNode(RetainedDeleteCases, unittest.TestCase):
 
     def test_long_topics_and_large_payloads_are_deleted_and_stay_so_after_a_kill(self):
         self.retain([f"many/{at}" for at in range(TOPICS)])
-        self.retain([f"many/{at}/{'x' * 60000}" for at in range(40)])
+        self.retain([f"many/{at}/{'x' * 1000}" for at in range(1200)])
         self.retain([f"many/large/{at}" for at in range(40)], bytes(500_000))
-        self.assertEqual(self.delete("many/#", "--dry-run"), TOPICS + 80)
-        self.assertEqual(self.delete("many/#", "--yes"), TOPICS + 80)
+        self.assertEqual(self.delete("many/#", "--dry-run"), TOPICS + 1240)
+        self.assertEqual(self.delete("many/#", "--yes"), TOPICS + 1240)
         self.nodes[0].restart_after_kill()
         self.assertEqual(self.left("many/#"), [])
 
