@@ -40,7 +40,7 @@ class Retaining:
 
 
 class RetainedDeleteCases(Retaining):
-    def test_a_filter_deletes_its_matches_alone_silently_and_with_one_audit_line(self):
+    def test_a_filter_deletes_its_matches_alone_silently_and_with_one_audit_line_per_call(self):
         doomed = ["plant/old"] + [f"plant/old/{at}/state" for at in range(2500)]
         kept = ["plant/new/1/state", "plant/older"]
         client = self.retain(doomed + kept)
@@ -53,10 +53,15 @@ class RetainedDeleteCases(Retaining):
         self.assertEqual(self.left("plant/#"), kept)
         client.publish("plant/old", "next", qos=1)
         self.assertEqual(client.message().payload, b"next")
-        lines = wait_until(lambda: [line for line in audit_lines(self.nodes[0], "retained delete")
-                                    if line["on"].startswith("plant/")], "it is audited")
-        self.assertEqual([(line["on"], line["after"]) for line in lines],
-                         [("plant/old/#", "2501 messages removed")])
+
+        def audited():
+            """A slow machine needs several requests, of which only the last reaches the end."""
+            lines = [line["after"] for line in audit_lines(self.nodes[0], "retained delete")
+                     if line["on"] == "plant/old/#"]
+            return any(line.endswith("removed") for line in lines) and lines
+        lines = wait_until(audited, "it is audited")
+        self.assertEqual(sum(int(line.split()[0]) for line in lines), len(doomed))
+        self.assertEqual([line for line in lines if "stopped before" not in line], lines[-1:])
         self.assertEqual(self.delete("plant/old/#", "--yes"), 0)
 
     def test_a_leading_wildcard_spares_topics_that_start_with_a_dollar(self):
