@@ -77,7 +77,9 @@ bool SharedDeliveries::has_room(Client& client) const {
     std::size_t windows = 0;
     for (const Client::SharedMembership& member : client.memberships())
         windows += member.window;
-    return loop_.now < client.extras().takes_shared_until &&
+    // With room in its window, what is queued waits for the auth hook and not for the member.
+    const bool awaits_hook = channel.credit() > 0 && access_.asks_hook(client);
+    return (awaits_hook || loop_.now < client.extras().takes_shared_until) &&
            channel.queued_messages() < std::min<std::size_t>(windows, limits.messages_max) &&
            channel.queued_bytes() < limits.bytes_max;
 }
