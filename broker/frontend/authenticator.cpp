@@ -166,9 +166,8 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
         shown.now = {SystemClock().wall(), loop_.now};
         decision = loop_.options.auth->judge(shown);
     }
-    if (decision.kind == AuthDecision::Kind::Accepted) {
+    if (decision.kind == AuthDecision::Kind::Accepted)
         return let_in(client, attempt, std::move(decision.proof));
-    }
     if (decision.kind == AuthDecision::Kind::Unknown && allows_anonymous(attempt.listener)) {
         return let_in(client, attempt, nullptr);
     }
