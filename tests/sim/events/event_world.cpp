@@ -57,10 +57,10 @@ void EventWorld::commit(const std::string& command, Actions& first) {
         if (random_.chance(1, 10)) replicas_.elect();
         if (random_.chance(1, 10)) (void)replicas_.crash_a_replica();
     }
-    const bool has_room = pending_.size() + 3 < kPendingMax;  // also after a takeover's events
     // A leader that has not yet heard of the feature level stamps none.
     first = replicas_.commit(now_, random_.chance(1, 10) ? std::nullopt : std::optional(wall_ms_));
     read_outbox();
+    const bool has_room = pending_.size() < kPendingMax;  // so it had throughout the command
     for (const Answer& answer : first.answers) {
         const auto* result = std::get_if<AttachResult>(&answer.result);
         if (result == nullptr || answer.code != AnswerCode::Applied ||
@@ -72,8 +72,8 @@ void EventWorld::commit(const std::string& command, Actions& first) {
         ++delayed_;
         if (has_room) complain("G12: CONNACK leaves before the event is committed");
     }
-    // Beyond the limit: one announcement, and two messages for the end of each connection.
-    if (pending_.size() > kPendingMax + 1 + 2 * kClients) complain("R-14: unbounded events");
+    // Beyond the limit: one online value, a client's message, and two for each connection's end.
+    if (pending_.size() > kPendingMax + 2 + 2 * kClients) complain("R-14: unbounded events");
     complain(replicas_.fault());
 }
 
