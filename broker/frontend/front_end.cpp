@@ -51,6 +51,15 @@ ChannelLimits internal_limits(const ChannelLimits& of_clients) {
     return limits;
 }
 
+PublishVerdict refuse_reserved(AccessDesk& access, Client& client, const InboundPublish& publish) {
+    // A bridge that is disconnected for it would come back and send it again, for ever.
+    if (client.channel().bridge() || publish.message.topic.starts_with(kBridgeStatePrefix))
+        return access.refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
+    // An earlier connection may have had it accepted before its topic was reserved.
+    access.free_identifier(client, publish);
+    return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
+}
+
 }  // namespace
 
 FrontEnd::FrontEnd(EventLoop& loop, const FrontEndOptions& options, NodeStatus& status,
@@ -126,14 +135,8 @@ bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) 
 
 PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
     const std::string_view topic = publish.message.topic;
-    if (topic.starts_with('$') && reserved(client, publish.message)) [[unlikely]] {
-        // A bridge that is disconnected for it would come back and send it again, for ever.
-        if (client.channel().bridge() || topic.starts_with(kBridgeStatePrefix))
-            return access_.refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
-        // An earlier connection may have had it accepted before its topic was reserved.
-        access_.free_identifier(client, publish);
-        return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
-    }
+    if (topic.starts_with('$') && reserved(client, publish.message)) [[unlikely]]
+        return refuse_reserved(access_, client, publish);
     if (sparkplug_.active() && !sparkplug_.before_publish(client, topic)) [[unlikely]] {
         admission_.await_certificates(client);
         return {PublishVerdict::Kind::Busy, {}};

@@ -59,9 +59,8 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
     const bool follows = from.order.under_way > 0 && !plan.remote.shards.empty();
     const bool to_owner = answered && (plan.commits || follows);
     const bool to_others = plan.remote.loops != 0 || plan.remote.replicated();
-    if (answered && plan.remote.loops != 0 && !loop_.port->loops_ready(plan.remote.loops)) {
+    if (answered && plan.remote.loops != 0 && !loop_.port->loops_ready(plan.remote.loops))
         return {PublishVerdict::Kind::Busy, {}};
-    }
     const cluster::Ticket ticket = answered && to_others ? open(&from, publish) : 0;
     uint32_t awaited = 0;
     // What can be refused comes first: a refused publish has gone nowhere.
@@ -87,9 +86,8 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
             }
             first = false;
         }
-        for (const cluster::ShardRoute& shard : plan.remote.shards) {
+        for (const cluster::ShardRoute& shard : plan.remote.shards)
             loop_.port->publish_to_shard(shard.shard, message);
-        }
     }
     if (awaited > 0) loop_.note_passed_on(message.qos);
     if (mqtt::is_traced(message)) [[unlikely]]

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/frontend/event_notices.h"
 #include "broker/frontend/connection_log.h"
+#include "broker/frontend/event_notices.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/retained_desk.h"

@@ -203,10 +203,9 @@ std::string node_name(const Config& config) {
     return name + "-" + std::to_string(listen.port);
 }
 
-FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
+ChannelLimits channel_limits(const Config& config) {
     const MqttConfig& mqtt = config.mqtt;
-    FrontEndOptions options;
-    ChannelLimits& limits = options.limits;
+    ChannelLimits limits;
     limits.max_packet_size = static_cast<uint32_t>(packet_size_limit(config));
     limits.max_connect_size = static_cast<uint32_t>(mqtt.max_connect_packet_size.value);
     limits.decode.client_id_bytes_max = static_cast<uint32_t>(mqtt.max_client_id_bytes.value);
@@ -238,6 +237,13 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     limits.connect_timeout = config.limits.connect_timeout;
     set_queues(limits, config);
     limits.response_topic_prefix = mqtt.response_information;
+    return limits;
+}
+
+FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
+    const MqttConfig& mqtt = config.mqtt;
+    FrontEndOptions options;
+    options.limits = channel_limits(config);
     options.subscriptions.subscriptions_max = mqtt.max_subscriptions;
     options.subscriptions.shared_max = mqtt.max_shared_groups;
     options.subscriptions.scan_levels_min = mqtt.retained_scan_min_levels;

@@ -143,15 +143,27 @@ void Cluster::Impl::make_threads() {
     static const SystemClock kClock;
     for (uint16_t w = 0; w < workers; ++w) {
         routers.push_back(std::make_unique<WorkerRouter>(WorkerRouter::Context{
-            *exchange, *directory, options.layout, WorkerId(w), &retained, retained_in,
-            options.retained_max, users.get(),
-            options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
-            nodes->others(), options.may_publish_will ? &options.may_publish_will : nullptr, &log,
-            options.host.metrics, options.node.feature_level, budgets.get(),
-            options.rewrite_will ? &options.rewrite_will : nullptr, &kClock,
-            options.shared_spread_rate != 0 ? std::optional(options.shared_strategy)
-                                            : std::nullopt,
-            options.sightings, options.trace_will ? &options.trace_will : nullptr}));
+            *exchange,
+            *directory,
+            options.layout,
+            WorkerId(w),
+            &retained,
+            retained_in,
+            options.retained_max,
+            users.get(),
+            options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX,
+            &sessions,
+            nodes->others(),
+            options.may_publish_will ? &options.may_publish_will : nullptr,
+            &log,
+            options.host.metrics,
+            options.node.feature_level,
+            budgets.get(),
+            options.rewrite_will ? &options.rewrite_will : nullptr,
+            &kClock,
+            options.shared_spread_rate != 0 ? std::optional(options.shared_strategy) : std::nullopt,
+            options.sightings,
+            options.trace_will ? &options.trace_will : nullptr}));
         enforcers.push_back(
             std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
     }

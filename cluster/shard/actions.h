@@ -267,8 +267,8 @@ struct Actions {
     std::vector<LimitAction> limited;
     std::vector<LongQueue> long_queues;
     std::vector<mqtt::Sighting> sightings;  // of messages that are traced
-    std::vector<SessionId> member_room;  // members whose shared entries changed; may repeat
-    std::vector<SessionId> home_picks;   // members of parts, once for each message from the home
+    std::vector<SessionId> member_room;     // members whose shared entries changed; may repeat
+    std::vector<SessionId> home_picks;      // members of parts, once for each message from the home
     std::vector<OutboxTarget> outbox_targets;  // those that `outbox_ready` is about; may repeat
     uint32_t acknowledged = 0;                 // messages that subscribers have settled
     bool routes_wanted = false;                // wanted_routes() has more than before
