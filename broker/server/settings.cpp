@@ -186,23 +186,6 @@ void set_hook_listeners(const Config& config, FrontEndOptions& options) {
     if (config.auth.go_auth_files && !config.auth.hook.url.empty()) options.hook_follows_at = asked;
 }
 
-}  // namespace
-
-uint16_t loop_count(const Config& config) {
-    const uint32_t asked = config.node.loops != 0 ? config.node.loops : cores();
-    return static_cast<uint16_t>(std::min<uint32_t>(asked, cluster::kLoopsMax));
-}
-
-std::string node_name(const Config& config) {
-    if (!config.node.name.empty()) return config.node.name;
-    std::array<char, HOST_NAME_MAX + 1> host{};
-    std::string name = "quorate";
-    if (::gethostname(host.data(), host.size() - 1) == 0 && host[0] != '\0') name = host.data();
-    const HostPort listen = config.cluster.listens_at();
-    if (!config.cluster.clustered() || !listen.local()) return name;
-    return name + "-" + std::to_string(listen.port);
-}
-
 ChannelLimits channel_limits(const Config& config) {
     const MqttConfig& mqtt = config.mqtt;
     ChannelLimits limits;
@@ -238,6 +221,23 @@ ChannelLimits channel_limits(const Config& config) {
     set_queues(limits, config);
     limits.response_topic_prefix = mqtt.response_information;
     return limits;
+}
+
+}  // namespace
+
+uint16_t loop_count(const Config& config) {
+    const uint32_t asked = config.node.loops != 0 ? config.node.loops : cores();
+    return static_cast<uint16_t>(std::min<uint32_t>(asked, cluster::kLoopsMax));
+}
+
+std::string node_name(const Config& config) {
+    if (!config.node.name.empty()) return config.node.name;
+    std::array<char, HOST_NAME_MAX + 1> host{};
+    std::string name = "quorate";
+    if (::gethostname(host.data(), host.size() - 1) == 0 && host[0] != '\0') name = host.data();
+    const HostPort listen = config.cluster.listens_at();
+    if (!config.cluster.clustered() || !listen.local()) return name;
+    return name + "-" + std::to_string(listen.port);
 }
 
 FrontEndOptions front_end_options(const Config& config, uint16_t loops) {

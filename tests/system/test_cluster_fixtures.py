@@ -9,6 +9,7 @@ from lib.case import quorate_only
 from lib.feature_level import level_of_build, level_of_cluster
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
+from lib.fixture_events import EventChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
@@ -81,6 +82,11 @@ class ThreeNodesOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, ThreeNo
 class ThreeNodesOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks,
                           ThreeNodes):
     release = "level12"
+
+
+class ThreeNodesOfLevel13(EventChecks, ThreeNodesOfLevel12):
+    release = "level13"
+    has_origins = True
 
 
 if __name__ == "__main__":

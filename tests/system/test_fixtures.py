@@ -9,6 +9,7 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
+from lib.fixture_events import EventChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL
@@ -124,6 +125,16 @@ class OneNodeOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutCh
 
 class BackupOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, Backup):
     release = "level12"
+
+
+class OneNodeOfLevel13(EventChecks, OneNodeOfLevel12):
+    release = "level13"
+    has_origins = True
+
+
+class BackupOfLevel13(EventChecks, BackupOfLevel12):
+    release = "level13"
+    has_origins = True
 
 
 if __name__ == "__main__":
