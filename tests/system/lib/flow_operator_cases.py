@@ -176,8 +176,10 @@ class Operator(FlowCase):
         wait_until(lambda: all(100 * 4096 <= each < 110 * 4096 for each in used("disk")) and
                    all(100 * 40 <= each <= 100 * 88 for each in used("index")),
                    lambda: f"every replica counts the queue: {used('disk')}, {used('index')}")
-        self.await_total(self.shown(reader.client_id)["queued_bytes"],
-                         "quorate_queue_budget_used_bytes", budget="memory")
+        # The memory budget also counts each waiting message's time and sender.
+        queued = self.shown(reader.client_id)["queued_bytes"]
+        wait_until(lambda: 99 * 17 < sum(used("memory")) - queued < 99 * 64,
+                   lambda: f"the node counts {queued} bytes and their origins: {used('memory')}")
         reader.disconnect()
         self.fill(topic, range(1200), pad=4096)
 
