@@ -93,9 +93,10 @@ Result<MaybeProof> read_own_answer(const json& answer, const LoginContext& conte
     if (answer.empty() || allowed == false) return MaybeProof();
     if (allowed != true) return wrong_member("allowed", "true or false");
     const json name = answer.value("username", json(""));
-    if (!name.is_string() || (name != "" && !is_reply_name(name.get_ref<const std::string&>())))
+    const bool named = name != json("");
+    if (!name.is_string() || (named && !is_reply_name(name.get_ref<const std::string&>())))
         return wrong_member("username", "a name");
-    MaybeProof proof = proof_for(name != "" ? name.get<std::string>() : context.username);
+    MaybeProof proof = proof_for(named ? name.get<std::string>() : context.username);
     if (proof == nullptr) return proof;
     if (!read_texts(answer.value("groups", json()), is_reply_name, proof->groups) ||
         proof->groups.size() > kReplyGroupsMax) {
@@ -131,7 +132,7 @@ Result<MaybeProof> read_emqx_answer(const json& answer, const LoginContext& cont
     if (result != "allow") return wrong_member("result", "allow, deny or ignore");
     MaybeProof proof = proof_for(context.username);
     if (proof == nullptr) return proof;
-    if (answer.value("clientid_override", json("")) != "")
+    if (answer.value("clientid_override", json("")) != json(""))
         return senseless("the clientid_override of the response cannot be honoured");
     if (answer.contains("expire_at")) {
         const json& end = answer["expire_at"];

@@ -128,6 +128,7 @@ TEST_CASE("after a power loss of all nodes every announced connection ends", "[M
         INFO("seed " << seed);
         EventScene scene(seed);
         std::vector<Visitor*> visitors;
+        visitors.reserve(9);
         for (uint32_t i = 0; i < 9; ++i)
             visitors.push_back(&scene.visit(fmt::format("pump-{}", i), i % 3));
         for (const Visitor* visitor : visitors)
