@@ -52,7 +52,9 @@ class EventScene {
     void settle() {
         cluster.pass(kSecond_us);
         (void)cluster.pass_until([this] { return monitor.unsettled().empty(); });
-        REQUIRE(monitor.unsettled() == "");
+        const std::string unsettled = monitor.unsettled();
+        INFO(unsettled);
+        REQUIRE(unsettled.empty());
     }
     [[nodiscard]] GroupId group_of_key(const std::string& key) {
         return cluster::group_of(shard_of(key, cluster.stage().plan.shards));
@@ -196,7 +198,8 @@ TEST_CASE("random faults keep M16, and its checker notices each mutant", "[M16][
     for (uint64_t seed = 1; seed <= test::rounds(4); ++seed) {
         INFO("seed " << seed);
         const Outcome outcome = outcome_of(seed);
-        CHECK(outcome.violation == "");
+        INFO(outcome.violation);
+        CHECK(outcome.violation.empty());
         CHECK(outcome.counts[Count::ClientEvents] > 10);
     }
     using enum cluster::RuleMutant;

@@ -11,7 +11,9 @@ TEST_CASE("no crash, election or step of the clock breaks the order of events", 
     for (uint64_t seed = 1; seed <= test::rounds(30); ++seed) {
         INFO("seed " << seed);
         EventWorld world(seed);
-        REQUIRE(world.run() == "");
+        const std::string violation = world.run();
+        INFO(violation);
+        REQUIRE(violation.empty());
         for (const char* what : {"connected", "late", "disconnect", "taken_over", "node_down",
                                  "ended: clean_start", "ended: expired", "ended: disconnect"})
             counts[what] += world.seen().count(what);
