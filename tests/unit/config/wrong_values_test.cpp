@@ -117,6 +117,7 @@ std::vector<ItemKey> listener_keys() {
         {"tls.max_version", "`1.2`, `1.3`", url + "tls: {max_version: ", "}"},
         {"auth.password_file", "text", url + "auth: {password_file: ", "}"},
         {"auth.acl", "text", url + "auth: {acl: ", "}"},
+        {"auth.hook", "true or false", url + "auth: {hook: ", "}"},
         {"auth.certificate_name", "`none`", url + "auth: {certificate_name: ", "}"},
         {"auth.allow_empty_client_id", "true or false",
          url + "auth: {allow_empty_client_id: ", "}"},
