@@ -19,7 +19,7 @@ TEST_CASE("The log's topics leave out what their own delivery would log") {
     REQUIRE(batch.lines.size() == 1);
     CHECK(batch.lines[0].topic == "$SYS/broker/log/E");
     CHECK(batch.lines[0].payload.ends_with(
-        R"(: broken client="a\u000ab" event=test_error logged_by=n2)"));
+        R"(: broken client=a\u000ab event=test_error logged_by=n2)"));
     topics.follow(nullptr, {});
     log.error({"test_error", "broken"});
     CHECK(topics.take().lines.empty());
