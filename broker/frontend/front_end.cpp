@@ -19,6 +19,8 @@ std::size_t publish_bytes(const mqtt::MessageView& message) {
 
 // Output that is left when a client is given more.
 constexpr uint64_t kLowWater = 64U << 10;
+// A drain waits so long for a CONNECT, because only CONNACK can give the reason and another server.
+constexpr std::chrono::seconds kConnectGrace{2};
 
 LoopTime loop_time(std::chrono::nanoseconds time) {
     return std::chrono::duration_cast<LoopTime>(time);
@@ -476,6 +478,9 @@ void FrontEnd::disconnect_some(std::size_t count, mqtt::ReasonCode reason, const
         if (next_away_ >= clients_.size()) next_away_ = 0;
         Client* client = clients_[next_away_++].get();
         if (client == nullptr || client->lifecycle.closed || !client->policy().counted) continue;
+        const bool connect_is_due = client->channel().state() == Channel::State::WaitingConnect &&
+                                    loop_.now - client->opened_at() < kConnectGrace;
+        if (connect_is_due) continue;
         client->channel().disconnect(reason, text, loop_.options.server_reference);
         --count;
     }

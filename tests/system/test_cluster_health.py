@@ -227,6 +227,7 @@ class Draining(HealthCase):
             self.assertFalse(drained.readiness()[0])
             self.assertEqual(drained.metric("quorate_drain_remaining_sessions"), 0)
             with drained.client() as late:
+                let_pass(0.3)  # a slow device: the drain looks for clients every 0.1 s
                 self.assertGreaterEqual(late.connect("late").code, 0x80)
         code, _, err = nodes[0].ctl("node", "remove", "n3", "--yes")
         self.assertEqual(code, CONFLICT)
