@@ -85,6 +85,7 @@ int main(int argc, char** argv) {
     const auto parsed = parse_command_line(arguments, quorate::release_version(), *contexts);
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);
+        std::fflush(stdout);  // first, also where a script merges both streams
         std::fputs(exit_now->err.c_str(), stderr);
         return static_cast<int>(exit_now->code);
     }

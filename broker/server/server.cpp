@@ -250,6 +250,7 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
         return run_salvage(*start, release_version());
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);
+        std::fflush(stdout);  // first, also where a script merges both streams
         std::fputs(exit_now->err.c_str(), stderr);
         return exit_now->code;
     }

@@ -170,8 +170,7 @@ class CheckConfig(Files):
     def test_version_help_and_usage_errors(self):
         result = command_line("--version")
         self.assertEqual(result.returncode, 0)
-        self.assertRegex(result.stdout, r"(?m)^quorate \d+\.\d+")
-        self.assertRegex(result.stdout, r"(?m)^feature level \d+$")
+        self.assertRegex(result.stdout, r"^quorate \d+\.\d+\S*\nfeature level \d+\n$")
         result = command_line("--help")
         self.assertEqual(result.returncode, 0)
         for word in ("--config", "--set", "--check-config"):

@@ -160,8 +160,10 @@ Answer<ExitCode> show_version(AdminClient& /*client*/, const Request& request) {
     const ExitCode code =
         tell_json(request, Json{{"version", version}, {"feature_level", cluster::kFeatureLevel}},
                   {{}, {{"quoratectl " + version}}, {version}});
-    if (request.output.for_people() && !request.quiet)
+    if (request.output.for_people() && !request.quiet) {
+        std::fflush(stdout);
         fmt::print(stderr, "feature level {}\n", cluster::kFeatureLevel);
+    }
     return code;
 }
 
