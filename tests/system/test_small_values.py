@@ -17,10 +17,10 @@ class Few(BrokerCase):
     options = {"limits.max_sessions": 60, "limits.publish_rate": "6/min", "cluster.shards": 8}
 
     def test_as_many_sessions_as_the_limit_says_are_let_in(self):
-        self.wait_for(lambda: self.broker.metric("quorate_sessions") == 0, "no session is left")
         kept = [self.raw() for _ in range(55)]
         codes = [client.connect(self.new_id()).code for client in kept]
         self.assertEqual(codes, [0] * 55)
+        self.wait_for(lambda: self.broker.metric("quorate_sessions") == 55, "all are counted")
         for client in kept:
             client.disconnect()
         self.wait_for(lambda: self.broker.metric("quorate_sessions") == 0, "all have ended")
@@ -42,7 +42,7 @@ class Few(BrokerCase):
         second = self.raw()
         connack = second.connect(client_id, clean=False, username="two", props=keep)
         self.assertEqual((connack.code, connack.session_present), (0, True))
-        second.disconnect()
+        second.disconnect(0, {"session_expiry": 0})  # another test counts the sessions
 
 
 @quorate_only

@@ -112,7 +112,8 @@ class FreezingRelay {
                 sockets_.push_back(each);
                 watched.push_back({each, POLLIN, 0});
             }
-            (void)::connect(sockets_.back(), generic(to), sizeof(to));
+            if (::connect(sockets_.back(), generic(to), sizeof(to)) != 0)
+                ::shutdown(sockets_[sockets_.size() - 2], SHUT_RDWR);
         }
     }
 
