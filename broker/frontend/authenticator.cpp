@@ -470,8 +470,8 @@ AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
 void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict) {
     loop_.metrics.observe<Metric::AuthHook>(std::chrono::nanoseconds(loop_.now - attempt.since));
     if (!verdict.answered) {
-        // Nobody knows who it is: it failed at nothing. But the passwords of the file must not be
-        // free to guess for as long as the hook is away.
+        // An unavailable hook is not a failed login. A wrong password for the file still is, or
+        // guesses would be unlimited during an outage.
         if (attempt.wrong_password)
             loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now,
                                               attempt.mark);

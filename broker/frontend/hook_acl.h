@@ -11,7 +11,7 @@
 //
 // Thread: the loop's; the hook posts its answers to it. Owner: AccessDesk. Errors: counted, and
 // logged by the hook. Bounded: answers by auth.hook.acl_cache_bytes, the least recently used go;
-// kUnderWayMax questions that nobody waits for; those that a client waits for by its packets.
+// kUnderWayMax checks without a waiting client; the others by the number of waiting packets.
 // Spec: G9.
 #pragma once
 

@@ -16,7 +16,7 @@
 namespace quorate::broker {
 namespace {
 
-// Of all that the service is told; no use without the secret, which this process has made up.
+// The cache key of a request. The secret is random and never leaves this process.
 std::string hash_of(const SecretText& question, const std::string& secret) {
     std::string out(32, '\0');
     ASSERT(
@@ -46,13 +46,13 @@ class AuthHook::Impl {
             return true;
         }
         const auto answered = [this, hash, asked_in = generation(),
-                               tell = std::move(then)](Result<std::unique_ptr<Proof>> proof) {
+                               done = std::move(then)](Result<std::unique_ptr<Proof>> proof) {
             --asked_;
-            tell_failing(logins_fail_, proof.ok() ? nullptr : &proof.error(),
-                         options_.target.empty() ? options_.http.url : options_.target);
-            if (!proof.ok()) return tell({});
+            record_result(logins_fail_, proof.ok() ? nullptr : &proof.error(),
+                          options_.target.empty() ? options_.http.url : options_.target);
+            if (!proof.ok()) return done({});
             if (*proof != nullptr) keep(hash, **proof, asked_in);
-            tell({true, std::move(proof).value()});
+            done({true, std::move(proof).value()});
         };
         const bool taken = asked_++ < kAskedMax && service_->ask(client, answered);
         if (!taken) --asked_;
@@ -60,11 +60,11 @@ class AuthHook::Impl {
     }
 
     void ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then) {
-        service_->ask_acl(question, [this, tell = std::move(then)](const Result<bool>& allowed,
+        service_->ask_acl(question, [this, done = std::move(then)](const Result<bool>& allowed,
                                                                    const std::string& url) {
-            tell_failing(checks_fail_, allowed.ok() ? nullptr : &allowed.error(), url);
-            if (!allowed.ok()) return tell(HookAclAnswer::Unavailable);
-            tell(*allowed ? HookAclAnswer::Allowed : HookAclAnswer::Denied);
+            record_result(checks_fail_, allowed.ok() ? nullptr : &allowed.error(), url);
+            if (!allowed.ok()) return done(HookAclAnswer::Unavailable);
+            done(*allowed ? HookAclAnswer::Allowed : HookAclAnswer::Denied);
         });
     }
 
@@ -101,7 +101,7 @@ class AuthHook::Impl {
     }
 
     // `error`: null after an answer.
-    void tell_failing(std::atomic<bool>& fails, const Error* error, std::string_view target) {
+    void record_result(std::atomic<bool>& fails, const Error* error, std::string_view target) {
         if (stopped_ || fails.exchange(error != nullptr) == (error != nullptr)) return;
         if (error == nullptr) {
             log_.info({"auth_hook_recovered", "auth hook is available again"}, {});

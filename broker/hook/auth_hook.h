@@ -4,8 +4,8 @@
 //     ask() ──► remembered answer ───────────────► then()
 //          └──► call, at most `timeout` ──► answer, or Unavailable
 //
-// Whoever was let in is remembered for a while, so that a storm of reconnects does not reach the
-// service, and goes on while it is away. Everybody else is refused then.
+// Successful logins are cached, so that a storm of reconnects does not reach the service. While it
+// is unavailable, only cached logins are accepted.
 //
 // Thread: ask() any; `then` runs on one of the hook's, or in ask(), and may not block. Owner: the
 // broker, which stops it before what `then` refers to is gone. Errors: open() says what the
@@ -34,7 +34,7 @@ enum class HookResponse : uint8_t { Status, Json, Text };
 
 // As the options below auth.hook.
 struct HookEndpoint {
-    std::string url{};  // empty: it lets nobody in
+    std::string url{};  // empty: the endpoint accepts no login
     std::string acl_url{};
     std::string superuser_url{};
     HookFormat format = HookFormat::Quorate;
@@ -49,7 +49,7 @@ struct HookEndpoint {
 
 struct HookOptions : ServiceAddress {
     std::chrono::milliseconds timeout{2'000};
-    std::chrono::milliseconds remember{60'000};  // 0: nobody
+    std::chrono::milliseconds remember{60'000};  // 0: no cache
     HookEndpoint http{};                         // counts if there is no target
     std::chrono::milliseconds acl_remember{30'000};
     std::size_t acl_cache_bytes = std::size_t{32} << 20U;  // of each loop
@@ -75,7 +75,7 @@ class AuthHook {
     [[nodiscard]] bool ask(const HookClient& client, Then then);
     // Never cached here, and not bounded: the caller does both. `then` runs unless it has stopped.
     void ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then);
-    // Everybody is asked about again.
+    // Invalidates all cached answers.
     void forget();
     // Counts the calls of forget(): an ACL answer of an earlier generation is void.
     [[nodiscard]] uint64_t generation() const;

@@ -23,12 +23,12 @@ using MaybeProof = std::unique_ptr<Proof>;
 constexpr std::size_t kReplyNameBytesMax = 4096;
 constexpr std::size_t kReplyGroupsMax = 1024;
 
-Error senseless(std::string cause) {
+Error invalid_reply(std::string cause) {
     return {ErrorCode::Unavailable, std::move(cause)};
 }
 
 Error wrong_member(std::string_view name, std::string_view expected) {
-    return senseless(fmt::format("expected {} for \"{}\" in the response", expected, name));
+    return invalid_reply(fmt::format("expected {} for \"{}\" in the response", expected, name));
 }
 
 // True for 2xx, false for a status that refuses.
@@ -36,15 +36,15 @@ Result<bool> read_status(long status) {
     if (status / 100 == 2) return true;
     // 408 and 429 speak of the server's load, and not of the client.
     if (status / 100 == 4 && status != 408 && status != 429) return false;
-    return senseless(fmt::format("HTTP status {}{}", status,
-                                 status / 100 == 3 ? "; redirects are not followed" : ""));
+    return invalid_reply(fmt::format("HTTP status {}{}", status,
+                                     status / 100 == 3 ? "; redirects are not followed" : ""));
 }
 
 // Members that are null are left out.
 Result<json> reply_object(const HookReply& reply) {
     json object =
         check_json(reply.body, {}).ok() ? json::parse(reply.body, nullptr, false) : json();
-    if (!object.is_object()) return senseless("the response is not a JSON object");
+    if (!object.is_object()) return invalid_reply("the response is not a JSON object");
     for (auto each = object.begin(); each != object.end();)
         each = each->is_null() ? object.erase(each) : std::next(each);
     return Result<json>(std::move(object));
@@ -127,13 +127,13 @@ json emqx_form(std::string_view body) {
 
 Result<MaybeProof> read_emqx_answer(const json& answer, const LoginContext& context) {
     const json result = answer.value("result", json());
-    // The hook is the last method of a chain, so nobody is left to ask after `ignore`.
+    // The hook is the last method of a chain, so `ignore` refuses the client.
     if (result == "deny" || result == "ignore") return MaybeProof();
     if (result != "allow") return wrong_member("result", "allow, deny or ignore");
     MaybeProof proof = proof_for(context.username);
     if (proof == nullptr) return proof;
     if (answer.value("clientid_override", json("")) != json(""))
-        return senseless("the clientid_override of the response cannot be honoured");
+        return invalid_reply("the clientid_override of the response cannot be honoured");
     if (answer.contains("expire_at")) {
         const json& end = answer["expire_at"];
         constexpr uint64_t kYear5000 = 95'617'584'000;  // later ones are milliseconds
@@ -186,10 +186,11 @@ Result<std::unique_ptr<Proof>> read_login_reply(const HookEndpoint& endpoint,
     if (!yes.ok()) return yes.error();
     // In our own format, a 404 or 400 is a mistake of the operator's, which the log should show.
     if (!*yes && !go_auth && !emqx && reply.status != 401 && reply.status != 403)
-        return senseless(fmt::format("HTTP status {}", reply.status));
+        return invalid_reply(fmt::format("HTTP status {}", reply.status));
     if (!*yes) return MaybeProof();
     if (go_auth || (emqx && reply.status == 204)) return proof_for(context.username);
-    if (emqx && reply.status != 200) return senseless(fmt::format("HTTP status {}", reply.status));
+    if (emqx && reply.status != 200)
+        return invalid_reply(fmt::format("HTTP status {}", reply.status));
     if (emqx && lower_case(reply.content_type).starts_with("application/x-www-form-urlencoded"))
         return read_emqx_answer(emqx_form(reply.body), context);
     const Result<json> object = reply_object(reply);

@@ -48,11 +48,11 @@ class HttpHook final : public HookService {
     bool ask(const HookClient& client, LoginThen then) override {
         std::optional<HookRequest> request = login_request(endpoint_, headers(), client);
         const auto read = [this, username = client.username, client_id = client.client_id,
-                           tell = std::move(then)](const Result<HookReply>& reply) {
-            if (!reply.ok()) return tell(reply.error());
+                           done = std::move(then)](const Result<HookReply>& reply) {
+            if (!reply.ok()) return done(reply.error());
             using std::chrono::duration_cast;
             const SystemClock clock;
-            tell(read_login_reply(
+            done(read_login_reply(
                 endpoint_, *reply,
                 {username, client_id, duration_cast<std::chrono::milliseconds>(clock.now()),
                  duration_cast<std::chrono::seconds>(clock.wall())}));

@@ -46,7 +46,7 @@ void check_hook_address(const HookConfig& hook, const std::string& option, const
     }
 }
 
-// An option that would have no effect may be one that was meant to keep somebody out.
+// An option that would have no effect is an error: it may be meant to restrict access.
 void check_hook_format(const HookConfig& hook, std::vector<ConfigProblem>& problems) {
     const auto needs = [&](bool is_set, const char* name, bool met, const char* what) {
         if (is_set && !met)
@@ -100,8 +100,8 @@ std::string check_http_hook(const HookConfig& hook, std::vector<ConfigProblem>& 
         problems.push_back({"auth.hook.user_agent", "expected text without control characters"});
     if (!hook.verify) {
         problems.push_back({"auth.hook.verify",
-                            "the endpoint's certificate is not checked, so whoever can intercept "
-                            "the connection reads passwords and can log in as any user",
+                            "the endpoint's certificate is not checked, so an attacker on the "
+                            "network path can read passwords and log in as any user",
                             "", true});
     }
     if (hook.headers_file.empty()) return {};

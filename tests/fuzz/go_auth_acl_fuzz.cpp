@@ -15,7 +15,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const auto rules =
         parse_go_auth_rules({text, "fuzz", {}}, [](std::string_view user) { return user != "z"; });
     if (!rules) {
-        ASSERT(rules.error().message.starts_with("fuzz:"), "told with its place");
+        ASSERT(rules.error().message.starts_with("fuzz:"), "an error names its file");
         return 0;
     }
     const AccessKinds kind = subscribe_kind(mqtt::QoS::AtLeastOnce, false);

@@ -95,7 +95,7 @@ class Limits(unittest.TestCase):
         self.store.broken.clear()
         self.assertEqual(reader.message().topic, topics[-1])
 
-    def test_who_waits_too_long_is_told_unless_that_would_lose_messages(self):
+    def test_a_long_wait_disconnects_unless_that_would_lose_messages(self):
         broker = self.start({})
         reader = log_in(self, broker, "reader")
         reader.subscribe("queued", qos=1)

@@ -27,7 +27,7 @@ struct GoAuthScene {
     Principal who;
 };
 
-TEST_CASE("go-auth's general lines are for every user, and for nobody anonymous", "[access]") {
+TEST_CASE("go-auth's general lines are for every user, but not for anonymous clients", "[access]") {
     GoAuthScene scene(
         "topic write up/%u\nuser bob\ntopic own\nuser stranger\ntopic other\n"
         "pattern read down/%c\n");
