@@ -48,7 +48,7 @@ class AuthHook::Impl {
         const auto answered = [this, hash, asked_in = generation(),
                                done = std::move(then)](Result<std::unique_ptr<Proof>> proof) {
             --asked_;
-            record_result(logins_fail_, proof.ok() ? nullptr : &proof.error(),
+            record_result(logins_, proof.ok() ? nullptr : &proof.error(),
                           options_.target.empty() ? options_.http.url : options_.target);
             if (!proof.ok()) return done({});
             if (*proof != nullptr) keep(hash, **proof, asked_in);
@@ -62,7 +62,7 @@ class AuthHook::Impl {
     void ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then) {
         service_->ask_acl(question, [this, done = std::move(then)](const Result<bool>& allowed,
                                                                    const std::string& url) {
-            record_result(checks_fail_, allowed.ok() ? nullptr : &allowed.error(), url);
+            record_result(checks_, allowed.ok() ? nullptr : &allowed.error(), url);
             if (!allowed.ok()) return done(HookAclAnswer::Unavailable);
             done(*allowed ? HookAclAnswer::Allowed : HookAclAnswer::Denied);
         });
@@ -82,9 +82,23 @@ class AuthHook::Impl {
     [[nodiscard]] uint64_t generation() const { return generation_.load(); }
     [[nodiscard]] const HookOptions& options() const { return options_; }
     [[nodiscard]] HookService& service() { return *service_; }
-    [[nodiscard]] bool failing() const { return logins_fail_ || checks_fail_ || service_->lost(); }
+    [[nodiscard]] bool failing() const {
+        return is_failing(logins_) || is_failing(checks_) || service_->lost();
+    }
 
   private:
+    // Of one kind of request.
+    struct Health {
+        std::atomic<bool> failed{false};  // the last one
+        std::atomic<int64_t> failed_at_ms{0};
+    };
+
+    [[nodiscard]] bool is_failing(const Health& health) const {
+        if (!health.failed) return false;
+        const int64_t expiry_ms = options_.failure_expiry.count();
+        return expiry_ms == 0 || now().count() - health.failed_at_ms < expiry_ms;
+    }
+
     [[nodiscard]] AnswerCache::Time now() const {
         return std::chrono::duration_cast<AnswerCache::Time>(clock_.now());
     }
@@ -101,14 +115,15 @@ class AuthHook::Impl {
     }
 
     // `error`: null after an answer.
-    void record_result(std::atomic<bool>& fails, const Error* error, std::string_view target) {
-        if (stopped_ || fails.exchange(error != nullptr) == (error != nullptr)) return;
+    void record_result(Health& health, const Error* error, std::string_view target) {
+        if (error != nullptr) health.failed_at_ms = now().count();
+        if (stopped_ || health.failed.exchange(error != nullptr) == (error != nullptr)) return;
         if (error == nullptr) {
             log_.info({"auth_hook_recovered", "auth hook is available again"}, {});
             return;
         }
         target = target.substr(0, target.find('?'));  // a query may hold a secret
-        if (&fails == &logins_fail_) {
+        if (&health == &logins_) {
             log_.error(
                 {"auth_hook_unavailable", "auth hook unavailable; accepting cached clients only"},
                 {{"target", target}, {"error", error->message}});
@@ -124,8 +139,8 @@ class AuthHook::Impl {
     const std::string secret_;
     const SystemClock clock_;
     const std::unique_ptr<HookService> service_;
-    std::atomic<bool> logins_fail_{false};
-    std::atomic<bool> checks_fail_{false};
+    Health logins_;
+    Health checks_;
     std::atomic<bool> stopped_{false};
     std::atomic<std::size_t> asked_{0};  // logins under way
     std::atomic<uint64_t> generation_{0};

@@ -53,6 +53,8 @@ struct HookOptions : ServiceAddress {
     HookEndpoint http{};                         // counts if there is no target
     std::chrono::milliseconds acl_remember{30'000};
     std::size_t acl_cache_bytes = std::size_t{32} << 20U;  // of each loop
+    // How long failing() reports a failure that no further request follows. 0: without limit.
+    std::chrono::milliseconds failure_expiry{0};
 };
 
 class AuthHook {
@@ -82,7 +84,7 @@ class AuthHook {
     [[nodiscard]] const HookOptions& options() const;
     // Puts these in place of HookEndpoint::headers, unless they are faulty.
     [[nodiscard]] Status set_headers(const std::string& headers);
-    // The last question had no answer, or the service has fallen silent since.
+    // The last login or the last ACL check had no answer, or the connection is lost.
     [[nodiscard]] bool failing() const;
     // Once it returns no `then` runs.
     void stop();

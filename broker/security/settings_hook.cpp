@@ -73,12 +73,17 @@ void check_hook_format(const HookConfig& hook, std::vector<ConfigProblem>& probl
 }  // namespace
 
 HookOptions hook_options(const HookConfig& hook) {
+    // An HTTP endpoint is not probed, and with cached answers no request may follow its recovery.
+    // The timeout is added because a repeated request can take that long to fail.
+    const auto failure_expiry =
+        hook.over_http() ? hook.timeout + std::chrono::seconds(30) : Milliseconds(0);
     return {{hook.target, hook.ca, hook.cert, hook.key},
             hook.timeout,
             hook.remember,
             hook_endpoint(hook),
             hook.acl_remember,
-            hook.acl_cache_bytes.value};
+            hook.acl_cache_bytes.value,
+            failure_expiry};
 }
 
 std::string check_http_hook(const HookConfig& hook, std::vector<ConfigProblem>& problems) {

@@ -53,13 +53,15 @@ class Service final : public v1::AuthHook::Service {
 
 class Rig {
   public:
-    explicit Rig(std::chrono::milliseconds timeout = std::chrono::seconds(20)) {
+    explicit Rig(std::chrono::milliseconds timeout = std::chrono::seconds(20),
+                 std::chrono::milliseconds failure_expiry = {}) {
         auto logger = Logger::open({});
         REQUIRE(logger.ok());
         logger_ = std::move(logger).value();
         HookOptions options;
         options.target = service.target();
         options.timeout = timeout;
+        options.failure_expiry = failure_expiry;
         auto opened = AuthHook::open(options, Log(*logger_, "hook"));
         REQUIRE(opened.ok());
         hook = std::move(opened).value();
@@ -125,6 +127,15 @@ TEST_CASE("an answer that takes too long is none", "[auth]") {
     const Rig rig(std::chrono::milliseconds(100));
     CHECK_FALSE(rig.ask("slow", "right").answered);
     CHECK(rig.hook->failing());
+}
+
+TEST_CASE("a failure expires if no request follows it", "[auth]") {
+    const Rig rig(std::chrono::milliseconds(100), std::chrono::milliseconds(1));
+    CHECK_FALSE(rig.ask("slow", "right").answered);
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+    while (rig.hook->failing() && std::chrono::steady_clock::now() < deadline)
+        std::this_thread::yield();
+    CHECK_FALSE(rig.hook->failing());
 }
 
 TEST_CASE("once it has stopped nobody is called back", "[auth]") {
