@@ -12,13 +12,20 @@ namespace {
 constexpr std::size_t kOpenPerClient = 4;
 constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
 
+bool has_wildcard_level(std::string_view name) {
+    for (std::size_t at = 0; (at = name.find_first_of("+#", at)) != name.npos; ++at) {
+        if ((at == 0 || name[at - 1] == '/') && (at + 1 == name.size() || name[at + 1] == '/'))
+            return true;
+    }
+    return false;
+}
+
 // The format needs a user name. Endpoints put names into topic filters, and rely on mosquitto to
 // keep wildcards out. A user name is the operator's choice, and may be an e-mail address with a +.
 bool may_be_asked_about(const Client& client) {
     if (client.auth.proof == nullptr) return false;
-    const std::string& user = client.auth.proof->username;
-    const bool wild_user = user.find_first_of("+#") != user.npos && mqtt::valid_topic_filter(user);
-    return !wild_user && !mqtt::has_wildcard(client.client_id());
+    return !has_wildcard_level(client.auth.proof->username) &&
+           !mqtt::has_wildcard(client.client_id());
 }
 
 }  // namespace

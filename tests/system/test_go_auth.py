@@ -35,6 +35,11 @@ class OneNode(AclCases, unittest.TestCase):
         self.assertLess(client.publish("ruled/no-2", b"x", qos=1).code, 0x80)
         self.assertEqual(self.store.checks("ruled/no-2"), [])
 
+    def test_a_user_name_with_a_wildcard_level_gets_no_topic(self):
+        for user, denied in (("+", True), ("#/x", True), ("+/a+", True), ("a+b@c", False)):
+            client = log_in(self, self.near, "levels-" + user.encode().hex(), user)
+            self.assertEqual(client.publish("levels", b"x", qos=1).code == 0x87, denied, user)
+
     def test_a_reload_forgets_the_answers(self):
         client = log_in(self, self.near, "reload")
         client.subscribe("reload/#", qos=1)
