@@ -482,7 +482,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "least recently used ones are dropped."),
     OPTION(auth.go_auth_files, 0, 0, Restart,
            "Treat the files as mosquitto-go-auth does: ACL files have its meaning, and a password "
-           "that the password file rejects is passed on to `auth.hook.url`."),
+           "that the password file rejects is passed on to `auth.hook.url`. An ACL file keeps "
+           "its usual meaning if all its listeners have `auth.hook: false`."),
     OPTION(
         auth.ban_file, 0, 0, Live,
         "File of bans, one per line: `user NAME`, `client ID` or `address 10.0.0.0/8`, optionally "

@@ -36,12 +36,16 @@ Result<SharedRules> load_acl_file(const Config& config, const std::string& file)
     if (!bytes) return bytes.error();
     const std::vector<std::string> listeners = listener_urls(config);
     std::vector<std::string> used_by;
+    bool with_hook = false;
     for (const ListenerConfig& listener : config.listeners) {
-        if (acl_file_of(config, listener) == file) used_by.push_back(listener.url.text());
+        if (acl_file_of(config, listener) != file) continue;
+        used_by.push_back(listener.url.text());
+        with_hook = with_hook || listener.auth.hook;
     }
+    const bool as_go_auth = config.auth.go_auth_files && (with_hook || used_by.empty());
     const AccessText text{*bytes, file, listeners, false, used_by};
     Result<AccessRules> rules =
-        config.auth.go_auth_files ? parse_as_go_auth(config, text) : parse_access_rules(text);
+        as_go_auth ? parse_as_go_auth(config, text) : parse_access_rules(text);
     if (!rules) return rules.error();
     return std::make_shared<const AccessRules>(std::move(rules).value());
 }

@@ -11,6 +11,7 @@ from lib.case import quorate_only
 from lib.file_broker import FileBroker
 from lib.go_auth import READ, SUBSCRIBE, WRITE, AclCases, UserStore, fields_of, log_in
 from lib.mosquitto_conf import ConfBroker
+from lib.ports import free_port
 from lib.wait import wait_until
 from lib.webhook import reply
 
@@ -176,6 +177,30 @@ class Conf(unittest.TestCase):
         ann.publish("a/bob", b"x", qos=1)
         ann.publish("a/ann", b"end", qos=1)
         self.assertEqual((ann.until("end"), store.requests), ([], []))
+
+    def test_without_an_acl_check_every_topic_is_denied(self):
+        broker = self.start(UserStore(), "auth_opt_backends http\nauth_opt_http_register user")
+        client = log_in(self, broker, "c")
+        self.assertEqual(client.publish("a", b"x", qos=1).code, 0x87)
+        self.assertEqual(client.subscribe("a").codes, [0x87])
+
+    def test_each_listener_reads_its_kind_of_acl_file(self):
+        broker = ConfBroker()
+        self.addCleanup(broker.stop)
+        plugin = "plugin go-auth.so\nplugin_opt_backends files\n" \
+                 "plugin_opt_files_password_path pw\nplugin_opt_files_acl_path acl\n"
+        other = free_port()
+        conf = f"per_listener_settings true\nlistener {other} 127.0.0.1\n{plugin}" \
+               f"listener {broker.ports['tcp']} 127.0.0.1\npassword_file pw\nacl_file own\n"
+        # Only go-auth has `subscribe`, and only to mosquitto is the first line for anonymous use.
+        for name, text in (("mosquitto.conf", conf), ("pw", pbkdf2("ann", "local")),
+                           ("acl", "topic subscribe a\n"),
+                           ("own", "topic open\nuser ann\ntopic mine\n")):
+            with open(os.path.join(broker.home, name), "w", encoding="ascii") as out:
+                out.write(text)
+        ann = log_in(self, broker.start(), "a", "ann", "local")
+        self.assertEqual(ann.publish("open", b"x", qos=1).code, 0x87)
+        self.assertLess(ann.publish("mine", b"x", qos=1).code, 0x80)
 
     def test_modes_of_requests_and_responses(self):
         for option, mode, method, yes, no in (

@@ -53,6 +53,7 @@ bool is_own_host(std::string_view host) {
 bool is_go_auth_option(std::string_view directive) {
     constexpr auto kUsed = std::to_array<std::string_view>({"backends",
                                                             "check_prefix",
+                                                            "prefixes",
                                                             "strip_prefix",
                                                             "disable_superuser",
                                                             "cache",
@@ -84,9 +85,11 @@ GoAuth::GoAuth(const ConfFile& conf, Findings& findings) : conf_(conf), findings
     const std::size_t errors = findings.errors.size();
     check_plugins();
     if (conf.plugins.empty() || findings.errors.size() > errors) return;
-    plugin_ = &conf.plugins.front();
+    plugin_ = &conf.plugins.back();
     read_back_ends();
-    if (findings.errors.size() == errors) check_own_files();
+    if (findings.errors.size() > errors) return;
+    check_own_acls();
+    check_own_passwords();
 }
 
 const Setting* GoAuth::plugin_of(const Section& security) {
@@ -95,13 +98,18 @@ const Setting* GoAuth::plugin_of(const Section& security) {
 }
 
 const Setting* GoAuth::password_file(const Section& security) const {
-    const bool used = passwords_ != nullptr && plugin_of(security) != nullptr;
-    return used ? passwords_ : security.find("password_file");
+    const Setting* const own = security.find("password_file");
+    return own == nullptr && plugin_of(security) != nullptr ? passwords_ : own;
 }
 
 const Setting* GoAuth::acl_file(const Section& security) const {
-    const bool used = acl_ != nullptr && plugin_of(security) != nullptr;
-    return used ? acl_ : security.find("acl_file");
+    const Setting* const own = security.find("acl_file");
+    return own == nullptr && plugin_of(security) != nullptr ? acl_ : own;
+}
+
+bool GoAuth::excludes(const Section& security) const {
+    if (!has_hook() && !reads_files_) return false;
+    return plugin_of(security) == nullptr || (checks_acl_ && security.find("acl_file") != nullptr);
 }
 
 const Setting* GoAuth::option(std::string_view name) const {
@@ -117,18 +125,28 @@ bool GoAuth::is(std::string_view name, std::string_view value) const {
     return found != nullptr && found->text == value;
 }
 
+// The plugin keeps its options in global variables, so each load of one file replaces them for all
+// listeners. mosquitto loads in the order of the lines, but the default listener's plugin last.
 void GoAuth::check_plugins() {
     for (const Section& plugin : conf_.plugins) {
         const Setting& line = plugin.settings.front();
+        const Setting& last = conf_.plugins.back().settings.front();
         if (!names_go_auth(line.text)) {
             findings_.error(line,
                             "not supported, and it affects access: plugins cannot be loaded, and "
                             "only the settings of go-auth.so are converted; use "
                             "auth.password_file, auth.acl, auth.jwt or auth.hook");
-        } else if (plugin_values(plugin) != plugin_values(conf_.plugins.front())) {
+        } else if (!names_go_auth(last.text) ||
+                   plugin_values(plugin) == plugin_values(conf_.plugins.back())) {
+            continue;
+        } else if (line.text == last.text && plugin_of(conf_.default_listener) == nullptr) {
+            findings_.warn(line, fmt::format("its options are replaced by those at {}, as in "
+                                             "go-auth, because both load the same file",
+                                             last.place));
+        } else {
             findings_.error(line, fmt::format("expected the same options as at {}, because a "
                                               "broker has one auth hook",
-                                              conf_.plugins.front().settings.front().place));
+                                              last.place));
         }
     }
 }
@@ -162,11 +180,7 @@ void GoAuth::read_back_ends() {
         }
         (name == "files" ? files : http_) = registered(name);
     }
-    if (is("check_prefix", "true") && (names.size() > 1 || is("strip_prefix", "true"))) {
-        findings_.error(*option("check_prefix"),
-                        "not supported, and it affects access: every back end is asked about "
-                        "every user; remove the line to allow that");
-    }
+    check_prefixes(names.size());
     const auto path = [this](const std::string& name) {
         const Setting* const current = option("files_" + name);
         return current != nullptr ? current : option(name);
@@ -179,46 +193,98 @@ void GoAuth::read_back_ends() {
     }
     http_.superuser = http_.superuser && option("http_superuser_uri") != nullptr &&
                       !is("disable_superuser", "true");
-    reads_files_ = passwords_ != nullptr || acl_ != nullptr;
     // Alone and without an ACL file, the back end files allows everything.
-    const bool decides =
+    const bool can_allow =
         acl_ != nullptr || http_.acl || http_.superuser || (files.acl && names.size() == 1);
-    if (!decides) {
-        findings_.error(*list,
-                        "no back end checks the ACL, so clients could do nothing; add "
-                        "auth_opt_files_acl_path, or register http for acl");
+    if (!can_allow) {
+        empty_acl_ = *list;
+        empty_acl_.text = "/dev/null";
+        acl_ = &empty_acl_;
     }
 }
 
-// mosquitto's own password_file and acl_file beside the plugin.
-void GoAuth::check_own_files() {
+void GoAuth::check_prefixes(std::size_t back_ends) {
+    if (!is("check_prefix", "true")) return;
+    const Setting* const prefixes = option("prefixes");
+    if (prefixes == nullptr || listed_words(*prefixes).size() != back_ends) {
+        findings_.warn(*option("check_prefix"),
+                       "has no effect, as in go-auth, without one entry in auth_opt_prefixes for "
+                       "each back end");
+    } else if (is("strip_prefix", "true")) {
+        findings_.error(*option("strip_prefix"),
+                        "not supported, and it affects access: back ends get the whole user name; "
+                        "add the prefixes to the names there, and remove this line");
+    } else if (back_ends > 1) {
+        findings_.error(*option("check_prefix"),
+                        "not supported, and it affects access: every back end is asked about "
+                        "every user; remove the line to allow that");
+    }
+}
+
+std::vector<const Section*> GoAuth::security_sections() const {
     std::vector<const Section*> sections = {&conf_.global, &conf_.default_listener};
     for (const Section& each : conf_.listeners)
         sections.push_back(&each);
-    const Setting* own_acl = nullptr;  // beside the plugin
-    const Setting* other_acl = nullptr;
-    bool plugin_decides = false;
-    for (const Section* each : sections) {
-        const bool loads = plugin_of(*each) != nullptr;
-        const Setting* const acl = each->find("acl_file");
-        if (acl != nullptr) (loads ? own_acl : other_acl) = acl;
-        plugin_decides = plugin_decides || (loads && acl == nullptr);
-        if (const Setting* own = each->find("password_file"); own && loads && passwords_) {
-            findings_.error(*own, fmt::format("a listener has one password file; move its users "
-                                              "to that of {}, and remove this line",
-                                              passwords_->place));
-        }
-    }
-    if (own_acl != nullptr && !plugin_decides) {
-        findings_.warn(*own_acl, "it alone decides; the ACL checks of go-auth are not made");
+    return sections;
+}
+
+// mosquitto asks no plugin about a topic if the listener has an acl_file.
+void GoAuth::check_own_acls() {
+    const std::vector<const Section*> sections = security_sections();
+    checks_acl_ = std::ranges::any_of(sections, [](const Section* each) {
+        return plugin_of(*each) != nullptr && each->find("acl_file") == nullptr;
+    });
+    if (!checks_acl_) {
         acl_ = nullptr;
         http_.acl = http_.superuser = false;
-    } else if (own_acl != nullptr || (other_acl != nullptr && acl_ != nullptr)) {
-        findings_.error(own_acl != nullptr ? *own_acl : *other_acl,
-                        "cannot be combined with the ACL of go-auth on another listener; use one "
-                        "kind on all listeners");
+    } else if (acl_ == &empty_acl_) {
+        findings_.warn(empty_acl_,
+                       "no back end checks the ACL, so every topic is denied, as in go-auth; add "
+                       "auth_opt_files_acl_path, or register http for acl");
     }
-    reads_files_ = reads_files_ && own_acl == nullptr && other_acl == nullptr;
+    reads_files_ = checks_acl_ && (passwords_ != nullptr || acl_ != nullptr);
+    for (const Section* each : sections) {
+        const Setting* const own = each->find("acl_file");
+        if (own == nullptr) continue;
+        const bool loads = plugin_of(*each) != nullptr;
+        if (acl_ != nullptr && acl_->text == own->text) {
+            findings_.error(*own, "go-auth gives this file another meaning; name a copy of it");
+        } else if (loads && checks_acl_ && http_.user && each->find("password_file") == nullptr) {
+            findings_.error(*own,
+                            "a listener cannot use the logins of the back end http without the "
+                            "ACL that go-auth has on another listener; give every listener that "
+                            "loads the plugin an acl_file, or none");
+        } else if (loads) {
+            findings_.warn(*own, "it alone decides; the ACL checks of go-auth are not made");
+        }
+    }
+}
+
+// mosquitto 2.0 asks no plugin about a login if the listener has a password_file.
+void GoAuth::check_own_passwords() {
+    const std::vector<const Section*> sections = security_sections();
+    const bool checks_logins = std::ranges::any_of(sections, [](const Section* each) {
+        return plugin_of(*each) != nullptr && each->find("password_file") == nullptr;
+    });
+    for (const Section* each : sections) {
+        const Setting* const own = each->find("password_file");
+        if (own == nullptr || plugin_of(*each) == nullptr) continue;
+        const bool has_rules = acl_ != nullptr && acl_ != &empty_acl_ && !excludes(*each);
+        if (has_rules && passwords_ != nullptr && passwords_->text != own->text) {
+            findings_.error(*own, fmt::format("a listener has one password file, and the ACL file "
+                                              "of go-auth needs that of {}; move the users there, "
+                                              "and remove this line",
+                                              passwords_->place));
+        } else if (checks_logins && http_.user && !excludes(*each)) {
+            findings_.error(*own,
+                            "a listener cannot use the ACL of go-auth without the logins that the "
+                            "back end http has on another listener; give every listener that "
+                            "loads the plugin a password_file, or none");
+        } else if (http_.user || passwords_ != nullptr) {
+            findings_.warn(*own, "it alone decides; the login checks of go-auth are not made");
+        }
+    }
+    http_.user = http_.user && checks_logins;
 }
 
 void GoAuth::write_urls(YamlWriter& out) const {

@@ -3,8 +3,10 @@
 // Thread: any. Errors: collected in Findings.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/config/mosquitto/conf_file.h"
 #include "broker/config/mosquitto/yaml_writer.h"
@@ -18,13 +20,17 @@ class GoAuth {
   public:
     // `conf` and `findings` outlive it.
     GoAuth(const ConfFile& conf, Findings& findings);
+    GoAuth(const GoAuth&) = delete;
+    GoAuth& operator=(const GoAuth&) = delete;
 
     // The line that loads a plugin for these security settings; null: none does.
     [[nodiscard]] static const Setting* plugin_of(const Section& security);
-    // The plugin's file, or else mosquitto's own; null: there is none.
+    // mosquitto's own file, or else the plugin's; null: there is none.
     [[nodiscard]] const Setting* password_file(const Section& security) const;
     [[nodiscard]] const Setting* acl_file(const Section& security) const;
     [[nodiscard]] bool has_hook() const { return http_.user || http_.acl || http_.superuser; }
+    // Whether a listener needs `auth.hook: false`, which also exempts it from auth.go_auth_files.
+    [[nodiscard]] bool excludes(const Section& security) const;
     // Into the section `auth`, after its other keys.
     void write(YamlWriter& out) const;
 
@@ -42,7 +48,10 @@ class GoAuth {
     void check_plugins();
     void read_back_ends();
     [[nodiscard]] Checks registered(std::string_view back_end) const;
-    void check_own_files();
+    void check_prefixes(std::size_t back_ends);
+    [[nodiscard]] std::vector<const Section*> security_sections() const;
+    void check_own_acls();
+    void check_own_passwords();
     void write_urls(YamlWriter& out) const;
     void write_times(YamlWriter& out) const;
 
@@ -51,7 +60,9 @@ class GoAuth {
     const Section* plugin_ = nullptr;  // null: the file loads none
     const Setting* passwords_ = nullptr;
     const Setting* acl_ = nullptr;
+    Setting empty_acl_{};  // acl_, if no back end can allow a topic
     Checks http_;
+    bool checks_acl_ = false;   // on some listener
     bool reads_files_ = false;  // auth.go_auth_files
 };
 

@@ -419,7 +419,8 @@ class ListenerWriter {
         if (identity != nullptr && section.find("psk_hint") == nullptr) {
             const bool subject = identity->directive->name == "use_subject_as_username";
             out_.put("auth.certificate_name", subject ? "subject" : "common_name", identity);
-            const bool hook = go_auth_.has_hook() && uses_go_auth(section);  // for its ACL
+            // The hook is in the chain for its ACL checks.
+            const bool hook = go_auth_.has_hook() && !go_auth_.excludes(security_of(section));
             out_.put("auth.chain", hook ? "[certificate, hook]" : "[certificate]");
         }
         if (conf_.per_listener() || section.find("listener_allow_anonymous") != nullptr) {
@@ -429,7 +430,7 @@ class ListenerWriter {
         if (!conf_.per_listener()) return;
         if (identity == nullptr) put_path("auth.password_file", go_auth_.password_file(section));
         put_path("auth.acl", go_auth_.acl_file(section));
-        if (go_auth_.has_hook() && !uses_go_auth(section)) out_.put("auth.hook", "false");
+        if (go_auth_.excludes(section)) out_.put("auth.hook", "false");
         put_empty_client_id("auth.allow_empty_client_id", section);
     }
 

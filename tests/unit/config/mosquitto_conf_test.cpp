@@ -398,14 +398,61 @@ TEST_CASE("go-auth applies to the listeners that load it, and to no anonymous cl
     CHECK_FALSE(config.allow_anonymous(config.listeners.at(1)));
 }
 
+TEST_CASE("go-auth ignores check_prefix without a prefix for each back end", "[mosquitto]") {
+    const std::string lines = kGoAuthLines + "auth_opt_check_prefix true\n";
+    CHECK(converted(lines).warns("auth_opt_check_prefix: has no effect"));
+    CHECK(converted(lines + "auth_opt_prefixes f").warns("auth_opt_check_prefix: has no effect"));
+}
+
+TEST_CASE("a password_file beside go-auth alone decides on logins", "[mosquitto]") {
+    for (const char* more : {"password_file /pw", "auth_opt_backends http\npassword_file /pw",
+                             "auth_opt_files_register user\nauth_opt_files_password_path /other\n"
+                             "password_file /pw"}) {
+        INFO(more);
+        const AuthConfig auth = converted(kGoAuthLines + more).config.auth;
+        CHECK((auth.password_file == "/pw" && auth.hook.url.empty() && auth.hook.checks_access()));
+    }
+}
+
+TEST_CASE("without an ACL check go-auth denies all, unless there is an acl_file", "[mosquitto]") {
+    const std::string lines =
+        kGoAuthLines + "auth_opt_files_register user\nauth_opt_http_register user\n";
+    const Converted none = converted(lines);
+    CHECK((none.config.auth.acl == "/dev/null" && none.warns("every topic is denied")));
+    const Converted own = converted(lines + "acl_file /own");
+    CHECK((own.config.auth.acl == "/own" && !own.warns("every topic is denied")));
+}
+
+TEST_CASE("the last options of a go-auth file apply to all its listeners", "[mosquitto]") {
+    const std::string first = "per_listener_settings true\nlistener 1\n" + kGoAuthLines;
+    const Converted made =
+        converted(first + "listener 2\n" + kGoAuthLines + "auth_opt_files_acl_path /last");
+    CHECK(made.config.listeners.at(0).auth.acl == "/last");
+    CHECK(made.warns("m.conf:3: auth_plugin: its options are replaced"));
+    CHECK(refusal(first + "listener 2\nauth_plugin /go-auth2.so\nauth_opt_backends files")
+              .starts_with("m.conf:3: auth_plugin: expected the same options"));
+}
+
+TEST_CASE("a listener with an acl_file is exempt from go-auth's ACL", "[mosquitto]") {
+    const std::string first =
+        "per_listener_settings true\nlistener 1\n" + kGoAuthLines + "listener 2\nacl_file /own\n";
+    for (const std::string& more : {std::string(), kGoAuthLines + "password_file /own.pw"}) {
+        const Config config = converted(first + more).config;
+        CHECK((config.auth.go_auth_files && config.listeners.at(0).auth.hook));
+        CHECK((config.listeners.at(1).auth.acl == "/own" && !config.listeners.at(1).auth.hook));
+    }
+    CHECK(refusal(first + kGoAuthLines).starts_with("m.conf:13: acl_file: a listener cannot"));
+    CHECK(refusal(first + "acl_file /acl").starts_with("m.conf:14: acl_file: go-auth gives"));
+}
+
 TEST_CASE("what go-auth does beyond files and http stops the start", "[mosquitto]") {
     const std::string other =
         refusal(kGoAuthLines + "auth_opt_backends files,postgres\nauth_opt_pg_password hush");
     CHECK(other.starts_with("m.conf:10: auth_opt_backends: the back end \"postgres\" is not"));
     CHECK(other.find("hush") == std::string::npos);
-    for (const char* line : {"auth_opt_check_prefix true", "auth_opt_http_register all",
-                             "auth_opt_http_getuser_uri user", "auth_opt_http_timeout 5s",
-                             "password_file /second", "auth_plugin /other/go-auth.so"}) {
+    for (const char* line :
+         {"auth_opt_check_prefix true\nauth_opt_prefixes f, h", "auth_opt_http_register all",
+          "auth_opt_http_getuser_uri user", "auth_opt_http_timeout 5s", "password_file /second"}) {
         INFO(line);
         CHECK(refusal(kGoAuthLines + line).starts_with("m.conf:10: "));
     }
