@@ -38,6 +38,21 @@ TEST_CASE("Nothing changes when nothing was changed") {
     CHECK(merged.refused.empty());
 }
 
+TEST_CASE("A check stays in force until the auth hook that replaces it has started") {
+    Config running = from({kListener}).config;
+    running.auth.password_file = "/users";
+    running.listeners.at(0).auth.acl = "/acl";
+    for (const auto url : {&HookConfig::url, &HookConfig::acl_url}) {
+        Config fresh = from({kListener}).config;
+        fresh.auth.hook.*url = "http://localhost/";
+        const Reload merged = merge_reload(running, fresh, {});
+        CHECK(merged.config.auth.password_file == "/users");
+        CHECK(merged.config.listeners.at(0).auth.acl == "/acl");
+        CHECK(names(merged.refused, "auth.password_file"));
+        CHECK(names(merged.refused, "listeners[0]"));
+    }
+}
+
 TEST_CASE("An option that may change while running does, one that may not stays and is named") {
     const Parsed fresh = from({"limits.publish_rate=5/s", "mqtt.max_qos=1", "log.level=debug"});
     const Reload merged = merge_reload(kDefaults, fresh.config, fresh.places);
