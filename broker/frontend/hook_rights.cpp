@@ -3,6 +3,7 @@
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
+#include "broker/mqtt/pending_queue.h"
 #include "proto/sparkplug/topic.h"
 
 namespace quorate::broker {
@@ -110,6 +111,13 @@ Clearance AccessDesk::clear(const Client& client, std::string_view topic, bool n
 
 void AccessDesk::resume(Client& client) {
     client.channel().on_cleared(loop_.now);
+    // The next queued messages are checked in parallel, or each would wait for a round trip.
+    if (const PendingQueue* const queue = client.channel().pending(); queue && asks_hook(client)) {
+        queue->read(0, HookAcl::kUnderWayMax, [&](uint64_t, PendingQueue::Entry& entry) {
+            (void)clear_topic(client, entry.message.topic, false);
+            return true;
+        });
+    }
     subscriptions_.on_cleared(client);
     sessions_.on_cleared(client);
     loop_.after_event(client);

@@ -101,6 +101,18 @@ class Limits(unittest.TestCase):
         self.store.broken.clear()
         self.assertEqual(reader.message().topic, topics[-1])
 
+    def test_a_backlog_is_checked_ahead(self):
+        broker = self.start({})
+        reader, writer = log_in(self, broker, "reader"), log_in(self, broker, "writer", "root")
+        reader.subscribe("t/#", qos=1)
+        topics = [f"t/{number}" for number in range(50)]
+        self.store.broken.update((READ, topic) for topic in topics)
+        for topic in topics:
+            self.assertEqual(writer.publish(topic, b"x", qos=1).code, 0)
+        self.store.broken = {(READ, "t/40")}
+        self.assertEqual([each.topic for each in reader.messages(40)], topics[:40])
+        self.store.await_check(READ, topics[-1])
+
     def test_a_long_wait_disconnects_unless_that_would_lose_messages(self):
         broker = self.start({})
         reader = log_in(self, broker, "reader")
