@@ -9,6 +9,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/mqtt/bridge_state.h"
 #include "broker/security/will_rights.h"
+#include "broker/tracing/trace_outcome.h"
 #include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/event_format.h"
 
@@ -51,6 +52,17 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
         default:
             return "the session's shard is unavailable";
     }
+}
+
+// The line has no topic, which only the shard knows.
+void trace_cancelled_will(LoopContext& loop, const Client& client) {
+    const Principal who = client.principal();
+    loop.status.traces.note({.what = "will",
+                             .client_id = who.client_id,
+                             .user = who.username,
+                             .peer = who.peer,
+                             .outcome = outcome::kDiscarded,
+                             .why = "the session was resumed before an earlier will was due"});
 }
 
 // A repeated command is answered Duplicate whatever it did at first.
@@ -277,6 +289,9 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
         internal->on_attached(client.session.shard, *result);
     if (client.session.attached) front_end_.gateways().on_attached(client, *result);
     client.channel().on_attached(loop_.now, outcome);
+    // For an MQTT-SN client, `replaced_will` means the end of a sleep.
+    if (loop_.tracing() && client.session.attached && result->replaced_will && !result->gateway)
+        trace_cancelled_will(loop_, client);
     front_end_.attached(client, outcome.reason);
     if (client.session.durable && client.session.attached) {
         if (outcome.session_present) {

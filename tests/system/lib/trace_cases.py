@@ -215,6 +215,15 @@ class TraceCases(TraceSteps):
         self.line("will", client_id="mortal-polite", outcome="discarded")
         self.assert_outcome(self.line("will", client_id="mortal-denied"), "denied", "yaml:2")
 
+    def test_a_delayed_will_that_a_reconnect_cancels_is_discarded(self):
+        self.trace("--client", "revenant")
+        self.join("revenant", **DURABLE, will={
+            "topic": "open/will", "payload": b"gone", "props": {"will_delay": 600}}).abort()
+        self.line("disconnect", client_id="revenant")
+        self.join("revenant", node=1, **DURABLE)
+        self.assert_outcome(self.line("will", client_id="revenant", topic=""), "discarded",
+                            "the session was resumed")
+
     def test_a_recording_counts_all_receivers_and_names_the_first(self):
         for number in range(12):
             self.join(f"many-{number}", "open/many", node=number)

@@ -38,11 +38,12 @@ function details(line) {
   const code = line.reason_code;
   const reason = `${REASONS[code] ?? "reason"} (0x${code.toString(16).padStart(2, "0")})`;
   const sized = line.what === "publish" || (line.what === "deliver" && line.outcome !== "denied");
-  return sentence(shortened([(sized || ["subscribe", "will"].includes(line.what)) &&
-    `QoS ${line.qos}`, sized && bytes(line.bytes), line.retain && "retain",
-  !line.topic && line.address, !line.topic && line.user && `user ${line.user}`,
-  (code === 0x04 || code > 0x80) && reason, line.detail,
-  line.traceparent && `traceparent ${line.traceparent}`].filter(Boolean).join(", "), 500));
+  const hasQos = sized || (line.topic !== "" && ["subscribe", "will"].includes(line.what));
+  return sentence(shortened([hasQos && `QoS ${line.qos}`, sized && bytes(line.bytes),
+    line.retain && "retain",
+    !line.topic && line.address, !line.topic && line.user && `user ${line.user}`,
+    (code === 0x04 || code > 0x80) && reason, line.detail,
+    line.traceparent && `traceparent ${line.traceparent}`].filter(Boolean).join(", "), 500));
 }
 
 /** @param {v1.TraceReceiver} receiver */
