@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/mqtt/message.h"
+#include "proto/mqtt/topic.h"
 #include "storage/memory_stores.h"
 #include "tests/unit/shard/random_commands.h"
 
@@ -80,6 +82,48 @@ void check_restart(const ShardState& state, const storage::MemoryStateStore& sto
     read_everything(state);
 }
 
+std::vector<std::string> retained_topics(const ShardState& state, uint64_t now) {
+    std::vector<std::string> topics;
+    const auto add = [&topics](const RetainedView& retained) {
+        topics.emplace_back(retained.message.topic);
+        return true;
+    };
+    const auto next = state.retained_scan("#", "", UINT32_MAX, ClusterTime(now), add);
+    ASSERT(next.ok() && !next->has_value(), "every retained message is read");
+    return topics;
+}
+
+// Deletes by filter as ShardLook::remove_matching does, in steps that look at `looks` topics: the
+// matches go, and nothing else.
+void check_delete_by_filter(ShardState& state, storage::MemoryStateStore& store, uint64_t now) {
+    constexpr std::string_view kFilters[] = {"#", "t/#", "t/+", "+", "+/x"};
+    const std::string_view filter = kFilters[now / 10 % 5];
+    const auto looks = static_cast<uint32_t>(1 + now / 50 % 3);
+    std::vector<std::string> expected = retained_topics(state, now);
+    std::erase_if(expected, [&](const auto& topic) { return mqtt::filter_matches(filter, topic); });
+    CommandHeader header;
+    header.lane = {Incarnation(1), 0, LaneClass::Leader};
+    for (std::optional<std::string> cursor = ""; cursor;) {
+        std::vector<std::string> commands;
+        const auto add = [&](const RetainedView& retained) {
+            mqtt::MessageView empty;
+            empty.topic = retained.message.topic;
+            empty.retain = true;
+            std::string flat;
+            mqtt::encode_message(flat, empty);
+            encode_command(commands.emplace_back(), header, CommandBody(Retain{flat}));
+            return true;
+        };
+        const auto next = state.retained_scan(filter, *cursor, looks, ClusterTime(now), add);
+        ASSERT(next.ok() && *next != cursor, "each step advances");
+        cursor = *next;
+        for (const std::string& command : commands)
+            apply(state, store, now, command);
+    }
+    ASSERT(retained_topics(state, now) == expected, "exactly the matches are deleted");
+    check_restart(state, store);
+}
+
 void run_commands(RecordReader& in) {
     storage::MemoryStateStore store;
     ShardState state(identity(), options());
@@ -110,6 +154,7 @@ void run_plausible(RecordReader& in, uint8_t extras) {
         apply(state, store, now, commands.next());
     }
     check_restart(state, store);
+    check_delete_by_filter(state, store, now);
 }
 
 // Replaces, cuts or inserts at one place.
