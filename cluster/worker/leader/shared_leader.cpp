@@ -455,7 +455,13 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
         group.waiting_bytes += publish.message.size();
         waiting_bytes_ += publish.message.size();
     }
-    report(publish, sent || answered ? mqtt::Fate::Queued : mqtt::Fate::Dropped);
+    if (services_.tracing()) [[unlikely]] {
+        // QoS 0 is also handed to an offline member, whose shard then drops it.
+        const bool offline =
+            !answered && !state.limits().queue_qos0 && !group.dispatcher.any_connected();
+        const mqtt::Fate fate = sent || answered ? mqtt::Fate::Queued : mqtt::Fate::Dropped;
+        report(publish, offline ? mqtt::Fate::Offline : fate);
+    }
     answer(publish, 1, mqtt::ReasonCode::Success,
            !sent && answered ? hold_of(publish, state) : uint16_t{0});
 }

@@ -125,6 +125,18 @@ class TraceCases(TraceSteps):
                 with self.subTest(client=name, qos=qos):
                     self.check_publishes({"client_id": name, "qos": qos})
 
+    def test_qos_0_is_not_queued_for_a_group_whose_members_are_offline(self):
+        self.leave("idle-member", "$share/idle/open/idle")
+        self.trace("--client", "idle-writer")
+        writer = self.join("idle-writer")
+
+        def dropped():  # once the group's leader has learnt that its member has left
+            writer.publish("open/idle", b"m")
+            return any(each["outcome"] == "dropped" for each in self.lines)
+        wait_until(dropped, lambda: f"a dropped message among {self.lines}", MOVE_DEADLINE)
+        self.assertEqual(receivers(self.line("publish", outcome="dropped")),
+                         {"$share/idle/open/idle": "offline"})
+
     def check_publishes(self, of):
         sent = self.line("publish", topic="open/a/1", **of)
         self.assert_outcome(sent, "queued")
