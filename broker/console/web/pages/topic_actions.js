@@ -53,7 +53,7 @@ export function deleteButton(topic, done) {
     preview: async () => {
       await call("Shards/RetainedDelete", { name: topic, dry_run: true });
       return notice("warning", h("span", {}, "This deletes the retained message of ",
-        literal(topic), ". New subscribers will not get it; present ones are not told."));
+        literal(topic), ". New subscribers will not get it; current ones are not notified."));
     },
     run: async () => {
       await call("Shards/RetainedDelete", { name: topic });
@@ -92,7 +92,7 @@ async function subtreePreview(filter) {
   return [missingNotice(missing),
     notice("warning", h("span", {}, `This deletes ${missing.length > 0 ? "at least " : ""}` +
       `${plural(removed, "retained message")} of `, literal(filter),
-    ". Present subscribers are not told. This cannot be undone.")),
+    ". Subscribers are not notified. This cannot be undone.")),
     h("ul", { "aria-label": "Topics" }, examples.map((topic) => h("li", {}, shortLiteral(topic))),
       removed > examples.length &&
         h("li", { class: "muted" }, `and ${plural(removed - examples.length, "other")}`))];
