@@ -15,9 +15,10 @@ from tally import Tally
 # sanitizers, chaos. A CI log may be all that its reader has, so it must say why.
 FAILURE = re.compile(r"^(FAIL|ERROR)[: ]|FAILED:|\w+Error: | error: |^commit \w+, layer |"
                      r"assertion failed|(ERROR|WARNING): \w+Sanitizer|too seldom|: FAILED in |"
-                     r"^CMake Error|^(env|chrt): ")
+                     r"^CMake Error|^(env|chrt): |^lib\.\w+\.[A-Z]\w+")
 LINES_PER_FAILURE = 8
 LINES_MAX = 40
+CAUSES_PER_JOB = 6
 SLOWEST = 10
 PROGRESS_SECONDS = 30
 
@@ -41,6 +42,12 @@ def excerpt(log: Path) -> list[str]:
         if left > 0:
             shown.append(line)
     return shown[:LINES_MAX] or lines[-LINES_PER_FAILURE:]
+
+
+def causes(log: Path) -> list[str]:
+    """The excerpt without its tracebacks."""
+    return [line for line in excerpt(log) if not line.startswith(("  File ", "    ", "---", "==="))
+            and not line.startswith("Traceback")][:CAUSES_PER_JOB]
 
 
 class Report:
@@ -83,7 +90,11 @@ class Report:
         for each in sorted(tests, key=self._duration, reverse=True)[:SLOWEST]:
             print(f"  {clock(each.cost.seconds):>6} {clock(each.cost.cpu_seconds):>6}  "
                   f"{each.job.name}")
-        if failed := [each.job.name for each in self.outcomes if each.tally.failed and each.log]:
+        if failed := {each.job.name: each.log for each in self.outcomes
+                      if each.tally.failed and each.log}:
+            print("what failed:")  # again, because a long CI log is cut in the middle
+            for name, log in failed.items():
+                print(f"  {name}", *(f"    {line}" for line in causes(log)), sep="\n")
             print("to repeat what failed: tests/run.sh", *failed)
         used = sum(each.cost.cpu_seconds for each in self.outcomes)
         self._say(f"done, {clock(used)} of CPU time")

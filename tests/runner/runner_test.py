@@ -112,6 +112,17 @@ class Processes(WithFolder):
                          {"build/x": 1, "s/direct": 1, "s/indirect": 1, "s/free": 0,
                           "s/missing": 1})
 
+    def test_the_summary_repeats_the_cause_of_a_failure_with_a_long_traceback(self):
+        script = ("echo 'ERROR: test_a'; for n in $(seq 20); do echo '  File \"a.py\"'; done; "
+                  "echo 'lib.client.Closed: by the server'; exit 1")
+        jobs = [shell("s/a", script)]
+        report, printed = Report(jobs), io.StringIO()
+        with contextlib.redirect_stdout(printed):
+            runner.run(Schedule(jobs, self.costs(), 2), report, self.folder)
+            report.close()
+        self.assertIn("what failed:\n  s/a\n    ERROR: test_a\n    lib.client.Closed: by the",
+                      printed.getvalue())
+
 
 class Scheduling(WithFolder):
     def started(self, times, *jobs):
