@@ -37,6 +37,10 @@ class Actor(threading.Thread):
     def close(self):
         raise NotImplementedError
 
+    def connections(self):
+        """Whether each of its MQTT clients is connected, by client ID."""
+        return {}
+
 
 class MqttActor(Actor):
     def __init__(self, spec, site):
@@ -61,6 +65,9 @@ class MqttActor(Actor):
         if self.client:
             self.client.abort()
         self.client = None
+
+    def connections(self):
+        return {self.name: self.client is not None}
 
     def connect(self, will=None, **props):
         durable = self.spec.durable

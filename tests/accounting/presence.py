@@ -3,7 +3,6 @@
 import collections
 import contextlib
 
-from actor import MqttActor
 from lib.presence import Monitor, open_connections
 from lib.wait import NotInTime
 
@@ -21,14 +20,18 @@ def truth_problems(events, accepted, connected):
 
 class PresenceCheck:
     def __init__(self, site, actors):
-        self.history = site.history
-        self.actors = [each for each in actors if isinstance(each, MqttActor)]
+        self.history, self.actors = site.history, actors
         self.monitor = Monitor(lambda: list(site.nodes))
 
+    def connections(self):
+        """A client that no actor has is a bystander, and those have all left."""
+        connected = dict.fromkeys(list(self.history.accepted), False)
+        for each in self.actors:
+            connected.update(each.connections())
+        return connected
+
     def problems(self):
-        accepted = collections.Counter(self.history.accepted)
-        connected = dict.fromkeys(accepted, False)
-        connected.update({each.name: each.client is not None for each in self.actors})
+        accepted, connected = collections.Counter(self.history.accepted), self.connections()
         return self.monitor.problems() + truth_problems(list(self.monitor.events), accepted,
                                                         connected)
 

@@ -281,6 +281,9 @@ class Fleet(StandingReader):
         for device in self.devices:
             device.close()
 
+    def connections(self):
+        return {name: now for each in self.devices for name, now in each.connections().items()}
+
 
 KINDS = {"connector": Connector, "sleeper": Sleeper, "fleet": Fleet}
 
