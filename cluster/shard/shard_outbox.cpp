@@ -6,6 +6,7 @@
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
+#include "proto/mqtt/event_format.h"
 #include "proto/mqtt/origin.h"
 #include "storage/state_store.h"
 
@@ -149,6 +150,10 @@ void ShardState::Impl::on(const Retain& body) {
     if (body.source && !take_retained(*body.source, refused)) return;
     if (refused)
         return answer(AnswerCode::LimitExceeded, RetainResult{mqtt::ReasonCode::QuotaExceeded});
+    // An online value is written once for a connection, so nobody else may change it (G12).
+    if (!view->exempt && view->topic.starts_with(mqtt::kOnlineEventPrefix) &&
+        retained_.holds_exempt(view->topic))
+        return answer(AnswerCode::Applied, result);
     // What an outbox owes goes to its subscribers all the same, and then nobody may be told of an
     // older value any more (G4).
     const bool owed = body.source && body.source->stream.target.kind != OutboxTargetKind::Publisher;

@@ -89,6 +89,12 @@ bool RetainedTable::superseded(const mqtt::MessageView& view) const {
     return stored != writers_.end() && writer->older_than(stored->second);
 }
 
+bool RetainedTable::holds_exempt(std::string_view topic) const {
+    if (exempt_ == 0) return false;
+    const auto found = topics_.find(topic);
+    return found != topics_.end() && found->second.exempt;
+}
+
 bool RetainedTable::put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,
                         storage::StateBatch& batch) {
     const uint32_t bytes = mqtt::counted_size(message);

@@ -51,6 +51,7 @@ class RetainedTable {
     [[nodiscard]] bool has_room(const mqtt::MessageView& view, std::size_t bytes) const;
     // Whether the message names its writer, and the stored one names a newer one.
     [[nodiscard]] bool superseded(const mqtt::MessageView& view) const;
+    [[nodiscard]] bool holds_exempt(std::string_view topic) const;
     // Stores or replaces; `message` decodes to `view`, whose payload is not empty. False: at a
     // limit, nothing changed (a replacement that does not grow beyond it is allowed).
     bool put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,

@@ -317,7 +317,7 @@ TEST_CASE("Online values neither meet nor use up the limits of retained messages
     (void)shard.take();
     shard.restart();
     CHECK(retain("t") == AnswerCode::Applied);
-    CHECK(retain("$events/online/a") == AnswerCode::LimitExceeded);
+    CHECK(retain("u") == AnswerCode::LimitExceeded);
     shard.attach(shard.request("b"));
     (void)shard.take();
     CHECK(shard.state().counts().retained == 3);
@@ -329,6 +329,22 @@ TEST_CASE("Online values neither meet nor use up the limits of retained messages
     shard.restart();
     CHECK(shard.state().counts().retained == 1);
     CHECK(shard.state().counts().retained_exempt == 0);
+}
+
+TEST_CASE("Only the end of its connection changes an online value", "[G12]") {
+    EventShard shard({}, true);
+    shard.attach(shard.request("a"));
+    (void)shard.take();
+    shard.turn(false, false);
+    for (const char* payload : {"forged", ""}) {
+        const std::string message = flat("$events/online/a", payload, mqtt::QoS::AtLeastOnce, true);
+        shard.apply(shard.header(), Retain{message});
+        CHECK(shard.actions.answers.at(0).code == AnswerCode::Applied);
+        CHECK(shard.state().counts().retained_exempt == 1);
+    }
+    shard.leave("a");
+    (void)shard.take();
+    CHECK(shard.state().counts().retained == 0);
 }
 
 TEST_CASE("Replicas and restarts agree on the events of any commands", "[G12][R4]") {
