@@ -82,7 +82,6 @@ struct AdminTarget {
     std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;
     std::function<Status(const Sink&)> backup;
     PublishTestMessage publish;
-    std::function<bool()> events_reserved;  // an `events` option is on; null: none is
     IssuedTokens tokens;
     // Without a hash it is revoked.
     std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;

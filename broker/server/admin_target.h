@@ -8,8 +8,7 @@
 
 namespace quorate::broker {
 
-// All but its `health`, `connectors`, `publish` and `events_reserved`. The arguments outlive the
-// service.
+// All but its `health`, `connectors` and `publish`. The arguments outlive the service.
 [[nodiscard]] AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster,
                                        CredentialStore& credentials, AclStore& acl,
                                        const AuditTrail& audit);

@@ -469,7 +469,6 @@ Status Broker::start_admin(const AdminOptions& options) {
         target.nodes.certificate_fault = std::bind_front(
             &LinkDiagnosis::explain, std::make_shared<LinkDiagnosis>(*cluster_, *files));
     }
-    target.events_reserved = [this] { return reconfigurer_->events_reserved(); };
     target.health = health_.health_probes();
     auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));
     if (!opened.ok()) return opened.error();

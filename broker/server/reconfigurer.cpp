@@ -56,11 +56,6 @@ void Reconfigurer::add_orders(OwnFacts& facts) {
     };
 }
 
-bool Reconfigurer::events_reserved() {
-    const std::lock_guard lock(mutex_);
-    return snapshot_.config.events.any();
-}
-
 void Reconfigurer::follow_orders() {
     std::vector<Task> asked;
     {

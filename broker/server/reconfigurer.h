@@ -49,8 +49,6 @@ class Reconfigurer {
     // Fills in those functions of `facts` that change or read the configuration.
     void add_orders(OwnFacts& facts);
     void follow_orders();
-    // Thread: any.
-    [[nodiscard]] bool events_reserved();
     // Of the configuration, with what the loops share.
     [[nodiscard]] FrontEndOptions loop_options() const;
     // What wills that are due are judged by.

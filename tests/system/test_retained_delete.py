@@ -8,7 +8,7 @@ import unittest
 
 from lib.broker import Broker
 from lib.case import quorate_only
-from lib.ctl_case import CONFLICT, OK, USAGE
+from lib.ctl_case import OK, USAGE
 from lib.retained_delete_cases import OPTIONS, RetainedDeleteCases
 from lib.users import ctl
 from lib.wait import wait_until
@@ -30,27 +30,20 @@ class OneNode(RetainedDeleteCases, unittest.TestCase):
             self.assertEqual(ctl(self.nodes[0], "retained", "delete", *words)[0], USAGE, words)
         self.assertEqual(self.left("asked/#"), ["asked/1"])
 
-    def test_values_below_events_are_spared_while_an_events_option_is_on(self):
-        broker = self.nodes[0]
-        self.retain(["$events/own"])
-        self.assertEqual(ctl(broker, "config", "set", "events.notices=true")[0], OK)
-        for name in ("$events/own", "$events/#", "$events/+"):
-            code, _, err = ctl(broker, "retained", "delete", name, "--yes")
-            self.assertEqual((code, "reserved for the broker" in err), (CONFLICT, True), err)
-        self.assertEqual(ctl(broker, "config", "unset", "events.notices")[0], OK)
-        self.assertEqual(self.delete("$events/#", "--yes"), 1)
-
-    def test_the_value_of_a_connected_client_outlasts_the_events_options(self):
+    def test_below_events_only_the_values_of_connected_clients_are_spared(self):
         broker = Broker(OPTIONS)
         self.addCleanup(broker.stop)
         self.nodes = [broker.start()]
+        self.retain(["$events/own", "$events/online/ghost", "$events/client/ghost"])
         self.assertEqual(
             ctl(broker, "config", "set", "events.clients=true", "events.online=true")[0], OK)
 
         def online():
             self.retain([])
-            return self.left("$events/online/+")
+            return [each for each in self.left("$events/online/+") if "ghost" not in each]
         topic = wait_until(online, "a client is listed")[0]
+        self.assertEqual(self.delete("$events/online/ghost", "--yes"), 1)
+        self.assertEqual(self.delete("$events/#", "--yes"), 2)
         self.assertEqual(ctl(broker, "config", "unset", "events.online", "events.clients")[0], OK)
         self.assertEqual(self.delete("$events/#", "--yes"), 0)
         self.assertEqual(ctl(broker, "retained", "delete", topic, "--yes")[0], USAGE)

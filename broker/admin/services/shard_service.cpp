@@ -21,7 +21,6 @@
 #include "broker/admin/tree/topic_watch.h"
 #include "proto/base/hash.h"
 #include "proto/base/hex.h"
-#include "proto/mqtt/event_format.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -220,8 +219,6 @@ class ShardService final : public v1::Shards::Service {
                                         v1::RemoveMatchingReply* reply) override {
         AdminChange change;
         const auto act = [&]() -> grpc::Status {
-            if (grpc::Status refused = spare_events(request->filter()); !refused.ok())
-                return refused;
             const auto until = std::chrono::steady_clock::now() + kSweepFor;
             Leaders leaders(target_);
             const RetainedSweep sweep{target_.layout.shards,
@@ -354,14 +351,6 @@ class ShardService final : public v1::Shards::Service {
                                   "connector remove {0}`, or `quoratectl queue purge`",
                                   name)};
     }
-    // No wildcard matches a first level that starts with $, so the prefix decides for filters too.
-    [[nodiscard]] grpc::Status spare_events(const std::string& topic) const {
-        if (!topic.starts_with(mqtt::kEventPrefix) || !target_.events_reserved ||
-            !target_.events_reserved())
-            return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                "topics below $events/ are reserved for the broker while an `events` option is on"};
-    }
     // For what a node from before flow control would ignore or refuse.
     grpc::Status may_list(const grpc::ServerContext& context, const char* what) const {
         if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
@@ -396,7 +385,6 @@ class ShardService final : public v1::Shards::Service {
             grpc::Status status;
             if (question.shard().has_end_session())
                 status = spare_connector(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
-            if (question.shard().has_remove_retained()) status = spare_events(request.name());
             if (status.ok()) status = read(leaders.ask(question, true), reply);
             if (status.ok() && question.shard().has_purge_queue())
                 status = all_know(cluster::Feature::PurgeQueue, "purging a queue");
