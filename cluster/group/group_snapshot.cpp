@@ -217,9 +217,10 @@ bool Group::holds_too_much_log(LogIndex synced) const {
     // A follower on a full disk may have room for a snapshot that is smaller than what it lacks.
     const bool prefers_snapshot = std::ranges::any_of(raft_->progress(), [&](const auto& each) {
         const raft::Progress& follower = each.second;
-        const bool begun = follower.state() == raft::Progress::State::Snapshot;
+        // A stopped one takes no entry, however small, so only a snapshot can bring it a purge.
+        const bool stalled = follower.state() != raft::Progress::State::Replicate;
         return follower.priority() == kFullDiskPriority && follower.match() < synced &&
-               held > stored_bytes() + (begun ? 0 : context_.disk->plan().margin / 4);
+               held > stored_bytes() + (stalled ? 0 : context_.disk->plan().margin / 4);
     });
     return prefers_snapshot || held > context_.disk->held_log_max();
 }

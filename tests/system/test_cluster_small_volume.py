@@ -63,7 +63,8 @@ class SmallVolumes(VolumeCase):
                     "behind": max(queued) - queued[2]}
         wait_until(lambda: progress() == {"voters": {3}, "rebuilt": True, "behind": 0},
                    lambda: "\n".join([str(progress()), *(line for node in self.nodes
-                                                         for line in node.lines[-12:])]), 40)
+                                                         for line in node.lines[-12:])]),
+                   2 * MOVE_DEADLINE)
         self.assertNotIn("event=disk_stopped", away.output())
         for node in self.nodes:
             self.assert_sound(node)
@@ -108,6 +109,19 @@ class SmallVolumes(VolumeCase):
         self.await_queued(full, lambda used: used == 0)
         wait_until(lambda: self.voter_counts() == {3}, full.output, 2 * MOVE_DEADLINE)
         self.nodes.await_ready()
+
+    def test_a_stopped_follower_that_lacks_only_the_purge_gets_it(self):
+        first, stopped = self.nodes[0], self.nodes[2]
+        self.offline_session(first)
+        self.accept(self.client(first, "writer"), SIZE // 4 // PAYLOAD_BYTES)
+        queued = first.metric("quorate_queue_budget_used_bytes", budget="disk")
+        self.await_queued(stopped, lambda used: used >= queued)
+        code, _, err = stopped.ctl("config", "set", "storage.disk_high_water=10",
+                                   "storage.disk_stop=10", "--node", "n3")
+        self.assertEqual(code, 0, err)
+        self.await_event(stopped, "disk_stopped")
+        wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
+        self.await_queued(stopped, lambda used: used == 0)
 
     def test_all_volumes_are_filled_by_another_program(self):
         first = self.nodes[0]
