@@ -30,7 +30,7 @@ class PollWorld final : connector::Session, connector::Reporter {
         device_.every = Milliseconds(random_.chance(1, 2) ? 500 : 5000);
         silence_ = static_cast<Silence>(random_.below(6));
         warm_up_ = Milliseconds(random_.chance(1, 2) ? 500 : 0);
-        const uint64_t units = 1 + random_.below(4);
+        const auto units = static_cast<uint8_t>(1 + random_.below(4));
         // A gateway that hung at every request for a dead unit would disturb the others.
         for (uint8_t unit = 1; unit <= units; ++unit)
             add_unit(unit, unit > 1 && random_.chance(1, 2) && silence_ != Silence::Hangs);
