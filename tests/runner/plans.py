@@ -29,9 +29,10 @@ def plan(take: str, leave: str = "") -> Plan:
 QUICK_SUITES = ("style", "unit", "sim", "system", "cluster")
 MORE_SEEDS = ("sim/s?/[!1]", "sim/s?/??*")
 CI_ONLY = tuple(read_list(HERE / "ci_only.txt"))
-QUICK = Plan(QUICK_SUITES, CI_ONLY + MORE_SEEDS)
+ALL_ONLY = tuple(read_list(HERE / "all_only.txt"))
+QUICK = Plan(QUICK_SUITES, CI_ONLY + ALL_ONLY + MORE_SEEDS)
 # What .ci/run runs after QUICK.
-CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "seeds", "compile/release",
+CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "compile/release",
            "cluster-conformance", "quic-conformance", "interop", "helm", "asan/seeds",
            "chaos/selftest", "chaos/kill", "chaos/cut-links", "accounting/selftest",
            "accounting/fixed"))

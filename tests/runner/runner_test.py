@@ -171,11 +171,14 @@ class Plans(unittest.TestCase):
 
     def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
         for name in self.names:
-            if matches(name, plans.QUICK_SUITES) and not matches(name, plans.MORE_SEEDS):
+            if matches(name, plans.ALL_ONLY):
+                self.assertFalse(plans.QUICK.has(name) or plans.CI.has(name), name)
+            elif matches(name, plans.QUICK_SUITES) and not matches(name, plans.MORE_SEEDS):
                 self.assertNotEqual(plans.QUICK.has(name), plans.CI.has(name), name)
 
     def test_the_lists_name_python_files_that_exist(self):
-        for listing in ("ci_only", "ci_sanitized", "exclusive", "sanitizer_exclusions"):
+        for listing in ("all_only", "ci_only", "ci_sanitized", "exclusive",
+                        "sanitizer_exclusions"):
             for entry in read_list(HERE / f"{listing}.txt"):
                 name = entry.rpartition("/")[2].partition(".")[0]
                 if name.startswith("test_"):
