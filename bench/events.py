@@ -164,7 +164,11 @@ async def connection_bytes(cluster: Quorate, count: int) -> float:
     before = resident()
     clients += await hold(cluster.mqtt, count, "held")
     await until_quiet(cluster)
-    return (resident() - before) / count
+    used = (resident() - before) / count
+    for client in clients:
+        client.abort()
+    await asyncio.gather(*(client.closed.wait() for client in clients))
+    return used
 
 
 async def latency_ms(cluster: Quorate, count: int) -> list[float]:
