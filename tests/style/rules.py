@@ -145,7 +145,7 @@ LEVEL_CAVEAT = r"(?i)feature\slevel(\]\([^)]*\))?\s(is\s|of\s)?\d"
 MAY_NAME_LEVELS = ("docs/upgrading.md", "docs/formats.md", "docs/membership.md",
                    "docs/replication-rules.md")
 # A measurement names the commit that it was taken on.
-MAY_NAME_COMMITS = ("docs/formats.md", "docs/performance.md", "docs/sizing.md")
+MAY_NAME_COMMITS = ("docs/formats.md", "docs/performance.md")
 TOP_LEVEL = {".ci", ".clang-format", ".clang-tidy", ".flake8", ".github", ".gitignore", ".mypy.ini",
              ".shellcheckrc", "CMakeLists.txt", "LICENSE", "README.md", "SECURITY.md", "bench",
              "broker", "cluster", "deploy", "docs", "helm", "proto", "storage", "tests"}
