@@ -63,8 +63,7 @@ class SmallVolumes(VolumeCase):
                     "behind": max(queued) - queued[2]}
         wait_until(lambda: progress() == {"voters": {3}, "rebuilt": True, "behind": 0},
                    lambda: "\n".join([str(progress()), *(line for node in self.nodes
-                                                         for line in node.lines[-12:])]),
-                   2 * MOVE_DEADLINE)
+                                                         for line in node.lines[-12:])]), 40)
         self.assertNotIn("event=disk_stopped", away.output())
         for node in self.nodes:
             self.assert_sound(node)
