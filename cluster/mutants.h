@@ -113,6 +113,15 @@ enum class RuleMutant : uint8_t {
     EventsByOwnClock,        // G12: each replica dates events by its own clock
     EventsFillOutbox,        // G12: events take the room of wills and QoS 2 messages
     NoEndWhenEventsOff,      // G12: an announced connection gets no end after events are turned off
+    ForwardWithoutOutputs,   // inputs are settled although the outbox takes no outputs
+    ForwardOfOldEpoch,       // a superseded holder's Forward is applied
+    ForwardRepeatApplied,    // every duplicate of a Forward is answered as applied
+    ForwardFillsOutbox,      // outputs take the room of wills and QoS 2 messages
+    HistoryWithoutRound,     // G13: a leader reads without a quorum's confirmation
+    HistoryAgeByWallTime,    // G13: segments are deleted by the wall clock
+    HistorySkipsDeleted,     // G13: a read passes over a deleted range in silence
+    HistoryCutNotLoaded,     // G13: a snapshot loses what a purge has hidden
+    HistoryAfterQueues,      // G13: a disk budget trims queues before histories
 };
 
 #ifdef QUORATE_MUTANTS

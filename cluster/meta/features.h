@@ -43,10 +43,12 @@ enum class Feature : uint32_t {
     InspectRole = 13,     // in issued tokens, which an older node would not accept
     ClientEvents = 13,    // wall time in entries of shards; their facts, commands and records
     MessageOrigins = 13,  // every stored message says when it came and from whom
+    Rules = 14,           // a command of shards; the kind `republish` and the key `sql`
+    Histories = 14,       // their commands and records in shards, and their pages on links
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 13;  // of this build
+inline constexpr uint32_t kFeatureLevel = 14;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

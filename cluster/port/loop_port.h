@@ -19,6 +19,7 @@
 
 #include "cluster/exchange/large_message.h"
 #include "cluster/exchange/traffic.h"
+#include "cluster/history/history_query.h"
 #include "cluster/meta/features.h"
 #include "cluster/routes/directory.h"
 #include "cluster/shard/command.h"
@@ -52,6 +53,8 @@ class LoopSink {
     virtual void on_receipt(uint64_t /*token*/) {}
     // Answers LoopPort::query_outbox.
     virtual void on_outbox(const OutboxReport& /*report*/) {}
+    // Answers LoopPort::history. The page may be moved from.
+    virtual void on_history(uint64_t /*token*/, HistoryPage& /*page*/) {}
     // Room in a lane that had refused.
     virtual void on_credit() = 0;
     // Another node leads the shard now, or the way to its leader broke: Wants and retained pages
@@ -136,6 +139,9 @@ class LoopPort {
     virtual void shared_ack(const SharedAck& ack) = 0;
     // Asks for one page of a scan; answered by on_retained.
     virtual void retained(const RetainedQuery& query) = 0;
+    // Asks the shard's leader for one page. Answered by on_history, unless the query or its answer
+    // is lost: ask again after on_moved, and after some seconds. Requires: Feature::Histories.
+    virtual void history(ShardId /*shard*/, uint64_t /*token*/, const HistoryQuery& /*query*/) {}
     // Whether survey() and every RetainedQuery::Kind may be used. Once true it stays true.
     [[nodiscard]] virtual bool has_surveys() const { return false; }
     // Asks all nodes which shards have no retained match of the filter, whose route must be made.

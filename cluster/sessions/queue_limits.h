@@ -29,6 +29,9 @@ struct QueueLimits {
     uint16_t partitions = 1;
     // A QoS 0 message that matches a subscription of QoS 1 or 2 is promoted: queued at QoS 1.
     bool queue_qos0 = false;
+    // Above 0, the session is a history: it keeps its messages in a log for so many seconds, within
+    // `bytes_max`, and queues nothing. Needs Feature::Histories.
+    uint32_t history_age_s = 0;
 
     // Set in the stored policy when those three follow, which they do unless all are defaults.
     static constexpr uint8_t kSelectionFollows = 0x80;

@@ -433,12 +433,44 @@ struct AnnounceClients {
     std::vector<SessionId> sessions;  // kStep at most
 };
 
+// By the holder of a rule: settles the inputs and puts the outputs into the outbox, or does nothing.
+// StaleEpoch: the holder is superseded. NotFound: an input is not an open entry that the holder was
+// sent, or it has a dead letter. LimitExceeded: the outbox or the disk has no room now. A duplicate
+// is answered as the original was. The result is an OutboxPutResult. Needs Feature::Rules.
+struct Forward {
+    static constexpr uint32_t kOutputsMax = 4096;  // part of the stored format
+
+    SessionId session;
+    Epoch epoch;
+    std::vector<MessageNumber> inputs;      // ascending; at least one
+    std::vector<std::string_view> outputs;  // flat
+};
+
+// The next two need Feature::Histories (G13).
+
+enum class HistoryTrim : uint8_t { Purge, Budget };  // stored format
+
+// Hides the messages below `before`, and deletes the segments that hold no others.
+struct TrimHistory {
+    SessionId session;
+    uint64_t before = 0;
+    HistoryTrim cause = HistoryTrim::Purge;
+};
+
+// By an administrator: queues recorded messages for one durable session, if a subscription of it
+// that is not shared and has QoS 1 or 2 matches. They get at least QoS 1 and no retain flag. It
+// takes all of them, or none (LimitExceeded) if they do not fit in ShardState::requeue_room().
+struct Requeue {
+    SessionId session;
+    std::vector<std::string_view> messages;  // flat
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
-                 SetPart, ReturnBacklog, AnnounceClients>;
+                 SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue>;
 
 struct Command {
     CommandHeader header;

@@ -22,6 +22,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/history/history_scan.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/shard/actions.h"
 #include "cluster/shard/command.h"
@@ -233,6 +234,7 @@ struct SessionView {
     std::optional<uint32_t> oldest_queued_at_s;  // cluster time; none: the queue is empty
     std::optional<ClusterTime> sleep_until;      // of an MQTT-SN client that is asleep
     DeadLetterCounts dead_letters;               // of a connector
+    std::optional<HistoryStatus> history{};      // as of the last applied entry
 };
 
 struct SubscriptionView {
@@ -454,6 +456,25 @@ class ShardState {
     // At most `count` messages, with numbers up to `through`.
     [[nodiscard]] QueueHead queue_head(SessionId session, uint32_t count,
                                        MessageNumber through) const;
+
+    // Histories. `leader_now` hides what is older than the history's age.
+    [[nodiscard]] std::optional<HistoryStatus> history(std::string_view client_id,
+                                                       ClusterTime leader_now) const;
+    // Its cost does not grow with the history. It ignores `query.waits`.
+    [[nodiscard]] HistoryScan plan_history_read(const HistoryQuery& query,
+                                                ClusterTime leader_now) const;
+    // About how many messages these limits would delete at once.
+    [[nodiscard]] uint64_t history_excess(std::string_view client_id, const QueueLimits& limits,
+                                          ClusterTime leader_now) const;
+    // Whether a Requeue would queue a message of this topic for the session.
+    [[nodiscard]] bool requeues(SessionId session, std::string_view topic) const;
+    // What the session's queue lacks to half of its limits. An empty queue takes one message of any
+    // size within its limit.
+    struct RequeueRoom {
+        uint32_t messages = 0;
+        uint64_t bytes = 0;
+    };
+    [[nodiscard]] RequeueRoom requeue_room(SessionId session) const;
 
     // Topics.
     [[nodiscard]] const RouteTable& routes() const;

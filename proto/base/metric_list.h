@@ -178,7 +178,9 @@
     EACH(VALUE, ClusterOverview) EACH(VALUE, ClusterHistory) EACH(VALUE, ClientSearch) \
     EACH(VALUE, ClientHistory) EACH(VALUE, DeliveryExplain) EACH(VALUE, TopicPublish) \
     EACH(VALUE, TopicSearch) EACH(VALUE, ConnectorSkip) EACH(VALUE, DeadLetterList) \
-    EACH(VALUE, DeadLetterShow) EACH(VALUE, DeadLetterRedrive) EACH(VALUE, DeadLetterPurge)
+    EACH(VALUE, DeadLetterShow) EACH(VALUE, DeadLetterRedrive) EACH(VALUE, DeadLetterPurge) \
+    EACH(VALUE, ConnectorTry) EACH(VALUE, HistoryList) EACH(VALUE, HistoryRead) \
+    EACH(VALUE, HistoryReplay) EACH(VALUE, HistoryPurge)
 #define QUORATE_ADMIN_CODES(VALUE, method) \
     VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
     VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")
@@ -410,6 +412,8 @@
            "Time from accepting a socket to sending a CONNACK with Session Present.") \
     METRIC(Subscriptions, Gauge, None, "quorate_subscriptions", NoLabel, \
            "Subscriptions of all sessions.") \
+    METRIC(HistorySubscriptions, Gauge, None, "quorate_history_subscriptions", NoLabel, \
+           "MQTT subscriptions that read a history through this node.") \
     METRIC(SharedGroups, Gauge, None, "quorate_shared_groups", NoLabel, \
            "Shared subscription groups.") \
     METRIC(SharedGroupsSpread, Gauge, None, "quorate_shared_groups_spread", NoLabel, \

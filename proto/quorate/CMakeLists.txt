@@ -1,7 +1,8 @@
 # The C++ of the .proto files. A library without the project's warnings: nobody writes that code.
 set(generated_root "${CMAKE_CURRENT_BINARY_DIR}/..")
 set(generated)
-foreach(name link admin nodes shards upkeep connectors diagnostics views health inspect hook otlp)
+foreach(name link admin nodes shards upkeep connectors histories diagnostics views health inspect
+             hook otlp)
     set(stem "${generated_root}/quorate/v1/${name}")
     add_custom_command(
         OUTPUT "${stem}.pb.cc" "${stem}.pb.h" "${stem}.grpc.pb.cc" "${stem}.grpc.pb.h"

@@ -30,6 +30,8 @@ add_subdirectory(whole)
 add_subdirectory(sinks)
 add_subdirectory(dead_letters)
 add_subdirectory(sleepers)
+add_subdirectory(republish)
+add_subdirectory(history)
 quorate_executable(quorate-sim SOURCES sim_main.cpp
                    DEPS quorate_whole_sim quorate_shard_sim quorate_raft_sim quorate_replicated_sim
                         quorate_sim_commit CLI11::CLI11 fmt::fmt)

@@ -20,8 +20,9 @@ CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
                   "cluster/runtime/start_check.h", "cluster/link/system/tls_files.h",
                   "cluster/port/loop_port.h", "cluster/sessions/queue_limits.h",
                   "cluster/link/transport.h", "cluster/link/system/bounded_port.h",
-                  "cluster/meta/features.h")
-CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics", "cluster/shard",
+                  "cluster/meta/features.h", "cluster/history/history_query.h")
+CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/history",
+                "cluster/sessions", "cluster/topics", "cluster/shard",
                 "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
                 "cluster/node", "cluster/backup", "cluster/lease", "cluster/stream",
                 "cluster/mutants.h")
@@ -29,7 +30,7 @@ BELOW_WORKER = (*CLUSTER_CORE, "cluster/routes", "cluster/exchange")
 # Without broker/admin: the path of a message does not depend on the admin API.
 BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin_types",
                 "broker/audit", "broker/auth", "broker/config", "broker/content", "broker/hook",
-                "broker/mqtt", "broker/net", "broker/queues", "broker/tracing")
+                "broker/history", "broker/mqtt", "broker/net", "broker/queues", "broker/tracing")
 # What each folder may include besides itself; `name.h` allows one header of a folder. Everything
 # may include proto/base. The longest folder that fits a file decides.
 MAY_INCLUDE = {
@@ -48,6 +49,8 @@ MAY_INCLUDE = {
                          "cluster/mutants.h"),
     "cluster/topics": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
                        "cluster/mutants.h"),
+    "cluster/history": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
+                        "cluster/topics/state_key.h", "cluster/mutants.h"),
     "cluster/lease": ("cluster/mutants.h",),
     "cluster/stream": ("proto/mqtt", "cluster/raft/configuration.h",
                        "cluster/lease", "cluster/sessions", "cluster/topics",
@@ -57,7 +60,8 @@ MAY_INCLUDE = {
                      "cluster/raft/configuration.h", "cluster/group/group_ids.h",
                      "cluster/mutants.h"),
     "cluster/shard": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
-                      "cluster/sessions", "cluster/topics", "cluster/mutants.h"),
+                      "cluster/history", "cluster/sessions", "cluster/topics",
+                      "cluster/mutants.h"),
     "cluster/group": ("storage", "cluster/raft", "cluster/link/link.h",
                       "cluster/mutants.h"),
     "cluster/link": ("proto/quorate", "proto/pem"),
@@ -94,6 +98,8 @@ MAY_INCLUDE = {
     "broker/config": ("broker/net/address_range.h", "cluster/meta/features.h"),
     "broker/content": ("proto/mqtt", "broker/config/paths.h", "broker/config/rule_list.h",
                        "broker/config/units.h"),
+    "broker/history": ("proto/mqtt", "broker/auth/principal.h", "broker/config/units.h",
+                       "cluster/history/history_query.h"),
     "broker/hook": ("proto/pem", "proto/mqtt/topic.h", "proto/mqtt/utf8.h",
                     "broker/auth/principal.h", "broker/auth/secret.h"),
     "broker/queues": ("proto/mqtt", "broker/auth/principal.h", "broker/access",
@@ -104,13 +110,15 @@ MAY_INCLUDE = {
     "broker/admin_types": ("proto/mqtt/types.h",),
     "broker/admin": (*CLUSTER_PUBLIC, "proto/pem", "broker/auth/secret.h", "proto/mqtt",
                      "proto/sparkplug", "broker/tracing/topic_tail.h", "broker/admin_types",
-                     "broker/tracing/trace_join.h", "broker/metrics/http_endpoint.h"),
+                     "broker/tracing/trace_join.h", "broker/metrics/http_endpoint.h",
+                     "broker/history"),
     "broker/security": BROKER_PARTS,
     "broker/metrics": BROKER_PARTS,
     "broker/frontend": (*BROKER_PARTS, "proto/sparkplug",
                         "broker/security", "broker/metrics"),
     "broker/connector": ("proto/mqtt", "broker/config/units.h", "broker/config/yaml_document.h",
-                         "cluster/sessions/queue_limits.h", "proto/pem", "proto/sparkplug"),
+                         "cluster/sessions/queue_limits.h", "proto/pem", "proto/sparkplug",
+                         "broker/history/history_directory.h"),
     "broker/connector/runtime": (*BROKER_PARTS, "broker/connector", "broker/metrics",
                                  "broker/frontend"),
     "broker/quic": (*BROKER_PARTS, "broker/frontend", "broker/udp/udp_host.h"),
@@ -135,7 +143,8 @@ MAY_INCLUDE = {
 # No clock, thread, lock, file, socket or randomness.
 PURE = ("proto/mqtt", "proto/audit", "proto/backup", "cluster/raft", "cluster/sessions",
         "cluster/topics", "cluster/meta", "cluster/lease", "cluster/stream", "cluster/shard",
-        "cluster/control", "broker/mqtt", "broker/access", "broker/connector/bridge/core")
+        "cluster/control", "cluster/history", "broker/mqtt", "broker/access", "broker/history",
+        "broker/connector/bridge/core")
 # Where a reference count per message would be felt.
 HOT = ("proto/mqtt", "cluster", "broker/mqtt")
 FOREIGN_IN_HEADERS = re.compile(

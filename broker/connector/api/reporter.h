@@ -18,8 +18,9 @@ enum class Counter : uint8_t {
     Retries,        // failed attempts
     SessionsLost,   // the remote broker had lost the bridge's session
     UntypedValues,  // Sparkplug integers that give no number, because their sign is unknown
+    Outputs,        // of a rule, committed; Sent counts their inputs
 };
-inline constexpr std::size_t kCounters = 8;
+inline constexpr std::size_t kCounters = 9;
 
 class Reporter {
   public:

@@ -15,6 +15,7 @@
 #include "broker/connector/api/session.h"
 #include "broker/connector/definition/section.h"
 #include "broker/connector/template/condition.h"
+#include "broker/history/history_directory.h"
 #include "cluster/sessions/queue_limits.h"
 
 namespace quorate::broker::connector {
@@ -75,6 +76,18 @@ struct RunContext {
     const std::vector<std::string>& retired_filters;
 };
 
+// What a sink or a rule would make of one message.
+struct Trial {
+    enum class Outcome : uint8_t { Output, Filtered, DeadLetter };
+    struct Output {
+        std::string topic;  // of a sink: that of the message
+        std::string payload;
+    };
+    Outcome outcome = Outcome::Output;
+    std::vector<Output> outputs{};
+    std::string error{};  // the cause of the dead letter
+};
+
 // Immutable. Thread: any, and several at once.
 class Driver {
   public:
@@ -88,6 +101,17 @@ class Driver {
     [[nodiscard]] virtual std::string affinity() const { return {}; }
     // What it subscribes to at the far side.
     [[nodiscard]] virtual std::vector<std::string> remote_filters() const { return {}; }
+    // Filters that cover what it publishes because of its input, apart from dead letters.
+    [[nodiscard]] virtual std::vector<std::string> output_filters() const { return {}; }
+    // Not null: it is a history, whose limits are in Settings::queue.
+    [[nodiscard]] virtual const HistoryReaders* history_readers() const { return nullptr; }
+    // Whether it is a sink or a rule. Only those implement try_message(), and take a replay.
+    [[nodiscard]] virtual bool makes_records() const { return false; }
+    // Does no I/O. Unavailable: the node is short of memory.
+    [[nodiscard]] virtual Result<Trial> try_message(const Settings& /*settings*/,
+                                                    const Message& /*message*/) const {
+        return Error{ErrorCode::InvalidArgument, "only a sink or a rule can be tried"};
+    }
 
     // On a thread of its own. It reconnects by itself and returns within a second of the interrupt.
     // An earlier return makes the connector attach again.

@@ -55,6 +55,10 @@ class Manager {
     [[nodiscard]] const std::vector<std::string>& dead_letter_topics() const {
         return dead_letter_topics_;
     }
+    // Null: there is none. Another object after each change, for which follow() returns true.
+    [[nodiscard]] const std::shared_ptr<const HistoryDirectory>& histories() const {
+        return histories_;
+    }
     // Whether some connector may. It changes only with origin_filters().
     [[nodiscard]] bool decodes_sparkplug() const;
     // Whether some connector may.
@@ -114,6 +118,7 @@ class Manager {
     std::shared_ptr<const StoredConnectors> followed_;  // of records_
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_;
     std::vector<std::string> dead_letter_topics_;
+    std::shared_ptr<const HistoryDirectory> histories_;
 
     mutable std::mutex mutex_;
     std::condition_variable changed_;

@@ -75,6 +75,13 @@ class Template {
     // Appends literal parts as they are, and each value through `escape`.
     [[nodiscard]] Status expand(Fields& fields, std::string& out, const Escape& escape) const;
 
+    // For a template that is a topic. Each placeholder fills at most one level, except for a final
+    // ${topic} or ${topic[N..]}, so this filter matches every result. Fails if there is none.
+    [[nodiscard]] Result<std::string> topic_filter() const;
+    // Requires: topic_filter() succeeds. Fails, naming the placeholder, for a one-level value that
+    // is null, empty or has `/`, `+`, `#` or a control character, and for a topic below `$`.
+    [[nodiscard]] Result<std::string> expand_topic(Fields& fields) const;
+
     [[nodiscard]] bool empty() const { return parts_.empty(); }
     [[nodiscard]] bool constant() const;
     // It uses the client ID, the user or the receive time.
