@@ -89,6 +89,9 @@ class Site(Nodes):
         if self.size > 1:
             self.ctl(self[0], "cluster", "wait", "--for", "settled", "--timeout", "100s")
 
+    def has_room(self):
+        return not any(node.metric("quorate_disk_state") for node in self.nodes)
+
     @contextlib.contextmanager
     def outage(self, node):
         outage = Outage(node.number, time.monotonic())

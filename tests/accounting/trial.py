@@ -89,7 +89,15 @@ class Trial:
         self.await_publishers(Publisher.idle)
         if spreading:
             self.in_parts = sum(queued_in_parts(CTL, self.site[0], SPREAD_FILTER))
-        bystanders.visit(self.site, "before", self.plan.bystanders)
+        self.visit("before")
+
+    def visit(self, name):
+        if self.plan.volume:
+            # The hoard comes faster than its trimmed messages give their space back, and a full
+            # disk refuses new sessions. It has to recover by itself.
+            self.await_publishers(lambda each: not each.spec.size or each.completed() >= each.goal)
+            wait_until(self.site.has_room, "every disk takes new data")
+        bystanders.visit(self.site, name, self.plan.bystanders)
 
     def spread_group(self, publisher):
         self.note("spread")
@@ -117,7 +125,7 @@ class Trial:
                 self.site.await_ready()
                 self.await_readers()
         self.site.read_counters()
-        bystanders.visit(self.site, "after", self.plan.bystanders)
+        self.visit("after")
 
     def deliver(self):
         self.note("slow readers hurry")
