@@ -3,6 +3,7 @@
 from history import NEVER
 
 DATAGRAM_BYTES = 1200  # mqttsn.max_datagram
+RUN_SECONDS = 3600  # no run takes so long
 FIRST_CREDIT = 32  # of a durable member, whatever its window
 
 
@@ -50,6 +51,9 @@ class Ledger:
         matching = [each for each in list(self.history.messages.values())
                     if each.acknowledged and each.topic.startswith(prefix)]
         owed = [each for each in matching if each.sent > since]
+        if self.subscription.kind == "history":
+            # It keeps an expired message, so a reader that skips one is no drop to be counted.
+            return [each for each in owed if not 0 < each.expiry < RUN_SECONDS]
         if self.subscription.kind == "clean":
             # A session that has ended was owed all that comes before its last delivery.
             for stay in self.stays:

@@ -9,6 +9,7 @@ JOBS = 8000  # the backlog of a back end
 LARGE_EVERY, LARGE_COUNT = 40, 3
 MIB = 1 << 20
 MEMORY_LIMIT = 1024 * MIB  # of the chart's default pod
+SQL_INPUT_BYTES = 256 << 10
 HOARDED_BYTES = 100_000  # of each message for a session that is away
 FLEET, FIRMWARE_BYTES = 400, 3_000_000  # their product exceeds the memory limit
 
@@ -45,6 +46,7 @@ class Subscription:
     flow: str
     kind: str
     readers: tuple[Reader, ...]
+    sql: bool = False  # of a rule
 
     @property
     def shared(self):
@@ -246,6 +248,21 @@ def with_limits(plan, dice, homes, victims):
         sources=plan.sources + tuple(each for _, each in flows))
 
 
+def with_rule_and_history(plan, dice, homes):
+    """Each takes a flow that has other readers too. The first flow may be a flood."""
+    flows = sorted({each.flow for each in plan.sources if each.flow in ("f1", "f2", "f3")})
+    added = []
+    # On a small volume a history gives way to the hoard.
+    for kind in ("rule",) if plan.volume else ("rule", "history"):
+        flow = dice.choice(flows)
+        reader = Reader(f"{kind}r0", True, dice.weighted(HABITS), 2 if kind == "rule" else 1, 5,
+                        dice.choice((100, DEFAULT_WINDOW)), dice.choice(homes), 0.05)
+        small = all(each.large < SQL_INPUT_BYTES for each in plan.sources if each.flow == flow)
+        if dice.chance(0.5):
+            added.append(Subscription(kind, flow, kind, (reader,), sql=kind == "rule" and small))
+    return dataclasses.replace(plan, subscriptions=plan.subscriptions + tuple(added))
+
+
 def draw(seed, nodes=None):
     """Each part has dice of its own, so that a new choice in one leaves the others as they are."""
     nodes = nodes or (1, 3, 5)[seed % 3]
@@ -272,4 +289,5 @@ def draw(seed, nodes=None):
     plan = Plan(seed, nodes, 250 if flood else 30, tuple(subscriptions), tuple(sources),
                 draw_events(Dice(f"{seed} events"), nodes, victims),
                 presence=Dice(f"{seed} presence").chance(2 / 3))
-    return with_limits(plan, Dice(f"{seed} limits"), homes, victims)
+    plan = with_limits(plan, Dice(f"{seed} limits"), homes, victims)
+    return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

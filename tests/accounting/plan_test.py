@@ -101,7 +101,7 @@ class Plans(unittest.TestCase):
         self.assertEqual({each.nodes for each in drawn}, {1, 3, 5})
         self.assertEqual(set().union(*names), set(SITUATIONS))
         self.assertEqual({each.kind for plan in drawn for each in plan.subscriptions},
-                         {*plans.RECEIVERS, "hoard", "fleet"})
+                         {*plans.RECEIVERS, "hoard", "fleet", "rule", "history"})
 
     def test_about_half_of_the_clusters_have_a_spread_group_and_no_single_node(self):
         for nodes, expected in ((1, range(1)), (3, range(80, 121)), (5, range(80, 121))):

@@ -108,13 +108,16 @@ class MqttReader(MqttActor):
                 raise Closed(packet)
             self.has_subscribed, self.stay.subscribed = True, time.monotonic()
             return None
-        delivery = Delivery(self.history.identify(packet.topic, packet.payload), time.monotonic(),
-                            packet.qos, packet.retain)
+        delivery = self.delivery_of(packet)
         if packet.qos < 2 or self.unreleased.setdefault(packet.packet_id, delivery) is delivery:
             self.stay.deliveries.append(delivery)
         if packet.qos:
             self.jobs.append((packet.packet_id, delivery))
         return None
+
+    def delivery_of(self, packet):
+        return Delivery(self.history.identify(packet.topic, packet.payload), time.monotonic(),
+                        packet.qos, packet.retain)
 
     def work(self):
         """The acknowledgements that its habit allows now."""
@@ -128,6 +131,70 @@ class MqttReader(MqttActor):
             answers.append(wire.acknowledge(wire.PUBACK if delivery.qos == 1 else wire.PUBREC,
                                             packet_id))
         return answers
+
+
+def put_connector(reader, name, definition):
+    path = os.path.join(reader.node.home, f"{name}.yaml")
+    with open(path, "w", encoding="utf-8") as out:
+        json.dump({"connectors": {name: definition}}, out)
+    reader.site.ctl(reader.node, "connector", "put", path)
+
+
+class ConnectorReader(MqttReader):
+    """Reads what a connector makes of the flow. A delivery counts at the QoS of its publisher,
+    which decides whether it may come twice."""
+
+    prefix = ""  # before the original topic
+
+    def __init__(self, spec, subscription, site, stage):
+        super().__init__(spec, subscription, site, stage)
+        self.subscription, self.defined = subscription, False
+
+    def turn(self):
+        if not self.defined:
+            put_connector(self, self.subscription.name,
+                          {"from": [f"{self.subscription.flow}/#"], **self.definition()})
+            self.defined = True
+        super().turn()
+
+    def definition(self):
+        raise NotImplementedError
+
+    def delivery_of(self, packet):
+        message = self.history.identify(packet.topic.removeprefix(self.prefix), packet.payload)
+        return Delivery(message, time.monotonic(), message.qos, packet.retain)
+
+
+class RuleReader(ConnectorReader):
+    prefix = "ruled/"
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.filter = self.prefix + self.filter
+
+    def definition(self):
+        sql = "SELECT payload FROM message WHERE level(1) REGEXP '^f[0-9]$'"
+        return {"queue": {"bytes": "256MiB"}, "partitions": 2,
+                "republish": {"topic": self.prefix + "${topic}", "qos": 2},
+                **({"sql": sql} if self.subscription.sql else {})}
+
+
+class HistoryReader(ConnectorReader):
+    """A clean session that misses nothing, because it resumes behind its last position."""
+
+    def __init__(self, spec, *arguments):
+        super().__init__(dataclasses.replace(spec, durable=False), *arguments)
+        self.resume_at("earliest")
+
+    def resume_at(self, start):
+        self.filter = f"$history/{self.subscription.name}/{start}/{self.subscription.flow}/#"
+
+    def definition(self):
+        return {"history": {"age": "1h", "bytes": "1GiB", "readers": "anyone"}}
+
+    def delivery_of(self, packet):
+        self.resume_at(dict(packet.props["user"])["quorate-position"])
+        return dataclasses.replace(super().delivery_of(packet), answered=True)
 
 
 class StandingReader(Actor):
@@ -156,13 +223,9 @@ class Connector(StandingReader):
 
     def step(self):
         if not self.settled():
-            path = os.path.join(self.node.home, f"{self.name}.yaml")
-            with open(path, "w", encoding="utf-8") as out:
-                json.dump({"connectors": {self.name: {
-                    "from": [self.filter], "queue": {"bytes": "256MiB"}, "retry": {"max": "1s"},
-                    "batch": {"messages": self.spec.window},
-                    "http": {"url": self.webhook.url}}}}, out)
-            self.site.ctl(self.node, "connector", "put", path)
+            put_connector(self, self.name, {
+                "from": [self.filter], "queue": {"bytes": "256MiB"}, "retry": {"max": "1s"},
+                "batch": {"messages": self.spec.window}, "http": {"url": self.webhook.url}})
             self.stay.subscribed = time.monotonic()
         let_pass(TICK)
 
@@ -285,7 +348,8 @@ class Fleet(StandingReader):
         return {name: now for each in self.devices for name, now in each.connections().items()}
 
 
-KINDS = {"connector": Connector, "sleeper": Sleeper, "fleet": Fleet}
+KINDS = {"connector": Connector, "sleeper": Sleeper, "fleet": Fleet, "rule": RuleReader,
+         "history": HistoryReader}
 
 
 def readers_of(subscription, site, stage):

@@ -10,6 +10,7 @@ from lib.feature_level import level_of_build, level_of_cluster
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
+from lib.fixture_history import HistoryChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
@@ -87,6 +88,10 @@ class ThreeNodesOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOu
 class ThreeNodesOfLevel13(EventChecks, ThreeNodesOfLevel12):
     release = "level13"
     has_origins = True
+
+
+class ThreeNodesOfLevel14(HistoryChecks, ThreeNodesOfLevel13):
+    release = "level14"
 
 
 if __name__ == "__main__":

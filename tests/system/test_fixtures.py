@@ -10,6 +10,7 @@ from lib.case import quorate_only
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
+from lib.fixture_history import HistoryChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL
@@ -135,6 +136,14 @@ class OneNodeOfLevel13(EventChecks, OneNodeOfLevel12):
 class BackupOfLevel13(EventChecks, BackupOfLevel12):
     release = "level13"
     has_origins = True
+
+
+class OneNodeOfLevel14(HistoryChecks, OneNodeOfLevel13):
+    release = "level14"
+
+
+class BackupOfLevel14(HistoryChecks, BackupOfLevel13):
+    release = "level14"
 
 
 if __name__ == "__main__":

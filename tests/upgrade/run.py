@@ -3,7 +3,8 @@
 
 Checks that no acknowledged message is lost or reordered and that no QoS 2 message is repeated,
 also for subscribers that stay connected while the feature level rises. A shared group keeps its
-backlog throughout, and spreads only when the last node is upgraded. Client events begin then too.
+backlog throughout, and spreads only when the last node is upgraded. Client events begin then too, and
+a rule and a history can be defined; if the old build has them, they run throughout.
 Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 
@@ -16,6 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "system"))
 
 import upgrade_load as load  # noqa: E402
+from recorded_rule import RecordedRule  # noqa: E402
 from lib.feature_level import level_of_build, level_of_cluster  # noqa: E402
 from lib.fixture_state import ask  # noqa: E402
 from lib.nodes import Node, Nodes  # noqa: E402
@@ -27,6 +29,7 @@ from lib.workload import Publisher, Subscriber  # noqa: E402
 DEADLINE = 90.0
 SPREAD_LEVEL = 12
 EVENTS_LEVEL = 13
+RULES_LEVEL = 14
 SPREAD_SECONDS = 3  # a busy group spreads after two
 
 
@@ -57,6 +60,7 @@ class Upgrade:
         self.subscribers: list[Subscriber] = []
         self.workers = Group(self.nodes, "workers", ctl=self.ctl)
         self.monitor = Monitor(lambda: service.ready)
+        self.rule = RecordedRule(self.ctl, self.publishers)
 
     def say(self, text: str) -> None:
         acknowledged = sum(len(each.acknowledged) for each in self.publishers)
@@ -71,6 +75,9 @@ class Upgrade:
         self.build_backlog(backlog)
         self.start_load()
         self.say(f"the old build runs at level {level_of_cluster(self.ctl, self.nodes[0])}")
+        rules_wait = level_of_cluster(self.ctl, self.nodes[0]) < RULES_LEVEL
+        if not rules_wait:
+            self.rule.define(self.nodes[0])
         self.keep_load(seconds)
         for node in self.nodes[:-1]:
             self.replace(node)
@@ -85,10 +92,14 @@ class Upgrade:
         events_wait = level_of_cluster(self.ctl, self.nodes[0]) < EVENTS_LEVEL
         if events_wait and self.monitor.events:
             raise AssertionError(f"an event beside an old node: {self.monitor.events[0]}")
+        if rules_wait:
+            self.rule.expect_refusal(self.nodes[0])
         self.replace(self.nodes[-1])
         wait_until(lambda: all(level_of_cluster(self.ctl, node) == level for node in self.nodes),
                    f"the cluster has feature level {level}", DEADLINE)
         self.say(f"the new build runs at level {level}")
+        if rules_wait:
+            self.rule.define(self.nodes[0])
         self.spread_and_deliver_backlog()
         self.keep_load(seconds)
         for subscriber in self.durable + self.group:
@@ -97,7 +108,7 @@ class Upgrade:
         self.keep_load(seconds)
         self.finish_load()
         return (self.delivery_problems() + self.retained_problems() + self.replica_problems() +
-                self.event_problems(staying, events_wait) +
+                self.event_problems(staying, events_wait) + self.rule.problems(self.nodes[-1]) +
                 [f"{each.client_id} lost its connection" for each in staying if each.reconnects])
 
     def build_backlog(self, count: int) -> None:

@@ -23,15 +23,19 @@ def queued(part: str) -> list[tuple[str, str, int]]:
     return [(f"{part}/connector/{n % 6}", f"connector {n}", n % 3) for n in range(MESSAGES)]
 
 
+def put_definitions(ctl: str, node: Broker, definitions: dict[str, Any]) -> None:
+    with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+        json.dump({"connectors": definitions}, file)
+        file.flush()
+        ask(ctl, node, "connector", "put", file.name)
+
+
 def put(ctl: str, node: Broker, part: str, url: str, topics: str = "",
         partitions: int = 2) -> None:
     definition = {"from": [topics or f"{part}/connector/#"], "partitions": partitions,
                   "qos0": "persist", "queue": {"bytes": f"{partitions // 2}MiB", "full": "reject"},
                   "http": {"url": url, "fields": {name: f"${{{name}}}" for name in FIELDS}}}
-    with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-        json.dump({"connectors": {part: definition}}, file)
-        file.flush()
-        ask(ctl, node, "connector", "put", file.name)
+    put_definitions(ctl, node, {part: definition})
 
 
 def await_paused(ctl: str, node: Broker, part: str, lag: int) -> None:
