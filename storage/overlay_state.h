@@ -33,10 +33,14 @@ class OverlayState final : public StateStore {
     using Changes = std::map<std::string, std::optional<std::string>, std::less<>>;
 
     void remove(std::string_view key);
-    [[nodiscard]] Status remove_range(std::string_view from, std::string_view to);
+    void remove_range(std::string_view from, std::string_view to);
+    // The end of the removed range that holds the key, or null.
+    [[nodiscard]] const std::string* removed_until(std::string_view key) const;
 
     const StateStore* below_;
-    Changes changes_;
+    Changes changes_;  // newer than any range around them
+    // Ranges that hide keys below: from -> to, where empty means to the end. They do not touch.
+    std::map<std::string, std::string, std::less<>> removed_;
 };
 
 }  // namespace quorate::storage

@@ -161,7 +161,26 @@ class Listener final : public rocksdb::EventListener {
     std::atomic<rocksdb::DB*> compacted_{nullptr};
 };
 
-rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::Cache>& cache,
+rocksdb::BlockBasedTableOptions log_tables(const std::shared_ptr<rocksdb::Cache>& cache) {
+    rocksdb::BlockBasedTableOptions table;
+    table.block_cache = cache;
+    table.cache_index_and_filter_blocks = true;
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+    table.format_version = 5;
+    return table;
+}
+
+// The index and the filter of one file can take megabytes, and a large state has hundreds of files.
+// In partitions, a read that misses the cache loads a few kilobytes of them.
+rocksdb::BlockBasedTableOptions state_tables(const std::shared_ptr<rocksdb::Cache>& cache) {
+    rocksdb::BlockBasedTableOptions table = log_tables(cache);
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
+    table.pin_top_level_index_and_filter = false;
+    return table;
+}
+
+rocksdb::Options base_options(rocksdb::Env* env, const rocksdb::BlockBasedTableOptions& table,
                               std::size_t memtable_bytes, const DiskPlan& plan) {
     rocksdb::Options options;
     // On a large volume these are RocksDB's defaults. On a small one they keep a compaction, which
@@ -191,11 +210,6 @@ rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::
     // After a failed write nobody knows what the disk holds: no second try.
     options.max_bgerror_resume_count = 0;
     options.level_compaction_dynamic_level_bytes = true;
-    rocksdb::BlockBasedTableOptions table;
-    table.block_cache = cache;
-    table.cache_index_and_filter_blocks = true;
-    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-    table.format_version = 5;
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     return options;
 }
@@ -419,7 +433,8 @@ class RocksEngine::Impl {
             !repaired) {
             return repaired;
         }
-        rocksdb::Options options = base_options(env_.get(), cache_, plan_.log_buffer, plan_);
+        rocksdb::Options options =
+            base_options(env_.get(), log_tables(cache_), plan_.log_buffer, plan_);
         options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
         options.track_and_verify_wals_in_manifest = true;
         options.recycle_log_file_num = 0;
@@ -447,7 +462,7 @@ class RocksEngine::Impl {
     Status open_state() {
         // Three memtables and the write-back buffer share the memory of three write buffers.
         const std::size_t share = plan_.state_buffer / 4 * 3;
-        rocksdb::Options options = base_options(env_.get(), cache_, share, plan_);
+        rocksdb::Options options = base_options(env_.get(), state_tables(cache_), share, plan_);
         limit_level_zero(options, plan_);
         options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                                          deep_compression()};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <utility>
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
@@ -23,9 +25,8 @@ class RocksCursor final : public StateCursor {
   public:
     // `so_far`: an error ends it before it begins.
     RocksCursor(rocksdb::DB& db, StorageCounts& counts, std::string_view from, std::string_view to,
-                Status so_far)
+                Status so_far, rocksdb::ReadOptions options)
         : counts_(counts), from_(from), to_(to), to_slice_(to_), status_(std::move(so_far)) {
-        rocksdb::ReadOptions options;
         if (!to_.empty()) options.iterate_upper_bound = &to_slice_;
         iterator_.reset(db.NewIterator(options));
         seek(from_);
@@ -174,7 +175,30 @@ Error RocksStateStore::counted(StorageOp op, Error error) const {
 
 std::unique_ptr<StateCursor> RocksStateStore::cursor(std::string_view from,
                                                      std::string_view to) const {
-    return std::make_unique<RocksCursor>(*db_, counts_, from, to, buffer_.write_back(from, to));
+    return std::make_unique<RocksCursor>(*db_, counts_, from, to, buffer_.write_back(from, to),
+                                         rocksdb::ReadOptions());
+}
+
+std::unique_ptr<StateCursor> RocksStateStore::bulk_cursor(std::string_view from,
+                                                          std::string_view to) const {
+    rocksdb::ReadOptions options;
+    options.fill_cache = false;
+    return std::make_unique<RocksCursor>(*db_, counts_, from, to, buffer_.write_back(from, to),
+                                         std::move(options));
+}
+
+// RocksDB blocks writers when all three memtables are full, and delays them from a number of files
+// in level 0. That number changes while compactions lack room.
+bool RocksStateStore::congested() const {
+    uint64_t waiting = 0;
+    db_->GetIntProperty(rocksdb::DB::Properties::kNumImmutableMemTable, &waiting);
+    if (waiting >= 2) return true;
+    std::string text;
+    db_->GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
+    int files = 0;
+    std::from_chars(text.data(), text.data() + text.size(), files);
+    constexpr int kFewFiles = 4;  // a compaction begins with so many
+    return files > kFewFiles && files > db_->GetOptions().level0_slowdown_writes_trigger / 3 * 2;
 }
 
 Status RocksStateStore::drop(const std::string& prefix) {

@@ -40,6 +40,9 @@ class RocksStateStore final : public StateStore {
     [[nodiscard]] Result<bool> get(std::string_view key, std::string& value) const override;
     [[nodiscard]] std::unique_ptr<StateCursor> cursor(std::string_view from,
                                                       std::string_view to) const override;
+    [[nodiscard]] std::unique_ptr<StateCursor> bulk_cursor(std::string_view from,
+                                                           std::string_view to) const override;
+    [[nodiscard]] bool congested() const override;
     [[nodiscard]] Status flush() override;
     [[nodiscard]] uint64_t approximate_bytes() const override;
     // See RocksEngine::compact_soon.

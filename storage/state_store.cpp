@@ -172,10 +172,19 @@ Result<bool> StateView::get(std::string_view key, std::string& value) const {
     return store_.get(full, value);
 }
 
+std::string StateView::upper_bound(std::string_view to) const {
+    return to.empty() ? prefix_end(prefix_) : prefix_ + std::string(to);
+}
+
 std::unique_ptr<StateCursor> StateView::cursor(std::string_view from, std::string_view to) const {
-    const std::string full_to = to.empty() ? prefix_end(prefix_) : prefix_ + std::string(to);
-    return std::make_unique<ViewCursor>(store_.cursor(prefix_ + std::string(from), full_to),
+    return std::make_unique<ViewCursor>(store_.cursor(prefix_ + std::string(from), upper_bound(to)),
                                         prefix_);
+}
+
+std::unique_ptr<StateCursor> StateView::bulk_cursor(std::string_view from,
+                                                    std::string_view to) const {
+    return std::make_unique<ViewCursor>(
+        store_.bulk_cursor(prefix_ + std::string(from), upper_bound(to)), prefix_);
 }
 
 }  // namespace quorate::storage

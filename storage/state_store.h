@@ -165,6 +165,14 @@ class StateStore {
                               const ScanCallback& callback) const;
     [[nodiscard]] virtual std::unique_ptr<StateCursor> cursor(std::string_view from,
                                                               std::string_view to) const = 0;
+    // The same for much data that is read once: it does not displace what is in the cache.
+    [[nodiscard]] virtual std::unique_ptr<StateCursor> bulk_cursor(std::string_view from,
+                                                                   std::string_view to) const {
+        return cursor(from, to);
+    }
+
+    // The disk is behind, and more writes would soon block all writers. A bulk writer should pause.
+    [[nodiscard]] virtual bool congested() const { return false; }
 
     // Everything written before the call is on stable storage when this returns. Takes tens of
     // milliseconds or more: never on a worker or a loop.
@@ -186,11 +194,16 @@ class StateView final : public StateStore {
     [[nodiscard]] Result<bool> get(std::string_view key, std::string& value) const override;
     [[nodiscard]] std::unique_ptr<StateCursor> cursor(std::string_view from,
                                                       std::string_view to) const override;
+    [[nodiscard]] std::unique_ptr<StateCursor> bulk_cursor(std::string_view from,
+                                                           std::string_view to) const override;
+    [[nodiscard]] bool congested() const override { return store_.congested(); }
     [[nodiscard]] Status flush() override { return store_.flush(); }
     [[nodiscard]] uint64_t approximate_bytes() const override { return store_.approximate_bytes(); }
     [[nodiscard]] const std::string& prefix() const { return prefix_; }
 
   private:
+    [[nodiscard]] std::string upper_bound(std::string_view to) const;
+
     StateStore& store_;
     std::string prefix_;
 };

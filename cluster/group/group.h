@@ -88,7 +88,8 @@ struct GroupOptions {
     bool tell_commits = true;  // both: see RaftOptions
     bool narrow_rounds = false;
     bool late_appends = false;  // see AppendScheduler
-    // A longer log is cut although a replica still needs it: it then gets a snapshot.
+    // A longer log is cut although a replica still needs it: it then gets a snapshot. A large
+    // state adds a quarter of its size.
     uint64_t log_bytes_max = uint64_t{256} << 20;
     raft::SnapshotLimits snapshot;
     // Entries between two checks that all replicas hold the same state (R4).
@@ -172,6 +173,7 @@ class Group {
     // The machine's. From any thread.
     [[nodiscard]] uint64_t stored_bytes() const { return machine_.stored_bytes(); }
     [[nodiscard]] uint64_t purged() const { return machine_.purged(); }
+    [[nodiscard]] uint64_t trimmed_bytes() const { return machine_.trimmed_bytes(); }
     // How long the disk lets writes of the log wait.
     [[nodiscard]] std::chrono::nanoseconds disk_delay() const {
         return context_.pace == nullptr ? std::chrono::nanoseconds(0)
@@ -359,6 +361,7 @@ class Group {
     void drop_proposals();
     void note_oldest();
     void measure();
+    [[nodiscard]] LogIndex needed_by_followers() const;
     [[nodiscard]] bool holds_too_much_log(LogIndex synced) const;
     void claim_appended(const raft::Message& message, LogIndex last_before);
     void count_log_bytes(const std::vector<raft::Entry>& entries);

@@ -145,6 +145,8 @@ bool Group::refuse_append(const raft::Message& message) {
         const uint64_t margin = context_.disk->plan().margin;
         if (part->data.size() < margin / 4 && stored_bytes() > margin) return false;
     }
+    // A stalled store would block every worker of the node. The leader repeats the chunk.
+    if (chunk && context_.state.congested()) return true;
     const bool grows = chunk || (append != nullptr && !append->entries.empty());
     const bool too_soon = chunk && snapshot_patience_ > 0;
     std::size_t bytes = 0;

@@ -205,11 +205,29 @@ void Group::count_log_bytes(const std::vector<raft::Entry>& entries) {
     log_bytes_.fetch_add(bytes, std::memory_order_relaxed);
 }
 
-// Whether followers hold back more than this group's share of the disk.
+// How far the log can be cut without a snapshot for anybody. With a large state that includes a
+// follower that has long been silent.
+LogIndex Group::needed_by_followers() const {
+    LogIndex needed = raft_->cut_limit(false);
+    if (stored_bytes() < kLargeStateBytes) return needed;
+    const LogIndex base = raft_->log().base().index;
+    for (const auto& [replica, follower] : raft_->progress()) {
+        // A new leader knows no match yet.
+        const bool cut_off = follower.state() == raft::Progress::State::Snapshot ||
+                             (follower.match() != LogIndex() && follower.match() < base);
+        if (!cut_off) needed = std::min(needed, std::max(follower.match(), base));
+    }
+    return needed;
+}
+
+// Whether followers hold back more than this group's share of the disk. What was written during a
+// snapshot must fit, or the follower would need the next one as soon as it has this one.
 bool Group::holds_too_much_log(LogIndex synced) const {
-    if (log_bytes() > options_.log_bytes_max) return true;
+    const uint64_t stored = stored_bytes();
+    if (log_bytes() > options_.log_bytes_max + (stored < kLargeStateBytes ? 0 : stored / 4))
+        return true;
     if (context_.disk == nullptr || context_.disk->plan().volume == 0) return false;
-    const LogIndex needed = raft_->cut_limit(false);
+    const LogIndex needed = needed_by_followers();
     uint64_t held = 0;
     for (const LogSpan& span : log_spans_) {
         if (span.last > needed && span.last <= synced) held += span.bytes;
@@ -230,7 +248,8 @@ void Group::cut(LogIndex synced, storage::LogBatch& batch) {
     // The state has just become another one; what was flushed says nothing of it. The same goes for
     // what was read of the state of an earlier name, which is no further than that had come.
     if (!replaced_.empty() || !to_be_void_.empty() || synced <= old_reached_) return;
-    const LogIndex limit = std::min(synced, raft_->cut_limit(holds_too_much_log(synced)));
+    const LogIndex limit = std::min(
+        synced, holds_too_much_log(synced) ? raft_->cut_limit(true) : needed_by_followers());
     if (limit <= raft_->log().base().index) return;
     // What is flushed may end below the first configuration that a newcomer was given.
     const std::optional<raft::Configuration> configuration = raft_->configuration_at(limit);

@@ -218,7 +218,7 @@ void Housekeeper::tend_space(std::chrono::nanoseconds now, bool periodic) {
         const std::lock_guard lock(groups_mutex_);
         for (const Kept& kept : groups_)
             groups.push_back({kept.group->id(), kept.group->log_bytes(), kept.group->stored_bytes(),
-                              kept.group->purged()});
+                              kept.group->purged(), kept.group->trimmed_bytes()});
     }
     const Status tended = space_->tend(now, periodic, std::move(groups), [this] {
         dirty_since_ = {};

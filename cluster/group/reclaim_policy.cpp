@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/group/state_machine.h"
+
 namespace quorate::cluster {
 namespace {
 
@@ -10,6 +12,8 @@ namespace {
 constexpr uint64_t kNearUnits = 16;
 // A group is compacted when it has lost this part of its messages.
 constexpr uint64_t kShrunkParts = 16;
+// Histories are compacted when they have deleted this part of the size of the state's files.
+constexpr uint64_t kTrimmedParts = 4;
 constexpr std::chrono::seconds kShrinkEvery{3};
 // For so long after that, the log is compacted as soon as its cuts have been written.
 constexpr std::chrono::seconds kEagerFor{5};
@@ -47,6 +51,7 @@ ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
     ReclaimWork work;
     plan_state(reading, pressure, work);
     if (!work.compact_state) follow_up(reading, work);
+    if (!work.compact_state) plan_histories(reading, work);
     plan_log(reading, pressure, work);
     return work;
 }
@@ -123,6 +128,7 @@ void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, R
         if (!all && std::ranges::count(shrunk, group.id) == 0) continue;
         levels_[group.id].peak = group.stored_bytes;
         levels_[group.id].purged = group.purged;
+        levels_[group.id].trimmed = group.trimmed_bytes;
     }
     if (all) {
         churn_seen_ = reading.state_churn_bytes;
@@ -135,6 +141,28 @@ void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, R
     last_groups_ = std::move(shrunk);
     compacted_at_ = reading.now;
     follow_up_after_ = kFollowUpFirst;
+}
+
+// RocksDB prefers the files that overlap least with the next level. Those with the range deletions
+// overlap most, so it would move new segments down and keep the deleted ones.
+void ReclaimPolicy::plan_histories(const SpaceReading& reading, ReclaimWork& work) {
+    if (reading.compacting_state || retry_delay_.count() != 0) return;
+    std::vector<GroupId> trimmed;
+    uint64_t garbage = 0;
+    for (const GroupSpace& group : reading.groups) {
+        Level& level = levels_[group.id];
+        level.trimmed = std::min(level.trimmed, group.trimmed_bytes);
+        if (group.trimmed_bytes == level.trimmed) continue;
+        garbage += group.trimmed_bytes - level.trimmed;
+        trimmed.push_back(group.id);
+    }
+    if (garbage < std::max(plan_.margin / 4, reading.state_file_bytes / kTrimmedParts)) return;
+    for (const GroupSpace& group : reading.groups)
+        levels_[group.id].trimmed = group.trimmed_bytes;
+    work.flush = true;
+    work.compact_state = true;
+    work.groups = trimmed;
+    last_groups_ = std::move(trimmed);
 }
 
 // A pass can come too early: a follower holds the log back, or removals are not written yet. An
@@ -164,7 +192,14 @@ void ReclaimPolicy::plan_log(const SpaceReading& reading, Pressure pressure, Rec
         pressure == Pressure::None ? flush_log_bytes_ : std::min(flush_log_bytes_, worthwhile);
     // What a follower holds back is no reason to flush more than once a second.
     log_low_ = std::min(log_low_, bytes);
-    if (bytes - log_low_ >= flush_at || (reading.periodic && bytes >= flush_at)) work.flush = true;
+    // A large state keeps its log for long, so only its growth counts while there is room.
+    uint64_t short_lived = 0;
+    for (const GroupSpace& group : reading.groups) {
+        if (pressure != Pressure::None || group.stored_bytes < kLargeStateBytes)
+            short_lived += group.log_bytes;
+    }
+    if (bytes - log_low_ >= flush_at || (reading.periodic && short_lived >= flush_at))
+        work.flush = true;
     if (work.flush) log_low_ = bytes;
     work.held_log_max = fair_log_bound(reading.groups, plan_.held_log_max / (full ? 2 : 1));
 

@@ -1,7 +1,8 @@
 // Decides when to flush and compact so that removed data gives its disk space back.
 //
 // RocksDB compacts when data is written, not when it is removed, and a full node writes nothing.
-// So space is reclaimed after a queue has shrunk, and more eagerly the nearer the disk is to full.
+// So space is reclaimed after a queue has shrunk or a history has deleted segments, and more
+// eagerly the nearer the disk is to full.
 // Each compaction has to be worth its cost: what it may free is a fixed part of what it rewrites.
 //
 // *Thread*: the housekeeper's; no I/O and no clock. *Owner*: the SpaceKeeper. *Errors*: none.
@@ -20,8 +21,9 @@ namespace quorate::cluster {
 struct GroupSpace {
     GroupId id;
     uint64_t log_bytes = 0;
-    uint64_t stored_bytes = 0;  // see StateMachine::stored_bytes
-    uint64_t purged = 0;        // see StateMachine::purged
+    uint64_t stored_bytes = 0;   // see StateMachine::stored_bytes
+    uint64_t purged = 0;         // see StateMachine::purged
+    uint64_t trimmed_bytes = 0;  // see StateMachine::trimmed_bytes
 };
 
 struct SpaceReading {
@@ -56,15 +58,17 @@ class ReclaimPolicy {
   private:
     enum class Pressure : uint8_t { None, Near, Full };
     struct Level {
-        uint64_t peak = 0;    // since the group was last compacted
-        uint64_t last = 0;    // at the last periodic reading
-        uint64_t purged = 0;  // when the group was last compacted
+        uint64_t peak = 0;     // since the group was last compacted
+        uint64_t last = 0;     // at the last periodic reading
+        uint64_t purged = 0;   // when the group was last compacted
+        uint64_t trimmed = 0;  // the same
     };
 
     [[nodiscard]] std::vector<GroupId> shrunk_groups(const SpaceReading& reading,
                                                      Pressure pressure);
     [[nodiscard]] bool state_has_garbage(const SpaceReading& reading, Pressure pressure) const;
     void plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
+    void plan_histories(const SpaceReading& reading, ReclaimWork& work);
     void follow_up(const SpaceReading& reading, ReclaimWork& work);
     void plan_log(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
 

@@ -27,7 +27,7 @@ using OnLargeRecord = std::function<void(std::size_t bytes)>;
 class SnapshotReader {
   public:
     explicit SnapshotReader(const storage::StateStore& state, OnLargeRecord on_large = {})
-        : cursor_(state.cursor({}, {})), on_large_(std::move(on_large)) {}
+        : cursor_(state.bulk_cursor({}, {})), on_large_(std::move(on_large)) {}
 
     // The next bytes, `bytes_max` of them except at the end.
     [[nodiscard]] Result<SharedBytes> next(std::size_t bytes_max);

@@ -12,6 +12,9 @@
 
 namespace quorate::cluster {
 
+// From so many stored bytes on, a snapshot costs enough to keep more log instead.
+inline constexpr uint64_t kLargeStateBytes = uint64_t{256} << 20U;
+
 // A committed entry. `time` never falls from one entry of a group to the next.
 struct CommandEntry {
     EntryId id;
@@ -74,7 +77,16 @@ class StateMachine {
         return std::atomic_ref(purged_).load(std::memory_order_relaxed);
     }
 
+    // Counts the bytes that histories have deleted. A full one deletes as much as it records, so
+    // stored_bytes() does not show them. It may begin again at a `load`. *Thread*: any.
+    [[nodiscard]] uint64_t trimmed_bytes() const {
+        return std::atomic_ref(trimmed_bytes_).load(std::memory_order_relaxed);
+    }
+
   protected:
+    void set_trimmed_bytes(uint64_t bytes) {
+        std::atomic_ref(trimmed_bytes_).store(bytes, std::memory_order_relaxed);
+    }
     void set_stored_bytes(uint64_t bytes) {
         std::atomic_ref(stored_bytes_).store(bytes, std::memory_order_relaxed);
     }
@@ -85,6 +97,7 @@ class StateMachine {
   private:
     alignas(8) mutable uint64_t stored_bytes_ = 0;  // no std::atomic: machines may be copied
     alignas(8) mutable uint64_t purged_ = 0;
+    alignas(8) mutable uint64_t trimmed_bytes_ = 0;
 };
 
 }  // namespace quorate::cluster
