@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "broker/connector/bridge/checker.h"
+#include "broker/connector/bridge/core/mapping.h"
 #include "broker/connector/bridge/runner.h"
 #include "proto/base/environment.h"
 
@@ -51,6 +52,10 @@ class BridgeDriver final : public Driver {
         for (Rule& rule : remote_subscriptions(settings_.options))
             out.push_back(std::move(rule.filter));
         return out;
+    }
+
+    std::vector<std::string> output_filters() const override {
+        return echo_filters(settings_.options);
     }
 
     void run(const RunContext& context) const override {

@@ -84,6 +84,18 @@ cluster::QueueLimits read_queue(Section& connector, bool bytes_required) {
     return limits;
 }
 
+cluster::QueueLimits read_log_limits(Section history) {
+    using namespace std::chrono_literals;
+    cluster::QueueLimits limits;
+    const Section::Milliseconds age = history.duration("age", {10s, std::chrono::days(3650)});
+    limits.history_age_s =
+        static_cast<uint32_t>(std::chrono::ceil<std::chrono::seconds>(age).count());
+    limits.bytes_max = history.size("bytes", {uint64_t{1} << 20U, kHistoryBytesMax});
+    limits.messages_max = kQueueMessagesMax;
+    limits.policy = cluster::QueuePolicy::DropOldest;
+    return limits;
+}
+
 std::string read_dead_letter(Section& connector, const std::string& name) {
     std::string topic = connector.text("dead_letter", fmt::format("$dead-letter/{}", name));
     if (!mqtt::valid_topic_name(topic) || !mqtt::within_limits(topic, kDefaultTopicLimits)) {
@@ -125,18 +137,20 @@ RetrySettings read_retry(Section& connector) {
     return out;
 }
 
-Settings read_settings(Section& connector, const Element& element, Queues queues) {
+Settings read_settings(Section& connector, const Element& element, const Kind& kind) {
+    const Queues queues = kind.queues;
     const bool forwards =
         queues == Queues::Data || (queues == Queues::DataIfOut && has_key(element, "out"));
     Settings out;
     out.name = element.key;
     out.nodes = read_nodes(connector);
     out.partitions = static_cast<uint32_t>(connector.number("partitions", {1, kPartitionsMax}, 1));
-    out.queue = read_queue(connector, forwards);
-    out.persist_qos0 = connector.choice("qos0", {"live", "persist"}, 0) == 1;
-    out.dead_letter = read_dead_letter(connector, out.name);
+    const bool logs = queues == Queues::Log;
+    out.queue = logs ? read_log_limits(connector.section(kind.key)) : read_queue(connector, forwards);
+    out.persist_qos0 = connector.choice("qos0", {"live", "persist"}, logs ? 1 : 0) == 1;
+    if (!logs) out.dead_letter = read_dead_letter(connector, out.name);
     out.dead_letter_queue = read_dead_letter_queue(connector);
-    out.where = read_where(connector);
+    if (!logs) out.where = read_where(connector);
     out.retry = read_retry(connector);
     return out;
 }
@@ -158,7 +172,8 @@ void check_subscriptions(Section& connector, const Element& element, const Defin
                                             "levels",
                                             filter, kDefaultTopicLimits.bytes_max,
                                             kDefaultTopicLimits.levels_max));
-        } else if (mqtt::filter_matches(each.filter, definition.settings.dead_letter)) {
+        } else if (!definition.is_history() &&
+                   mqtt::filter_matches(each.filter, definition.settings.dead_letter)) {
             connector.fail(has_key(element, "dead_letter") ? "dead_letter" : key,
                            fmt::format("its own filter \"{}\" matches its dead-letter topic; set "
                                        "dead_letter to a topic that it does not subscribe to",
@@ -175,13 +190,18 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     if (const Kind* kind = read_kind(connector, element, kinds)) {
         out.kind = kind->key;
         (void)connector.section(kind->key);  // a kind need not have keys of its own
-        out.settings = read_settings(connector, element, kind->queues);
+        if (kind->queues != Queues::Data) {
+            connector.refuse("sql", fmt::format("sql is for rules and sinks, not for {}; put a rule "
+                                                "(republish) before or behind this connector",
+                                                kind->key));
+        }
+        out.settings = read_settings(connector, element, *kind);
         out.driver = kind->read(connector, out.settings);
     }
     if (out.driver == nullptr) connector.fail("", "the definition is incomplete");
     if (const Status read = reading.finish(); !read.ok()) return read.error();
     check_subscriptions(connector, element, out);
-    out.level11_key = level11_key(element);
+    out.newest_key = newest_key(element);
     out.names_partitions = has_key(element, "partitions");
     out.text = canonical_text(element);
     if (out.text.size() > kDefinitionBytesMax) {
@@ -193,7 +213,28 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     return out;
 }
 
+Status check_own_loops(const DefinitionSource& source, const std::vector<Element>& elements,
+                       const std::vector<Definition>& definitions) {
+    if (std::ranges::none_of(definitions, &Definition::is_rule)) return {};
+    std::vector<Flow> flows;
+    flows.reserve(definitions.size());
+    for (const Definition& each : definitions)
+        flows.push_back(each.flow());
+    const std::optional<LoopGraph::Fault> fault = LoopGraph({}, std::move(flows)).fault();
+    if (!fault) return {};
+    const Element& element = elements[fault->changed];
+    return definition_error(source, element.line, element.key, fault->cause);
+}
+
 }  // namespace
+
+Flow Definition::flow() const {
+    Flow out{settings.name, is_rule(), {}, driver->output_filters()};
+    if (!settings.dead_letter.empty()) out.outputs.push_back(settings.dead_letter);
+    for (Subscription& each : driver->plan().subscriptions)
+        out.inputs.push_back(std::move(each.filter));
+    return out;
+}
 
 Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
                                                  std::span<const Kind> kinds) {
@@ -205,6 +246,8 @@ Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
         if (!definition.ok()) return definition.error();
         out.push_back(std::move(definition).value());
     }
+    if (const Status free = check_own_loops(source, *elements, out); !free.ok())
+        return free.error();
     return out;
 }
 

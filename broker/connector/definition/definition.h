@@ -1,7 +1,7 @@
 // Reads connector definitions: the key `connectors` of a YAML document.
 //
 // Thread: any. Errors: InvalidArgument as "FILE:LINE: connector NAME: cause". One mistake refuses
-// the whole text.
+// the whole text, and so does a loop or a long chain of rules among its connectors.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/connector/definition/driver.h"
+#include "broker/connector/definition/loop_graph.h"
 
 namespace quorate::broker::connector {
 
@@ -21,6 +22,13 @@ inline constexpr uint32_t kPartitionsMax = 64;
 inline constexpr uint32_t kPartitionsMaxBelowLevel12 = 16;
 inline constexpr std::size_t kSubscriptionsMax = 1000;
 inline constexpr uint64_t kQueueMessagesMax = 12'000'000;  // a shard allows no more
+inline constexpr uint64_t kHistoryBytesMax = uint64_t{32} << 30U;
+
+// A key or value that nodes below some feature level cannot read.
+struct NewerKey {
+    uint32_t level = 0;  // 0: there is none
+    std::string text{};  // for a message
+};
 
 struct Definition {
     Settings settings;
@@ -28,10 +36,14 @@ struct Definition {
     // A document with this connector alone, without comments, anchors or merge keys. Equal
     // definitions have equal texts, and read_definitions() reads it.
     std::string text;
-    std::string level11_key;        // one that needs that feature level; empty: none does
+    NewerKey newest_key;
     bool names_partitions = false;  // or has the default
     std::shared_ptr<const Driver> driver;
     std::vector<std::string> warnings;  // each as "connector NAME: cause"
+
+    [[nodiscard]] bool is_rule() const { return kind == "republish"; }
+    [[nodiscard]] bool is_history() const { return settings.queue.history_age_s > 0; }
+    [[nodiscard]] Flow flow() const;
 };
 
 struct DefinitionSource {

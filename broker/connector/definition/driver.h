@@ -32,7 +32,7 @@ struct Settings {
     uint32_t partitions = 1;
     cluster::QueueLimits queue;  // of the whole connector; partitions share it evenly
     bool persist_qos0 = false;
-    std::string dead_letter;  // a topic
+    std::string dead_letter;  // a topic; empty for a history
     Condition where;
     RetrySettings retry;
     DeadLetterLimits dead_letter_queue{};  // shared like `queue`
@@ -132,7 +132,12 @@ class Driver {
 }
 
 // What waits while the far side is down. For data, a definition must state queue.bytes.
-enum class Queues : uint8_t { Data, DataIfOut, Commands };  // `out` is a key of the definition
+enum class Queues : uint8_t {
+    Data,       // a sink or a rule
+    DataIfOut,  // `out` is a key of the definition
+    Commands,
+    Log,  // nothing: it is a history, and its own key has `age` and `bytes`
+};
 
 struct Kind {
     std::string_view key;          // such as "postgres"

@@ -2,14 +2,16 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <string_view>
+#include <utility>
 
 #include "proto/base/number.h"
 
 namespace quorate::broker::connector {
 namespace {
 
-struct NewerKey {
+struct KeyPattern {
     std::string_view path;  // * stands for any key or item
     // Null: whatever it holds. Else what is new about it, in words and as a test.
     const char* when = nullptr;
@@ -36,7 +38,32 @@ bool is_reserved_unit(const Element& value) {
     return unit >= kFirst && unit <= kLast;
 }
 
-constexpr auto kLevel11Keys = std::to_array<NewerKey>({
+// Whether the text has ${topic[N..]}.
+bool has_topic_tail(std::string_view text) {
+    for (std::size_t at = text.find('$'); at != std::string_view::npos; at = text.find('$')) {
+        text.remove_prefix(at);
+        if (text.starts_with("${topic[") && text.substr(0, text.find('}')).ends_with("..]"))
+            return true;
+        text.remove_prefix(text.starts_with("$$") ? 2 : 1);
+    }
+    return false;
+}
+
+bool expands_topic_tail(const Element& element) {
+    return (element.expanded && has_topic_tail(element.text)) ||
+           (element.key_expanded && has_topic_tail(element.key)) ||
+           std::ranges::any_of(element.children, expands_topic_tail);
+}
+
+constexpr auto kLevel14Keys = std::to_array<KeyPattern>({
+    {"history"},
+    {"republish"},
+    {"sql"},
+    {"where", "with ${topic[N..]}", [](const Element& value) { return has_topic_tail(value.text); }},
+    {"*", "with ${topic[N..]}", expands_topic_tail},
+});
+
+constexpr auto kLevel11Keys = std::to_array<KeyPattern>({
     {"dead_letter_queue"},
     {"http", "with time but no time_unit", lacks_time_unit},
     {"http.body"},
@@ -59,7 +86,7 @@ constexpr auto kLevel11Keys = std::to_array<NewerKey>({
     {"postgres.upsert_key"},
 });
 
-bool has_newer_key(const Element& parent, std::string_view path, const NewerKey& key) {
+bool has_newer_key(const Element& parent, std::string_view path, const KeyPattern& key) {
     const std::size_t dot = path.find('.');
     const std::string_view first = path.substr(0, dot);
     return std::ranges::any_of(parent.children, [&](const Element& child) {
@@ -69,12 +96,19 @@ bool has_newer_key(const Element& parent, std::string_view path, const NewerKey&
     });
 }
 
+std::string describe_key(const KeyPattern& key) {
+    if (key.when == nullptr) return std::string(key.path);
+    return std::string(key.path == "*" ? "a template" : key.path) + " " + key.when;
+}
+
 }  // namespace
 
-std::string level11_key(const Element& connector) {
-    for (const NewerKey& key : kLevel11Keys) {
-        if (!has_newer_key(connector, key.path, key)) continue;
-        return key.when == nullptr ? std::string(key.path) : std::string(key.path) + " " + key.when;
+NewerKey newest_key(const Element& connector) {
+    using Level = std::pair<uint32_t, std::span<const KeyPattern>>;
+    for (const auto& [level, keys] : {Level{14, kLevel14Keys}, Level{11, kLevel11Keys}}) {
+        for (const KeyPattern& key : keys) {
+            if (has_newer_key(connector, key.path, key)) return {level, describe_key(key)};
+        }
     }
     return {};
 }

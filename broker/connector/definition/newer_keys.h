@@ -1,16 +1,14 @@
-// The keys and values that a node below feature level 11 cannot read. Such a node would not run the
-// connector although placement chooses it. Private to this folder.
+// The keys and values that a node of an earlier feature level cannot read. Such a node would not
+// run the connector although placement chooses it. Private to this folder.
 //
 // Pure. Thread: any.
 #pragma once
-
-#include <string>
 
 #include "broker/connector/definition/element.h"
 
 namespace quorate::broker::connector {
 
-// The first one of the definition, for a message; empty: it has none.
-[[nodiscard]] std::string level11_key(const Element& connector);
+// The first one of the highest level. Requires: the definition has been read.
+[[nodiscard]] NewerKey newest_key(const Element& connector);
 
 }  // namespace quorate::broker::connector

@@ -196,6 +196,10 @@ void Section::warn(std::string_view key, std::string_view cause) {
     impl_->warn(fmt::format("{}: {}", impl_->path(key), cause));
 }
 
+void Section::refuse(std::string_view key, std::string_view cause) {
+    if (impl_->find(key) != nullptr) fail(key, cause);
+}
+
 void Section::refuse_secret(std::string_view key, std::string_view file_key) {
     if (impl_->find(key) == nullptr) return;
     fail(key, fmt::format("{}: a definition holds no secrets; put it into a file and name that "

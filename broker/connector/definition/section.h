@@ -73,6 +73,8 @@ class Section {
     void fail(std::string_view key, std::string_view cause);
     // For what is allowed, but is probably not meant. The key's path is put before `cause`.
     void warn(std::string_view key, std::string_view cause);
+    // Fails if the key is there. Unlike has(), it keeps the key out of suggestions.
+    void refuse(std::string_view key, std::string_view cause);
     // For a key such as `password`: if it is there, says that secrets are named by `file_key`.
     void refuse_secret(std::string_view key, std::string_view file_key);
     [[nodiscard]] bool failed() const;

@@ -3,10 +3,12 @@
 #include <array>
 
 #include "broker/connector/bridge/bridge.h"
+#include "broker/connector/history/history.h"
 #include "broker/connector/http/http.h"
 #include "broker/connector/kafka/kafka.h"
 #include "broker/connector/modbus/modbus.h"
 #include "broker/connector/postgres/postgres.h"
+#include "broker/connector/republish/republish.h"
 
 namespace quorate::broker::connector {
 
@@ -18,6 +20,8 @@ std::span<const Kind> all_kinds() {
         Kind{"kafka", Queues::Data, QUORATE_READ_KAFKA, "QUORATE_KAFKA"},
         Kind{"modbus", Queues::Commands, QUORATE_READ_MODBUS, "QUORATE_MODBUS"},
         Kind{"postgres", Queues::Data, QUORATE_READ_POSTGRES, "QUORATE_POSTGRES"},
+        Kind{"republish", Queues::Data, QUORATE_READ_REPUBLISH, ""},
+        Kind{"history", Queues::Log, QUORATE_READ_HISTORY, ""},
     };
     return kKinds;
 }

@@ -37,6 +37,7 @@ struct DeviceSettings {
         return to + "/" + point.name;
     }
     [[nodiscard]] std::string command_filter() const { return to + "/+/set"; }
+    [[nodiscard]] std::string result_filter() const { return to + "/+/result"; }
     [[nodiscard]] std::string command_topic(const Point& point) const {
         return reading_topic(point) + "/set";
     }

@@ -30,6 +30,9 @@ class ModbusDriver final : public Driver {
     [[nodiscard]] std::string affinity() const override {
         return settings_.address.shared ? "modbus " + address_text(settings_.address) : "";
     }
+    [[nodiscard]] std::vector<std::string> output_filters() const override {
+        return {settings_.result_filter()};
+    }
     void run(const RunContext& context) const override;
     [[nodiscard]] Result<std::string> test(const Secrets& /*secrets*/,
                                            const Interrupt& interrupt) const override {

@@ -8,6 +8,7 @@
 #include "broker/connector/runtime/partition_runner.h"
 #include "broker/connector/runtime/placement.h"
 #include "cluster/runtime/node_look.h"
+#include "proto/base/environment.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker::connector {
@@ -51,10 +52,25 @@ void log_definition_warnings(const Log& log, const StoredConnector& stored) {
 std::vector<std::string> dead_letter_topics_of(const StoredConnectors& all) {
     std::vector<std::string> topics;
     for (const auto& [name, stored] : all) {
-        if (stored.definition) topics.push_back(stored.definition->settings.dead_letter);
+        if (stored.definition && !stored.definition->is_history())
+            topics.push_back(stored.definition->settings.dead_letter);
     }
     std::ranges::sort(topics);
     return topics;
+}
+
+QueueStatus history_status(const std::string& name, const cluster::SessionView& session) {
+    const cluster::HistoryStatus& history = *session.history;
+    const auto now_ms = static_cast<uint64_t>(SystemClock().wall().count());
+    QueueStatus out;
+    out.name = name;
+    out.messages_max = session.queue_limits.messages_max;
+    out.bytes_max = session.queue_limits.bytes_max;
+    out.attached = session.connection.has_value();
+    out.history = history;
+    if (history.messages > 0 && now_ms > history.oldest_ms)
+        out.history_oldest_s = (now_ms - history.oldest_ms) / 1000;
+    return out;
 }
 
 }  // namespace
@@ -86,7 +102,8 @@ bool Manager::queues_qos0() const {
 }
 
 bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
-    if (std::exchange(records_, records) == records) return false;
+    if (std::exchange(records_, records) == records)
+        return histories_ != nullptr && histories_->cluster.empty() && follow_histories();
     const bool queued_qos0 = queues_qos0();
     const auto before =
         std::exchange(followed_, std::make_shared<StoredConnectors>(Store::parse(*records)));
@@ -99,8 +116,24 @@ bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
                          {{"connector", name}, {"error", stored.error}});
     }
     const auto topics = std::exchange(dead_letter_topics_, dead_letter_topics_of(*followed_));
+    const bool new_histories = follow_histories();
     return std::exchange(origin_filters_, origin_filters_of(*followed_)) != origin_filters_ ||
-           topics != dead_letter_topics_ || queued_qos0 != queues_qos0();
+           topics != dead_letter_topics_ || queued_qos0 != queues_qos0() || new_histories;
+}
+
+bool Manager::follow_histories() {
+    HistoryDirectory directory;
+    for (const auto& [name, stored] : *followed_) {
+        if (!stored.definition || stored.record.state == Record::State::Removing) continue;
+        if (const HistoryReaders* readers = stored.definition->driver->history_readers())
+            directory.by_name[name] = {client_id_of(name, 0), *readers};
+    }
+    if (directory.by_name.empty()) return std::exchange(histories_, nullptr) != nullptr;
+    if (histories_ != nullptr) directory.cluster = histories_->cluster;
+    if (directory.cluster.empty()) directory.cluster = members().cluster;
+    if (histories_ != nullptr && *histories_ == directory) return false;
+    histories_ = std::make_shared<const HistoryDirectory>(std::move(directory));
+    return true;
 }
 
 void Manager::run_them() {
@@ -158,6 +191,7 @@ void Manager::run() {
             queues_due = SteadyClock::now() + kQueuePeriod;
         }
         std::unique_lock lock(mutex_);
+        find_cycles(lock);
         if (stopping_) return;
         if (queues) watch_queues(std::move(*queues));
         reconcile(now);
@@ -168,6 +202,17 @@ void Manager::run() {
         } else {
             changed_.wait_for(lock, kPlacementPeriod, woken);
         }
+    }
+}
+
+// Before placement, so the rule that closes a loop never runs.
+void Manager::find_cycles(std::unique_lock<std::mutex>& lock) {
+    while (!stopping_ && searched_ != connectors_) {
+        const std::shared_ptr<const StoredConnectors> all = searched_ = connectors_;
+        lock.unlock();
+        std::map<std::string, std::string> cycles = looping_rules(*all);
+        lock.lock();
+        cycles_ = std::move(cycles);
     }
 }
 
@@ -232,9 +277,11 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
     const bool preferred = claim == Claim::Preferred;
     if (!preferred && !slots_.contains(key)) return;
     Slot& slot = slots_[key];
+    const auto looping = cycles_.find(key.first);
+    const std::string cycle = looping != cycles_.end() ? looping->second : std::string();
     if (PartitionRunner* runner = slot.runner.get()) {
         runner->set_preferred(preferred);
-        const bool outdated = claim == Claim::None || runner->record() != stored.record;
+        const bool outdated = claim == Claim::None || runner->record() != stored.record || runner->cycle() != cycle;
         if (outdated && !runner->stopping()) {
             runner->stop();
             slot.stop_deadline = SteadyClock::now() + kStopPatience;
@@ -251,7 +298,7 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
     slot.runner = std::make_unique<PartitionRunner>(
         PartitionRunner::Job{key.first, key.second, stored, members.cluster,
                              parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()],
-                             &secrets_, &parts_.cluster, slot.reporter});
+                             &secrets_, &parts_.cluster, slot.reporter, cycle});
 }
 
 void Manager::skip(const std::string& name, uint32_t partition, const SkipRequest& request) const {
@@ -306,6 +353,10 @@ std::vector<QueueStatus> Manager::read_queues() const {
     for (const cluster::SessionLook& look : parts_.cluster.look().sessions(client_ids, false)) {
         const cluster::SessionView& session = look.session;
         const Key& key = keys[session.client_id];
+        if (session.history) {
+            out.push_back(history_status(key.first, session));
+            continue;
+        }
         out.push_back({key.first, key.second, session.queued, session.queued_bytes,
                        session.queue_limits.messages_max, session.queue_limits.bytes_max,
                        session.dropped, static_cast<uint64_t>(look.oldest.count()),

@@ -44,8 +44,8 @@ class Manager {
     Manager(const Manager&) = delete;
     Manager& operator=(const Manager&) = delete;
 
-    // Takes the cluster's records. True: origin_filters(), dead_letter_topics() or queues_qos0()
-    // has changed. Call run_them() once the loops have those.
+    // Takes the cluster's records. True: origin_filters(), dead_letter_topics(), histories() or
+    // queues_qos0() has changed. Call run_them() once the loops have those.
     [[nodiscard]] bool follow(const std::shared_ptr<const cluster::MetaTexts>& records);
     void run_them();
     [[nodiscard]] const std::shared_ptr<const mqtt::FilterTree<bool>>& origin_filters() const {
@@ -98,7 +98,10 @@ class Manager {
     // Of this node on a partition. One that it may run stays here until another node takes it.
     enum class Claim : uint8_t { None, MayRun, Preferred };
 
+    [[nodiscard]] bool follow_histories();
     void run();
+    // Requires: the lock, which it gives up while it searches.
+    void find_cycles(std::unique_lock<std::mutex>& lock);
     // These require the lock.
     void reconcile(const Members& members);
     void place(const std::string& name, const StoredConnector& stored, const Members& members);
@@ -123,6 +126,8 @@ class Manager {
     mutable std::mutex mutex_;
     std::condition_variable changed_;
     std::shared_ptr<const StoredConnectors> connectors_;  // to be run; never null
+    std::shared_ptr<const StoredConnectors> searched_;    // for cycles_
+    std::map<std::string, std::string> cycles_;           // see looping_rules()
     bool reconciled_ = true;
     bool stopping_ = false;
     std::map<Key, Slot> slots_;

@@ -58,7 +58,7 @@ AttachPlan PartitionRunner::attach_plan() const {
     const Settings& settings = definition->settings;
     plan.session = definition->driver->plan();
     plan.session.needs_origin = plan.session.needs_origin || settings.where.needs_origin();
-    if (paused()) plan.session.window = 1;
+    if (paused() || !cycle().empty()) plan.session.window = 1;
     plan.queue = settings.queue;
     plan.queue.messages_max = std::max(1U, settings.queue.messages_max / settings.partitions);
     plan.queue.bytes_max /= settings.partitions;
@@ -122,6 +122,10 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
     } else if (attached && skip && definition) {
         run_skip(*pipe, definition->settings, skip->through);
     } else if (attached && paused()) {
+        job_.reporter->set_state(RunState::Paused);
+        idle(*pipe);
+    } else if (attached && !cycle().empty()) {
+        job_.reporter->failed(cycle());
         idle(*pipe);
     } else if (attached && definition) {
         job_.reporter->set_state(RunState::Connecting);
@@ -147,7 +151,6 @@ std::vector<SessionEvent> PartitionRunner::take_events(SessionPipe& pipe, bool& 
 }
 
 void PartitionRunner::idle(SessionPipe& pipe) {
-    job_.reporter->set_state(RunState::Paused);
     bool marked = pipe.info().marked;
     while (!pipe.interrupt().requested()) {
         (void)take_events(pipe, marked);

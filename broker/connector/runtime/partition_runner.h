@@ -30,6 +30,7 @@ class PartitionRunner {
         const Secrets* secrets = nullptr;
         const cluster::Cluster* records = nullptr;
         std::shared_ptr<StatusReporter> reporter;
+        std::string cycle{};  // not empty: it is a rule on this loop, and only queues
     };
 
     explicit PartitionRunner(Job job);
@@ -50,6 +51,7 @@ class PartitionRunner {
     [[nodiscard]] bool removed() const { return removed_.load(); }
     [[nodiscard]] bool subscribed() const;
     [[nodiscard]] const Record& record() const { return job_.connector.record; }
+    [[nodiscard]] const std::string& cycle() const { return job_.cycle; }
 
   private:
     void run();

@@ -25,6 +25,7 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
      "Times that the remote broker had lost the bridge's session."},
     {"quorate_connector_untyped_values_total",
      "Sparkplug integers that gave no number, because their type and sign were unknown."},
+    {"quorate_connector_outputs_total", "Messages that a rule has published."},
 }};
 
 constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 10> kQueueFamilies{{
@@ -78,12 +79,45 @@ void add_runs(Families& out, const std::vector<RunStatus>& runs) {
 void add_queues(Families& out, const std::vector<QueueStatus>& queues) {
     for (const auto& [family, field] : kQueueFamilies) {
         out.begin(family.name, family.help);
-        for (const QueueStatus& queue : queues)
-            add(out, queue, queue.*field);
+        for (const QueueStatus& queue : queues) {
+            if (!queue.history) add(out, queue, queue.*field);
+        }
     }
     out.begin("quorate_connector_attached", "1 if some node holds the partition's session.");
     for (const QueueStatus& queue : queues)
         add(out, queue, queue.attached ? 1 : 0);
+}
+
+void add_histories(Families& out, const std::vector<QueueStatus>& queues) {
+    using cluster::HistoryStatus;
+    constexpr std::array<std::pair<std::string_view, uint64_t HistoryStatus::*>, 4> kReasons{{
+        {"age", &HistoryStatus::dropped_age},
+        {"bytes", &HistoryStatus::dropped_bytes},
+        {"budget", &HistoryStatus::dropped_budget},
+        {"purged", &HistoryStatus::dropped_purged},
+    }};
+    std::vector<const QueueStatus*> histories;
+    for (const QueueStatus& queue : queues) {
+        if (queue.history) histories.push_back(&queue);
+    }
+    if (histories.empty()) return;
+    out.begin("quorate_history_messages", "Messages that the history holds.");
+    for (const QueueStatus* each : histories)
+        out.add({{"connector", each->name}}, static_cast<double>(each->history->messages));
+    out.begin("quorate_history_bytes", "Size of the history, as history.bytes counts it.");
+    for (const QueueStatus* each : histories)
+        out.add({{"connector", each->name}}, static_cast<double>(each->history->bytes));
+    out.begin("quorate_history_oldest_seconds", "Age of the history's oldest message.");
+    for (const QueueStatus* each : histories)
+        out.add({{"connector", each->name}}, static_cast<double>(each->history_oldest_s));
+    // The counts are replicated, so a new leader continues them and no reset is seen.
+    out.begin("quorate_history_dropped_total", "Messages deleted from the history.");
+    for (const QueueStatus* each : histories) {
+        for (const auto& [reason, field] : kReasons) {
+            out.add({{"connector", each->name}, {"reason", reason}},
+                    static_cast<double>((*each->history).*field));
+        }
+    }
 }
 
 }  // namespace
@@ -102,6 +136,7 @@ std::string metrics_text(const LocalStatus& status) {
         out.add({{"connector", name}}, partitions);
     if (!status.runs.empty()) add_runs(out, status.runs);
     if (!status.queues.empty()) add_queues(out, status.queues);
+    add_histories(out, status.queues);
     return out.take();
 }
 

@@ -4,10 +4,12 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "broker/connector/api/reporter.h"
+#include "cluster/history/history_query.h"
 
 namespace quorate::broker::connector {
 
@@ -51,6 +53,9 @@ struct QueueStatus {
     uint64_t window = 0;                // this and the next as in QueueSample
     uint64_t acknowledged = 0;
     uint64_t saturated_s = 0;  // see SaturationWatch
+    // Set for a history, which has no queue: the counts and ages above are 0.
+    std::optional<cluster::HistoryStatus> history{};
+    uint64_t history_oldest_s = 0;
 };
 
 struct LocalStatus {

@@ -48,10 +48,22 @@ std::vector<std::string> retire(std::vector<std::string> before,
     return out;
 }
 
+// `before` is what the record defines.
+Status check_kind(const Result<Definition>& before, const Definition& wanted) {
+    const std::string& name = wanted.settings.name;
+    if (before.ok() && before->kind != wanted.kind)
+        return invalid(name, fmt::format("it is of kind {}; remove it first", before->kind));
+    // Every build reads histories, and a queue cannot become a log.
+    if (!before.ok() && wanted.is_history())
+        return invalid(name, "this node cannot read its definition; remove it first");
+    return {};
+}
+
 Status redefine(std::optional<Record>& record, const Definition& wanted,
                 const std::string& source) {
     const std::string& name = wanted.settings.name;
-    if (record && !wanted.names_partitions && record->partitions != wanted.settings.partitions) {
+    if (record && !wanted.names_partitions && !wanted.is_history() &&
+        record->partitions != wanted.settings.partitions) {
         const Result<Definition> kept = with_partitions(wanted, record->partitions, all_kinds());
         return kept.ok() ? redefine(record, *kept, source) : kept.error();
     }
@@ -66,15 +78,19 @@ Status redefine(std::optional<Record>& record, const Definition& wanted,
     } else if (record->text == wanted.text && !record->withdrawn &&
                record->source.empty() == source.empty()) {
         return {};
-    } else if (record->partitions != wanted.settings.partitions) {
-        return invalid(name,
-                       "partitions cannot change, because that would reorder messages; add a "
-                       "connector with another name, and remove this one when it is empty");
-    } else if (const Result<Definition> before = definition_of(*record); before.ok()) {
-        if (before->kind != wanted.kind)
-            return invalid(name, fmt::format("it is of kind {}; remove it first", before->kind));
-        record->retired_filters = retire(before->driver->remote_filters(), record->retired_filters,
-                                         wanted.driver->remote_filters());
+    } else {
+        const Result<Definition> before = definition_of(*record);
+        if (Status same = check_kind(before, wanted); !same.ok()) return same;
+        if (record->partitions != wanted.settings.partitions) {
+            return invalid(name,
+                           "partitions cannot change, because that would reorder messages; add a "
+                           "connector with another name, and remove this one when it is empty");
+        }
+        if (before.ok()) {
+            record->retired_filters =
+                retire(before->driver->remote_filters(), record->retired_filters,
+                       wanted.driver->remote_filters());
+        }
     }
     record->text = wanted.text;
     record->source = source;
@@ -82,23 +98,77 @@ Status redefine(std::optional<Record>& record, const Definition& wanted,
     return {};
 }
 
-struct NeededFeature {
-    cluster::Feature feature;
-    std::string key;  // that needs it, for a message
-};
-
-// None: every node that knows connectors can read the definition.
-std::optional<NeededFeature> newest_feature_of(const Definition& definition) {
+// Level 0: every node that knows connectors can read the definition.
+NewerKey newest_feature_of(const Definition& definition) {
     using cluster::Feature;
+    NewerKey newest = definition.newest_key;
+    const auto needs = [&newest](Feature feature, std::string text) {
+        if (!allows(newest.level, feature))
+            newest = {static_cast<uint32_t>(feature), std::move(text)};
+    };
     if (definition.settings.partitions > kPartitionsMaxBelowLevel12) {
-        return NeededFeature{Feature::RouteSelectors,
-                             fmt::format("partitions above {}", kPartitionsMaxBelowLevel12)};
+        needs(Feature::RouteSelectors,
+              fmt::format("partitions above {}", kPartitionsMaxBelowLevel12));
     }
-    if (!definition.level11_key.empty())
-        return NeededFeature{Feature::DeadLetters, definition.level11_key};
-    if (definition.driver->plan().decodes_sparkplug)
-        return NeededFeature{Feature::BirthCertificates, "decode"};
-    return std::nullopt;
+    if (definition.driver->plan().decodes_sparkplug) needs(Feature::BirthCertificates, "decode");
+    return newest;
+}
+
+bool has_rule(const StoredConnectors& all) {
+    return std::ranges::any_of(all, [](const auto& each) {
+        return each.second.definition && each.second.definition->is_rule();
+    });
+}
+
+// A paused connector counts, since `resume` checks nothing. A withdrawn one runs again only after
+// a `put`. `source` is a node whose file is about to replace or withdraw all that it has defined.
+LoopGraph graph_of(const StoredConnectors& all, const std::vector<Definition>& changed,
+                   const std::string& source) {
+    const bool has_rules = has_rule(all) || std::ranges::any_of(changed, &Definition::is_rule);
+    std::vector<Flow> before;
+    for (const auto& [name, stored] : all) {
+        const Record& record = stored.record;
+        if (!has_rules || !stored.definition || record.withdrawn ||
+            record.state == Record::State::Removing)
+            continue;
+        const auto replaces = [&stored = stored](const Definition& each) {
+            return each.settings.name == stored.definition->settings.name;
+        };
+        if (source.empty() || record.source != source || std::ranges::any_of(changed, replaces))
+            before.push_back(stored.definition->flow());
+    }
+    std::vector<Flow> after;
+    after.reserve(changed.size());
+    for (const Definition& each : changed)
+        after.push_back(has_rules ? each.flow() : Flow{each.settings.name});
+    return {std::move(before), std::move(after)};
+}
+
+Status refuse_loops(const LoopGraph& graph, const std::vector<Definition>& changed) {
+    const std::optional<LoopGraph::Fault> fault = graph.fault();
+    if (!fault) return {};
+    return invalid(changed[fault->changed].settings.name, fault->cause);
+}
+
+// `limits` are those of all connectors.
+void warn_of_budget(const std::map<std::string, cluster::QueueLimits>& limits, uint64_t budget,
+                    std::vector<std::string>& warnings) {
+    uint64_t queues = 0;
+    uint64_t histories = 0;
+    for (const auto& [name, each] : limits)
+        (each.history_age_s > 0 ? histories : queues) += each.bytes_max;
+    if (queues > budget) {
+        warnings.push_back(fmt::format(
+            "queue.bytes of all connectors is {}, above this node's disk budget for queues ({} "
+            "MiB); queues count as full when that budget is used up",
+            size_text(ByteSize{queues}), budget >> 20U));
+    }
+    if (histories > 0 && histories + queues > budget) {
+        warnings.push_back(fmt::format(
+            "history.bytes and queue.bytes of all connectors are {}, above this node's disk budget "
+            "for queues ({} MiB); histories lose their oldest messages when that budget is used up",
+            size_text(ByteSize{histories + queues}), budget >> 20U));
+    }
 }
 
 Error refusal(const std::string& name, cluster::MetaCode code) {
@@ -114,6 +184,10 @@ Error refusal(const std::string& name, cluster::MetaCode code) {
 }
 
 }  // namespace
+
+std::map<std::string, std::string> looping_rules(const StoredConnectors& all) {
+    return graph_of(all, {}, {}).looping_rules();
+}
 
 StoredConnectors Store::parse(const cluster::MetaTexts& records) {
     StoredConnectors out;
@@ -169,49 +243,64 @@ Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run) {
     return put_all(*definitions, {}, dry_run);
 }
 
-Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
-                                 const std::string& source, bool dry_run) {
+Status Store::check_loops(const std::vector<Definition>& definitions) const {
+    return refuse_loops(graph_of(read(), definitions, {}), definitions);
+}
+
+Status Store::check_levels(const std::vector<Definition>& definitions, bool waits) const {
     for (const Definition& wanted : definitions) {
-        const auto newest = newest_feature_of(wanted);
-        if (!newest) continue;
+        const NewerKey newest = newest_feature_of(wanted);
+        if (newest.level == 0) continue;
         const auto summary = cluster_.summary();
         if (!summary.ok()) return summary.error();
-        if (allows(summary->feature_level, newest->feature)) continue;
-        // A command is refused, but the definitions of a file wait for the upgrade.
-        return Error{
-            source.empty() ? ErrorCode::LimitExceeded : ErrorCode::Unavailable,
-            fmt::format("connector {}: {} needs feature level {}; upgrade every node "
-                        "of the cluster first",
-                        wanted.settings.name, newest->key, static_cast<uint32_t>(newest->feature))};
+        if (summary->feature_level >= newest.level) continue;
+        return Error{waits ? ErrorCode::Unavailable : ErrorCode::LimitExceeded,
+                     fmt::format("connector {}: {} needs feature level {}; upgrade every node "
+                                 "of the cluster first",
+                                 wanted.settings.name, newest.text, newest.level)};
     }
+    return {};
+}
+
+Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
+                                 const std::string& source, bool dry_run) {
+    // A command is refused, but the definitions of a file wait for the upgrade.
+    if (const Status known = check_levels(definitions, !source.empty()); !known.ok())
+        return known.error();
+    const StoredConnectors stored = read();
+    const LoopGraph graph = graph_of(stored, definitions, source);
+    if (const Status free = refuse_loops(graph, definitions); !free.ok()) return free.error();
+    const std::vector<std::size_t> order = graph.safe_order();
     PutResult result;
+    result.entries.resize(definitions.size());
     for (const bool rehearsal : {true, false}) {
-        result.entries.clear();
-        for (const Definition& wanted : definitions) {
+        for (const std::size_t index : order) {
+            const Definition& wanted = definitions[index];
             const Edit edit = [&](auto& record) { return redefine(record, wanted, source); };
             auto entry = update(wanted.settings.name, edit, rehearsal || dry_run);
             if (!entry.ok()) return entry.error();
-            result.entries.push_back(std::move(entry).value());
+            result.entries[index] = std::move(entry).value();
         }
         const auto created = static_cast<std::size_t>(std::ranges::count(
             result.entries, PutResult::Change::Created, &PutResult::Entry::change));
         if (rehearsal && cluster_.connectors()->size() + created > kConnectorsMax)
             return refusal({}, cluster::MetaCode::LimitExceeded);
     }
-    result.warnings = warnings_of(definitions);
+    result.warnings = warnings_of(definitions, stored);
     return result;
 }
 
-std::vector<std::string> Store::warnings_of(const std::vector<Definition>& definitions) const {
+std::vector<std::string> Store::warnings_of(const std::vector<Definition>& definitions,
+                                            const StoredConnectors& stored) const {
     std::vector<std::string> warnings;
-    std::map<std::string, uint64_t> queue_bytes;
-    for (const auto& [name, stored] : read()) {
-        if (stored.definition) queue_bytes[name] = stored.definition->settings.queue.bytes_max;
+    std::map<std::string, cluster::QueueLimits> limits;
+    for (const auto& [name, each] : stored) {
+        if (each.definition) limits[name] = each.definition->settings.queue;
     }
     const auto summary = cluster_.summary();
     for (const Definition& each : definitions) {
         warnings.insert(warnings.end(), each.warnings.begin(), each.warnings.end());
-        queue_bytes[each.settings.name] = each.settings.queue.bytes_max;
+        limits[each.settings.name] = each.settings.queue;
         for (const std::string& node : each.settings.nodes) {
             if (!summary.ok() ||
                 std::ranges::count(summary->nodes, node, &cluster::NodeSummary::name) > 0)
@@ -220,16 +309,8 @@ std::vector<std::string> Store::warnings_of(const std::vector<Definition>& defin
                 fmt::format("connector {}: the cluster has no node {}", each.settings.name, node));
         }
     }
-    uint64_t sum = 0;
-    for (const auto& [name, bytes] : queue_bytes)
-        sum += bytes;
     const uint64_t budget = cluster_.counts().queue_disk_limit;
-    if (budget != 0 && sum > budget && !definitions.empty()) {
-        warnings.push_back(fmt::format(
-            "queue.bytes of all connectors is {}, above this node's disk budget for queues ({} "
-            "MiB); queues count as full when that budget is used up",
-            size_text(ByteSize{sum}), budget >> 20U));
-    }
+    if (budget != 0 && !definitions.empty()) warn_of_budget(limits, budget, warnings);
     return warnings;
 }
 
@@ -240,6 +321,9 @@ Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
             return invalid(name,
                            "the configuration file that defined it has dropped it; define "
                            "it again, or remove it");
+        if (const Result<Definition> defined = definition_of(*record);
+            paused && defined.ok() && defined->is_history())
+            return invalid(name, "a history cannot be paused; change its `from`, or remove it");
         record->state = paused ? Record::State::Paused : Record::State::Active;
         return {};
     });

@@ -26,6 +26,9 @@ struct StoredConnector {
 };
 using StoredConnectors = std::map<std::string, StoredConnector, std::less<>>;
 
+// The rules that are on a loop, by name, each with that loop. See LoopGraph for the cost.
+[[nodiscard]] std::map<std::string, std::string> looping_rules(const StoredConnectors& all);
+
 struct PutResult {
     enum class Change : uint8_t { Created, Updated, Unchanged };
     struct Entry {
@@ -46,6 +49,8 @@ class Store {
 
     // Checks all definitions before it stores the first. It does not wait for their subscriptions.
     [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run);
+    // Whether storing them would make a loop with a rule, or too long a chain of rules.
+    [[nodiscard]] Status check_loops(const std::vector<Definition>& definitions) const;
     // Both return the revision that has the change.
     [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused);
     // A manager then ends the sessions and calls finish_removal().
@@ -62,10 +67,12 @@ class Store {
 
     [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
                                             const std::string& source, bool dry_run);
+    [[nodiscard]] Status check_levels(const std::vector<Definition>& definitions,
+                                      bool waits) const;
     [[nodiscard]] Result<PutResult::Entry> update(const std::string& name, const Edit& edit,
                                                   bool dry_run = false);
     [[nodiscard]] std::vector<std::string> warnings_of(
-        const std::vector<Definition>& definitions) const;
+        const std::vector<Definition>& definitions, const StoredConnectors& stored) const;
 
     cluster::Cluster& cluster_;
 };

@@ -43,6 +43,27 @@ Value topic_level(std::string_view topic, uint32_t wanted) {
     return {};
 }
 
+Value topic_tail(std::string_view topic, uint32_t first) {
+    for (uint32_t level = 1; level < first; ++level) {
+        const std::size_t slash = topic.find('/');
+        if (slash == std::string_view::npos) return {};
+        topic.remove_prefix(slash + 1);
+    }
+    return {Value::Kind::Text, std::string(topic)};
+}
+
+// Null: it can be a topic level, or a part of one.
+const char* level_fault(const Value& value) {
+    if (value.kind == Value::Kind::Null) return "the message has no such value for the topic";
+    if (value.text.empty()) return "the value is empty, so it cannot be a topic level";
+    if (value.kind == Value::Kind::Bytes) return "the value is not UTF-8, as a topic must be";
+    if (value.text.find_first_of("/+#") != std::string::npos)
+        return "the value has /, + or #, so it cannot be a topic level";
+    if (mqtt::has_control_character(value.text))
+        return "the value has a control character, so it cannot be a topic level";
+    return nullptr;
+}
+
 Value user_property(std::string_view properties, std::string_view name) {
     for (const mqtt::Property& each : mqtt::PropertyView(properties)) {
         if (each.id == mqtt::PropertyId::UserProperty && each.text == name)
@@ -121,15 +142,16 @@ Result<Template::Part> Template::parse_placeholder(std::string_view name) {
         return Part{Source::Property, std::string(name.substr(kProperty.size())), 0};
     if (name.starts_with(kLevel) && name.ends_with(']')) {
         uint32_t level = 0;
-        const char* end = &name.back();
+        const bool tail = name.ends_with("..]");
+        const char* end = &name.back() - (tail ? 2 : 0);
         const auto [stop, failure] = std::from_chars(name.data() + kLevel.size(), end, level);
         if (failure == std::errc() && stop == end && level > 0)
-            return Part{Source::TopicLevel, {}, level};
+            return Part{tail ? Source::TopicTail : Source::TopicLevel, {}, level};
         return bad_placeholder(name, "expected the number of a topic level; the first is 1");
     }
     return bad_placeholder(name,
-                           "unknown placeholder; expected topic, topic[N], payload, json:/POINTER, "
-                           "client_id, user, received_at, qos, retain, id or property:NAME");
+                           "unknown placeholder; expected topic, topic[N], topic[N..], payload, "
+                           "json:/POINTER, client_id, user, received_at, qos, retain, id or property:NAME");
 }
 
 Result<Template> Template::parse(std::string_view text) {
@@ -152,6 +174,7 @@ Result<Template> Template::parse(std::string_view text) {
         }
         Result<Part> part = parse_placeholder(text.substr(2, end - 2));
         if (!part.ok()) return part.error();
+        part->name = text.substr(2, end - 2);
         out.parts_.push_back(std::move(part).value());
         text.remove_prefix(end + 1);
     }
@@ -168,6 +191,8 @@ Result<Value> Template::value_of(const Part& part, Fields& fields) {
             return Value{Value::Kind::Text, content.topic};
         case Source::TopicLevel:
             return topic_level(content.topic, part.level);
+        case Source::TopicTail:
+            return topic_tail(content.topic, part.level);
         case Source::Payload:
             return Value{kind_of_bytes(fields.payload()), fields.payload()};
         case Source::Json:
@@ -211,6 +236,82 @@ Status Template::expand(Fields& fields, std::string& out, const Escape& escape) 
         escape(out, *value);
     }
     return {};
+}
+
+std::string Template::filter_of(bool (*is_open)(const Part& part)) const {
+    std::string filter;
+    std::size_t level_start = 0;
+    bool wild = false;  // the present level has a placeholder
+    for (const Part& part : parts_) {
+        if (part.source != Source::Literal) {
+            filter.resize(level_start);
+            if (is_open(part)) return filter + '#';
+            filter += '+';
+            wild = true;
+            continue;
+        }
+        for (const char c : part.argument) {
+            if (c == '/' || !wild) filter += c;
+            if (c != '/') continue;
+            level_start = filter.size();
+            wild = false;
+        }
+    }
+    return filter;
+}
+
+Result<std::string> Template::topic_filter() const {
+    const auto wrong = [](const char* cause) { return Error{ErrorCode::InvalidArgument, cause}; };
+    if (parts_.empty()) return wrong("a topic cannot be empty");
+    for (const Part& part : parts_) {
+        if (part.spans_levels() && &part != &parts_.back())
+            return bad_placeholder(part.name, "it can fill several levels, so it must come last");
+        if (part.source != Source::Literal) continue;
+        if (mqtt::has_wildcard(part.argument)) return wrong("a topic cannot have + or #");
+        if (!mqtt::valid_utf8(part.argument) || mqtt::has_control_character(part.argument))
+            return wrong("a topic must be UTF-8 without control characters");
+        if (&part == &parts_.front() && part.argument.starts_with('$'))
+            return wrong("the topic cannot begin with $");
+    }
+    std::string filter = filter_of([](const Part& part) { return part.spans_levels(); });
+    if (filter.size() > mqtt::kTopicBytesMax) return wrong("the topic is too long");
+    return filter;
+}
+
+std::string Template::covering_filter() const {
+    return filter_of([](const Part& part) {
+        return part.source != Source::TopicLevel && part.source != Source::ReceivedAt &&
+               part.source != Source::Qos && part.source != Source::Retain &&
+               part.source != Source::Id;
+    });
+}
+
+Result<std::string> Template::expand_topic(Fields& fields) const {
+    std::string topic;
+    for (const Part& part : parts_) {
+        if (part.source == Source::Literal) {
+            topic += part.argument;
+            continue;
+        }
+        const Result<Value> value = value_of(part, fields);
+        if (!value.ok()) return bad_placeholder(part.name, value.error().message);
+        const bool null = value->kind == Value::Kind::Null;
+        if (null && part.spans_levels() && topic.ends_with('/') &&
+            mqtt::level_count(fields.message().content.topic) + 1 == part.level) {
+            topic.pop_back();
+        } else if (null || !part.spans_levels()) {
+            if (const char* fault = level_fault(*value)) return bad_placeholder(part.name, fault);
+        }
+        topic += value->text;
+        if (topic.empty()) return bad_placeholder(part.name, "the topic would be empty");
+        if (topic.starts_with('$'))
+            return bad_placeholder(part.name, "the topic would begin with $");
+        if (topic.size() > mqtt::kTopicBytesMax)
+            return bad_placeholder(part.name, "the topic would be too long");
+    }
+    if (!mqtt::valid_topic_name(topic))
+        return Error{ErrorCode::InvalidArgument, "the result is not a valid topic"};
+    return topic;
 }
 
 bool Template::constant() const {

@@ -1,6 +1,6 @@
-// Text with values of a message: ${topic}, ${topic[2]}, ${payload}, ${json:/pointer},
-// ${client_id}, ${user}, ${received_at}, ${qos}, ${retain}, ${id} and ${property:NAME}. Topic
-// levels count from 1, and $$ stands for $.
+// Text with values of a message: ${topic}, ${topic[2]}, ${topic[2..]}, ${payload},
+// ${json:/pointer}, ${client_id}, ${user}, ${received_at}, ${qos}, ${retain}, ${id} and
+// ${property:NAME}. Topic levels count from 1, and $$ stands for $.
 //
 // A template yields values and never syntax: the caller binds or escapes them for its target.
 //
@@ -80,7 +80,11 @@ class Template {
     [[nodiscard]] Result<std::string> topic_filter() const;
     // Requires: topic_filter() succeeds. Fails, naming the placeholder, for a one-level value that
     // is null, empty or has `/`, `+`, `#` or a control character, and for a topic below `$`.
+    // As a/# matches a, so b/${topic[2..]} makes b of it.
     [[nodiscard]] Result<std::string> expand_topic(Fields& fields) const;
+    // A filter that matches every topic that evaluate() can give, where values may have slashes.
+    // Requires: no wildcard in its literal parts, and it is not empty.
+    [[nodiscard]] std::string covering_filter() const;
 
     [[nodiscard]] bool empty() const { return parts_.empty(); }
     [[nodiscard]] bool constant() const;
@@ -92,6 +96,7 @@ class Template {
         Literal,
         Topic,
         TopicLevel,
+        TopicTail,
         Payload,
         Json,
         ClientId,
@@ -106,10 +111,17 @@ class Template {
         Source source = Source::Literal;
         std::string argument;
         uint32_t level = 0;
+        std::string name{};  // of a placeholder, as it is written
+
+        [[nodiscard]] bool spans_levels() const {
+            return source == Source::Topic || source == Source::TopicTail;
+        }
     };
 
     [[nodiscard]] static Result<Part> parse_placeholder(std::string_view name);
     [[nodiscard]] static Result<Value> value_of(const Part& part, Fields& fields);
+    // It ends with # at the first placeholder for which `is_open` holds.
+    [[nodiscard]] std::string filter_of(bool (*is_open)(const Part& part)) const;
 
     std::vector<Part> parts_;
 };

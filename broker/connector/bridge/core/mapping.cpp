@@ -28,6 +28,18 @@ bool filters_intersect(std::string_view one, std::string_view other) {
     return a.done() ? b.done() || *b == "#" : *a == "#";
 }
 
+// The filter of a rule of `in`, with the prefix that its topics have here.
+std::string local_filter(const Rule& in) {
+    const std::string mapped =
+        in.add_prefix + std::string(plain_filter(in.filter).substr(in.strip_prefix.size()));
+    std::string filter;
+    for (mqtt::Levels level(mapped); !level.done(); level.next()) {
+        filter += mqtt::has_wildcard(*level) ? (*level).substr((*level).size() - 1) : *level;
+        if (!level.last()) filter += '/';
+    }
+    return filter;
+}
+
 template <typename Test>
 bool has_via(std::string_view properties, const Test& test) {
     for (const mqtt::Property& each : mqtt::PropertyView(properties)) {
@@ -92,6 +104,29 @@ bool may_echo(const Options& options) {
         }
     }
     return false;
+}
+
+std::vector<std::string> echo_filters(const Options& options) {
+    // Bounds the cost of the search for loops.
+    constexpr std::size_t kEchoFiltersMax = 16;
+    const bool v5 = options.version == mqtt::ProtocolVersion::V5;
+    if (options.iot_hub || (v5 && options.via)) return {};
+    std::vector<std::string> sent;
+    sent.reserve(options.out.size());
+    for (const Rule& out : options.out)
+        sent.push_back(there(out));
+    std::vector<std::string> filters;
+    for (const Rule& in : options.in) {
+        // A shared subscription cannot have No Local. [MQTT-3.8.3-4]
+        const std::string_view plain = plain_filter(in.filter);
+        if ((v5 || options.needs_bridge_flag) && plain.size() == in.filter.size()) continue;
+        if (std::ranges::any_of(sent, [plain](const std::string& each) {
+                return filters_intersect(each, plain);
+            }))
+            filters.push_back(local_filter(in));
+        if (filters.size() > kEchoFiltersMax) return {"#"};
+    }
+    return filters;
 }
 
 std::vector<Rule> distinct_filters(std::span<const Rule> rules) {

@@ -23,6 +23,9 @@ namespace quorate::broker::connector::bridge {
                                     uint32_t size);
 // Whether `in` may match at the remote what `out` publishes there.
 [[nodiscard]] bool may_echo(const Options& options);
+// Local filters that cover what `out` sends and `in` takes back, where neither No Local nor
+// quorate-via prevents that.
+[[nodiscard]] std::vector<std::string> echo_filters(const Options& options);
 // The subscriptions at the remote, one for each filter.
 [[nodiscard]] std::vector<Rule> remote_subscriptions(const Options& options);
 // One rule for each filter, with the highest QoS among equal ones.
