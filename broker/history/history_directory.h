@@ -5,7 +5,9 @@
 
 #include <functional>
 #include <map>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace quorate::broker {
@@ -15,6 +17,9 @@ struct HistoryReaders {
     bool anyone = false;
     std::vector<std::string> users{};
     std::vector<std::string> groups{};
+
+    // `user` is as proved, and empty for an anonymous client.
+    [[nodiscard]] bool include(std::string_view user, std::span<const std::string> of_groups) const;
     bool operator==(const HistoryReaders&) const = default;
 };
 
