@@ -438,6 +438,7 @@ struct LimitsConfig {
     Milliseconds tcp_keep_alive{300'000};
     uint64_t max_sessions = 0;
     uint64_t max_sessions_per_user = 0;
+    uint32_t history_readers = 256;
     uint32_t fd_reserve = 256;
     ByteSize memory_high_water{0};
     ByteSize queue_disk_bytes{0};

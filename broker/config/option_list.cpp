@@ -590,6 +590,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Like `limits.max_sessions`, per authenticated user. 0: no limit. Small limits are "
            "approximate in a cluster with more nodes than replicas. Recommended for untrusted "
            "clients: `10000`."),
+    OPTION(limits.history_readers, 0, 65'535, Live,
+           "Maximum MQTT subscriptions to histories on this node. Further ones are refused with "
+           "0x97 (Quota exceeded). 0 refuses all."),
     OPTION(limits.fd_reserve, 16, 65'535, Live,
            "File descriptors reserved for storage and the admin API. No clients are accepted while "
            "only the reserve is left."),

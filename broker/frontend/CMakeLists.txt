@@ -3,7 +3,7 @@ quorate_library(quorate_frontend
             client_event_recorder.cpp client_history.cpp connection_log.cpp log_topics.cpp
             outcome_tracer.cpp
             client_rates.cpp cluster_publisher.cpp end_reason.cpp event_notices.cpp front_end.cpp
-            front_end_metrics.cpp gateway_desk.cpp
+            front_end_metrics.cpp gateway_desk.cpp history_deliveries.cpp history_desk.cpp
             hook_acl.cpp hook_rights.cpp
             limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
@@ -15,4 +15,5 @@ quorate_library(quorate_frontend
             sparkplug/birth_cache.cpp sparkplug/certificate_reader.cpp
             sparkplug/certificate_writer.cpp sparkplug/death_times.cpp sparkplug/sparkplug_desk.cpp
     DEPS quorate_sparkplug_payload quorate_security quorate_metrics quorate_tracing quorate_channel
+         quorate_history
     PRIVATE_DEPS fmt::fmt)

@@ -94,8 +94,9 @@ struct AclState {
 
 // Written by RetainedDesk.
 struct ReplayState {
-    bool waits : 1 = false;  // retained messages, for room
-    bool holds : 1 = false;  // live messages; written by LiveHolds
+    bool waits : 1 = false;          // retained messages, for room
+    bool holds : 1 = false;          // live messages; written by LiveHolds
+    bool reads_history : 1 = false;  // written by HistoryDesk
 };
 
 // Written by FrontEnd.

@@ -119,6 +119,7 @@ void FrontEnd::reconfigure(const FrontEndOptions& options) {
     sparkplug_.reconfigure();
     authenticator_.end_withdrawn();
     access_.reconfigure();
+    histories_.reconfigure();
 }
 
 void FrontEnd::adopt(AcceptedSocket accepted) {
@@ -349,6 +350,7 @@ void FrontEnd::after_event(Client& client) {
     }
     if (client.replay.waits) retained_.on_room(client);
     if (client.replay.holds) holds_.advance(client);
+    if (client.replay.reads_history) histories_.on_room(client);
     forget_if_over(client);
 }
 
@@ -533,6 +535,7 @@ void FrontEnd::receive() {
 void FrontEnd::end_turn() {
     if (!turn_tasks_.empty()) run_turn_tasks();
     if (!loop_.ending.empty()) end_noted();
+    histories_.end_turn();
     for (auto& endpoint : endpoints_)
         endpoint->work();
     pacer_.release_due();
@@ -589,6 +592,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     order_.tick();
     sessions_.tick(loop_.now);
     gateways_.tick();
+    histories_.tick();
     admission_.watch_lease();
     if (loop_.status.log_topics.on() && port_->loop() == LoopId(0)) publish_log();
     if (loop_.now - last_sweep_ < LoopTime(1000)) return;
@@ -649,6 +653,7 @@ void FrontEnd::on_retained(const cluster::RetainedPage& page) {
 void FrontEnd::on_moved(ShardId shard) {
     sessions_.on_moved(shard);
     retained_.on_moved(shard);
+    histories_.on_moved(shard);
 }
 
 void FrontEnd::update_metrics() {

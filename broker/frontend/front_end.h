@@ -25,6 +25,7 @@
 #include "broker/frontend/event_notices.h"
 #include "broker/frontend/front_end_metrics.h"
 #include "broker/frontend/gateway_desk.h"
+#include "broker/frontend/history_desk.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/frontend/node_mode.h"
 #include "broker/frontend/origin_stamper.h"
@@ -102,6 +103,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] GatewayDesk& gateways() { return gateways_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
+    [[nodiscard]] HistoryDesk& histories() { return histories_; }
     [[nodiscard]] SysDesk& sys() { return sys_; }
     [[nodiscard]] EventNotices& notices() { return notices_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
@@ -191,6 +193,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void on_shown(uint64_t token) override { subscriptions_.on_shown(token); }
     void on_receipt(uint64_t token) override { order_.on_receipt(token); }
     void on_outbox(const cluster::OutboxReport& report) override { order_.on_outbox(report); }
+    void on_history(uint64_t token, cluster::HistoryPage& page) override {
+        histories_.on_page(token, page);
+    }
     void on_credit() override;
     void on_moved(ShardId shard) override;
     void on_surveyed(const cluster::SurveyResult& result) override {
@@ -234,7 +239,12 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     RetainedDesk retained_{loop_, holds_};
     SysDesk sys_{loop_, access_};
     EventNotices notices_{loop_};
-    SubscriptionDesk subscriptions_{loop_, local_, retained_, sys_, sessions_, access_, notices_};
+    HistoryDesk histories_{loop_, access_,
+                           [this](HistoryDesk::Waiter waiter, mqtt::ReasonCode code) {
+                               subscriptions_.on_history_answer(waiter, code);
+                           }};
+    SubscriptionDesk subscriptions_{loop_, local_,    retained_, histories_,
+                                    sys_,  sessions_, access_,   notices_};
     SharedDeliveries shared_{loop_, access_, subscriptions_};
     SparkplugDesk sparkplug_{loop_, admission_};
     std::unique_ptr<NodeMode> mode_;

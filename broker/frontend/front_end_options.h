@@ -20,6 +20,7 @@
 #include "broker/frontend/memory_queues.h"
 #include "broker/frontend/shared_budgets.h"
 #include "broker/frontend/sparkplug/death_times.h"
+#include "broker/history/history_directory.h"
 #include "broker/metrics/retained_watch.h"
 #include "broker/net/connect_limiter.h"
 #include "broker/tracing/span_exporter.h"
@@ -42,6 +43,7 @@ struct NodeStatus {
     std::atomic<uint8_t> sends_away{0};
     std::atomic<uint64_t> unauthenticated{0};        // sockets without a session, on all loops
     std::atomic<uint64_t> unauthenticated_bytes{0};  // received there and not yet used
+    std::atomic<uint32_t> history_readers{0};        // subscriptions to histories, on all loops
     AuthFailures auth_failures{system_seed()};
     ClientHistory client_history{system_seed()};
     ClientRates takeovers;
@@ -64,10 +66,11 @@ struct NodeStatus {
 };
 
 struct SubscriptionLimits {
-    uint32_t subscriptions_max = 1000;  // of a client
-    uint32_t shared_max = 1000;         // memberships of a client
-    uint32_t scans_max = 16;            // pages of retained messages under way on this loop
-    uint32_t scan_levels_min = 0;       // literal levels before the first wildcard of a scan
+    uint32_t subscriptions_max = 1000;   // of a client
+    uint32_t shared_max = 1000;          // memberships of a client
+    uint32_t scans_max = 16;             // pages of retained messages under way on this loop
+    uint32_t scan_levels_min = 0;        // literal levels before the first wildcard of a scan
+    uint32_t history_readers_max = 256;  // of the node
 };
 
 struct EventOptions {
@@ -101,7 +104,8 @@ struct FrontEndOptions {
     // true also the names of their Sparkplug metrics. Null: none does.
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters;
     bool origins_at_qos0 = false;  // some queues take QoS 0, so it needs an origin too
-    std::vector<std::string> dead_letter_topics;  // of all connectors, sorted
+    std::vector<std::string> dead_letter_topics;        // of all connectors, sorted
+    std::shared_ptr<const HistoryDirectory> histories;  // null: there is none
     TraceOptions traces;
     bool log_connections = false;
     bool log_subscriptions = false;

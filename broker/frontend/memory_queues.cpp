@@ -119,7 +119,8 @@ void MemoryQueues::report_usage() {
     const uint64_t budget = context.limits.queue_memory_bytes;
     context.queue_pressure = queued >= budget / 2;
     const uint64_t for_bursts = budget - budget / 4;
-    const uint64_t elsewhere = bursts - reported_bursts_ + payloads - reported_payloads_;
+    const uint64_t elsewhere = bursts - reported_bursts_ + payloads - reported_payloads_ +
+                               node_.history_pages.load(kAnyOrder);
     context.burst_bytes_max = for_bursts - std::min(for_bursts, queued + elsewhere);
 }
 

@@ -26,9 +26,10 @@ class LoopContext;
 struct QueueMemory {
     std::atomic<uint64_t> queued{0};
     std::atomic<uint64_t> bursts{0};
-    std::atomic<uint64_t> payloads{0};  // that only outputs hold
-    std::atomic<uint64_t> copied{0};    // output, without bursts
-    std::atomic<uint64_t> messages{0};  // that take the bytes of `queued`
+    std::atomic<uint64_t> payloads{0};       // that only outputs hold
+    std::atomic<uint64_t> history_pages{0};  // of subscriptions; they take the room of bursts
+    std::atomic<uint64_t> copied{0};         // output, without bursts
+    std::atomic<uint64_t> messages{0};       // that take the bytes of `queued`
     // By loop: its largest queue. Kept up to date from half the budget on.
     std::array<std::atomic<uint64_t>, cluster::kLoopsMax> largest{};
 };

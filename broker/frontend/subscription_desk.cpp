@@ -20,6 +20,10 @@ mqtt::ReasonCode granted(mqtt::QoS qos) {
     return static_cast<mqtt::ReasonCode>(qos);
 }
 
+mqtt::ReasonCode history_code(const SubscribeEntry& entry, mqtt::ReasonCode code) {
+    return mqtt::is_failure(code) ? code : granted(HistoryDesk::granted_qos(entry));
+}
+
 // A filter that begins with wildcards looks at every retained message there is.
 bool scan_allowed(std::string_view filter, uint32_t levels_min) {
     const std::size_t wildcard = filter.find_first_of("+#");
@@ -100,6 +104,7 @@ void SubscriptionDesk::subscribe(Client& client, SubscribeRequest&& packet) {
     request.entries = std::move(packet.entries);
     request.codes.assign(request.entries.size(), mqtt::ReasonCode::QuotaExceeded);
     request.is_new.assign(request.entries.size(), false);
+    request.of_history.assign(request.entries.size(), false);
     request.replays.assign(request.entries.size(), {});
     request.holds.assign(request.entries.size(), 0);
     request.subscription_id = packet.subscription_id;
@@ -136,13 +141,14 @@ bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request)
         return slice.end == entries.size();  // the codes stay QuotaExceeded
     }
     if (request.subscribe) begin_holds(client, request, slice);
+    if (request.subscribe) subscribe_histories(client, id, request, slice);
     if (client.session.durable && request.subscribe) {
         subscribe_durable(client, id, request, slice);
     } else if (client.session.durable) {
         unsubscribe_durable(client, id, request, slice);
     }
     for (std::size_t i = slice.begin; !client.session.durable && i < slice.end; ++i) {
-        if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
+        if (!request.routed(i)) continue;
         if (!request.subscribe) {
             request.codes[i] = unsubscribe_one(client, entries[i]);
         } else if (entries[i].share_name.empty()) {
@@ -210,7 +216,7 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
     CommandOf command{id, std::nullopt};
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const SubscribeEntry& entry = request.entries[i];
-        if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
+        if (!request.routed(i)) continue;
         filters.push_back(whole_filter(entry.share_name, entry.filter));
         body.requests.push_back({filters.back(), entry.qos, entry.no_local,
                                  entry.retain_as_published, entry.retain_handling,
@@ -254,6 +260,27 @@ void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& req
     }
     request.is_new[index] = added.is_new;
     request.codes[index] = granted(entry.qos);
+}
+
+void SubscriptionDesk::subscribe_histories(Client& client, uint64_t id, Request& request,
+                                           Slice slice) {
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        // Any other code is a refusal by judge().
+        if (!request.of_history[i] || request.codes[i] != mqtt::ReasonCode::QuotaExceeded) continue;
+        const SubscribeEntry& entry = request.entries[i];
+        if (const auto code =
+                histories_.subscribe(client, entry, request.subscription_id, {id, i})) {
+            request.codes[i] = history_code(entry, *code);
+        } else {
+            ++request.awaited;
+        }
+    }
+}
+
+void SubscriptionDesk::on_history_answer(HistoryDesk::Waiter waiter, mqtt::ReasonCode code) {
+    Request& request = requests_.at(waiter.request);
+    request.codes[waiter.entry] = history_code(request.entries[waiter.entry], code);
+    arrived(waiter.request);
 }
 
 void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
@@ -395,6 +422,7 @@ mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const Subscri
         existed = removed.existed;
         if (existed) forget_filter(client, removed.place);
         if (removed.last) remove_route(entry.filter);
+        if (histories_.unsubscribe(client, entry.filter)) existed = true;
     } else if (client.has_extras()) {
         const std::string filter = whole_filter(entry.share_name, entry.filter);
         auto& memberships = client.extras().memberships;
@@ -411,6 +439,7 @@ mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const Subscri
 
 void SubscriptionDesk::drop_all(Client& client) {
     retained_.drop(client);
+    histories_.drop(client);
     sys_.drop(client);
     held_.erase(client.slot());
     untold_.erase(client.key());
@@ -543,8 +572,10 @@ void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
 
 void SubscriptionDesk::undo_local(Client& client, uint64_t id, const Request& request) {
     for (std::size_t i = 0; i < request.entries.size(); ++i) {
-        if (!request.is_new[i] || mqtt::is_failure(request.codes[i])) continue;
         const SubscribeEntry& entry = request.entries[i];
+        if (request.of_history[i] && entry.share_name.empty() && !named_since(id, request, entry))
+            histories_.abandon(client, entry.filter);
+        if (!request.is_new[i] || mqtt::is_failure(request.codes[i])) continue;
         if (named_since(id, request, entry)) continue;
         unsubscribe_one(client, entry);
     }
@@ -636,7 +667,7 @@ void SubscriptionDesk::send_notices(const Client& client, const Request& request
 void SubscriptionDesk::begin_holds(Client& client, Request& request, Slice slice) {
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const SubscribeEntry& entry = request.entries[i];
-        if (request.codes[i] != mqtt::ReasonCode::NotAuthorized && entry.share_name.empty() &&
+        if (request.routed(i) && entry.share_name.empty() &&
             entry.retain_handling != mqtt::RetainHandling::DoNotSend) {
             request.holds[i] = retained_.holds().begin(client, entry.filter);
         }
@@ -652,6 +683,10 @@ void SubscriptionDesk::replay_retained(Client& client, Request& request) {
     for (std::size_t i = 0; i < request.entries.size(); ++i) {
         SubscribeEntry entry = request.entries[i];
         if (mqtt::is_failure(request.codes[i]) || !entry.share_name.empty()) continue;
+        if (request.of_history[i]) {
+            histories_.start(client, entry.filter);
+            continue;
+        }
         if (entry.retain_handling == mqtt::RetainHandling::Send &&
             !scan_allowed(entry.filter, limits_.scan_levels_min)) {
             log_limit_on(

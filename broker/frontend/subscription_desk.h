@@ -3,6 +3,7 @@
 // A session that outlives its connection keeps its subscriptions in its shard; the others are kept
 // here, in memory. Either way the answer comes when every route is made and shown to all threads of
 // the node (G3). Shared subscriptions of memory sessions are memberships at the group's shard.
+// Filters that name a history are passed to the HistoryDesk.
 //
 // A packet with many filters is taken in slices, one at a time and one command each, so that it
 // neither holds up the loop nor exceeds what a link carries. The client's later packets keep their
@@ -24,6 +25,7 @@
 #include <vector>
 
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/history_desk.h"
 #include "broker/frontend/local_subscriptions.h"
 
 namespace quorate::broker {
@@ -35,10 +37,12 @@ class SysDesk;
 class SubscriptionDesk {
   public:
     SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
-                     SysDesk& sys, SessionDesk& sessions, AccessDesk& access, EventNotices& notices)
+                     HistoryDesk& histories, SysDesk& sys, SessionDesk& sessions,
+                     AccessDesk& access, EventNotices& notices)
         : loop_(loop),
           local_(local),
           retained_(retained),
+          histories_(histories),
           sys_(sys),
           sessions_(sessions),
           access_(access),
@@ -64,6 +68,7 @@ class SubscriptionDesk {
 
     bool on_answer(uint64_t token, const cluster::Answer& answer);
     void on_shown(uint64_t token);
+    void on_history_answer(HistoryDesk::Waiter waiter, mqtt::ReasonCode code);
     // Lanes may have room for memberships that have ended.
     void on_credit();
     // The auth hook has answered: a SUBSCRIBE that has waited for it goes on.
@@ -84,6 +89,7 @@ class SubscriptionDesk {
         std::vector<SubscribeEntry> entries;  // of an UNSUBSCRIBE: names only
         std::vector<mqtt::ReasonCode> codes;
         std::vector<bool> is_new;
+        std::vector<bool> of_history;            // of a SUBSCRIBE, once judged
         std::vector<bool> partly;                // of memory sessions, see LocalSubscriber::partly
         std::vector<cluster::ReplayId> replays;  // of durable ones
         std::vector<uint64_t> holds;             // until a replay takes them over; see LiveHolds
@@ -93,6 +99,12 @@ class SubscriptionDesk {
         uint64_t rules = 0;  // the version that judged it
         LoopTime since{0};
         bool told = false;  // that it is refused
+
+        // Whether the entry changes a subscription with a route.
+        [[nodiscard]] bool routed(std::size_t entry) const {
+            return codes[entry] != mqtt::ReasonCode::NotAuthorized &&
+                   !(subscribe && of_history[entry]);
+        }
     };
     // The end of a membership, for which its lane had no room.
     struct Leaving {
@@ -160,6 +172,7 @@ class SubscriptionDesk {
     void subscribe_durable(Client& client, uint64_t id, Request& request, Slice slice);
     void unsubscribe_durable(Client& client, uint64_t id, Request& request, Slice slice);
     void subscribe_local(Client& client, uint64_t id, Request& request, std::size_t index);
+    void subscribe_histories(Client& client, uint64_t id, Request& request, Slice slice);
     void join_group(Client& client, uint64_t id, Request& request, std::size_t index);
     [[nodiscard]] cluster::Route member_route(const Client& client, std::string_view filter,
                                               mqtt::QoS qos);
@@ -198,6 +211,7 @@ class SubscriptionDesk {
     LoopContext& loop_;
     LocalSubscriptions& local_;
     RetainedDesk& retained_;
+    HistoryDesk& histories_;
     SysDesk& sys_;
     SessionDesk& sessions_;
     AccessDesk& access_;

@@ -33,11 +33,21 @@ bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
     // Each verdict is kept as it comes, since the first may leave the cache before the last is in.
     for (; request.judged < slice.end; ++request.judged) {
         const std::size_t i = request.judged;
-        if (access_.asks_hook(client) && access_.awaits_subscription(client, request.entries[i])) {
+        std::optional<SubscribeEntry> recorded;
+        request.of_history[i] = histories_.claims(client, request.entries[i].filter);
+        if (request.of_history[i]) {
+            const auto code = histories_.screen(client, request.entries[i], recorded.emplace());
+            if (mqtt::is_failure(code)) {
+                request.codes[i] = code;
+                continue;
+            }
+        }
+        const SubscribeEntry& entry = recorded ? *recorded : request.entries[i];
+        if (access_.asks_hook(client) && access_.awaits_subscription(client, entry)) {
             asking_.insert(client.slot());
             return false;
         }
-        const AccessVerdict verdict = access_.may_subscribe(client, request.entries[i]);
+        const AccessVerdict verdict = access_.may_subscribe(client, entry);
         if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
         request.partly[i] = verdict.partly;
         client.subscriptions.partly = client.subscriptions.partly || verdict.partly;
@@ -60,7 +70,7 @@ void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSu
 }
 
 void SubscriptionDesk::look_again(Client& client) {
-    if (!begin_review(client, true)) tell_revoked(client);
+    if (!begin_review(client, true) || !histories_.still_allowed(client)) tell_revoked(client);
 }
 
 std::size_t SubscriptionDesk::count_of(const Client& client) const {

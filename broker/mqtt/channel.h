@@ -185,6 +185,11 @@ class Channel {
     // messages to the client
     DeliverResult deliver(const Delivery& delivery);
     OfferResult offer(LoopTime now, const Offer& offer);
+    // Whether an offer whose right is known would be written, neither queued nor dropped, and would
+    // leave room for live messages. For messages that can wait at their source.
+    [[nodiscard]] bool writes_at_once(mqtt::QoS qos) const;
+    // The output's part in that.
+    [[nodiscard]] bool output_has_room() const;
     // From now on each offer needs ChannelHost::clear(), and waits for it in the pending queue.
     void check_deliveries() { checks_deliveries_ = true; }
     // Retained messages of QoS 0 wait there, which a newer value must not pass (G4).

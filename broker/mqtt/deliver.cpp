@@ -127,6 +127,18 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
     return OfferResult::Sent;
 }
 
+bool Channel::writes_at_once(QoS qos) const {
+    if (state_ != State::Connected || evicted() || !output_has_room()) return false;
+    if (qos == QoS::AtMostOnce) return !checks_deliveries_ || queued_messages() == 0;
+    return window_.open() && queued_messages() == 0;
+}
+
+bool Channel::output_has_room() const {
+    const std::size_t output = host_.output_bytes();
+    return output <= context_.limits.max_output_bytes / 2 &&
+           (output <= OutputLoad::kShare || !host_.output_load().over_share());
+}
+
 // Requires: the window admits the number.
 void Channel::fly(uint64_t number, Slot slot, uint64_t ticket, PacketId id) {
     window_.take(number, slot, ticket, id);

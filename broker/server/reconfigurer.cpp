@@ -236,6 +236,7 @@ FrontEndOptions Reconfigurer::loop_options() const {
     options.origin_filters = parts_.connectors.origin_filters();
     if (parts_.connectors.queues_qos0()) options.origins_at_qos0 = true;
     options.dead_letter_topics = parts_.connectors.dead_letter_topics();
+    options.histories = parts_.connectors.histories();
     options.sparkplug_decoded = parts_.connectors.decodes_sparkplug();
     options.auth = parts_.credentials.credentials().files.chain;
     options.bans = parts_.credentials.bans();

@@ -247,6 +247,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     options.subscriptions.subscriptions_max = mqtt.max_subscriptions;
     options.subscriptions.shared_max = mqtt.max_shared_groups;
     options.subscriptions.scan_levels_min = mqtt.retained_scan_min_levels;
+    options.subscriptions.history_readers_max = config.limits.history_readers;
     options.subscriptions.scans_max = std::max<uint32_t>(1, mqtt.retained_scans / loops);
     for (const ListenerConfig& listener : config.listeners)
         options.anonymous_at.push_back(config.allow_anonymous(listener));

@@ -53,6 +53,7 @@ TEST_CASE("what strangers can do to a broker is bounded by default", "[config]")
         {"limits.takeover_rate", "10/min"},
         {"limits.output_buffer", "1MiB"},
         {"limits.slow_reader_timeout", "30s"},
+        {"limits.history_readers", "256"},
         {"limits.fd_reserve", "256"},
         {"mqtt.max_connect_packet_size", "64KiB"},
         {"mqtt.max_packet_size", "3MiB"},

@@ -1,0 +1,204 @@
+// The pages of subscriptions to histories, and their messages (G9, G13).
+#include <algorithm>
+
+#include "broker/frontend/history_desk.h"
+#include "broker/history/history_properties.h"
+
+namespace quorate::broker {
+namespace {
+
+// A link between two nodes can lose a query without notice.
+constexpr LoopTime kHistoryAnswerTime{5'000};
+constexpr LoopTime kHistoryRetryPause{200};
+constexpr LoopTime kHistoryPatience{60'000};
+// While pages are above their budget, a client that has no room keeps one for so long.
+constexpr LoopTime kHistoryPageKept{1'000};
+constexpr uint64_t kHistoryPageBytesMin = uint64_t{16} << 10U;
+constexpr std::size_t kHistoryMessagesPerTurn = 1'024;
+
+}  // namespace
+
+uint64_t HistoryDesk::pages_budget() const {
+    return loop_.channels.limits.queue_memory_bytes / 4;
+}
+
+void HistoryDesk::count_page(Subscription& subscription) {
+    const uint64_t bytes = subscription.cursor.page_bytes();
+    const uint64_t before = std::exchange(subscription.counted_bytes, bytes);
+    if (bytes != before) loop_.status.queue_memory.history_pages.fetch_add(bytes - before);
+}
+
+void HistoryDesk::ask(const Client& client, Subscription& subscription) {
+    if (subscription.token == 0) {
+        subscription.token = next_token_++;
+        subscription.asked_at = loop_.now;
+        asked_.emplace(subscription.token, client.key());
+    }
+    subscription.repeat_at = loop_.now + kHistoryAnswerTime;
+    const bool scarce = loop_.channels.queue_pressure || loop_.overloaded(1);
+    const uint64_t share = pages_budget() / std::max(1U, loop_.status.history_readers.load());
+    const uint64_t bytes = std::clamp<uint64_t>(scarce ? 0 : share, kHistoryPageBytesMin,
+                                                cluster::HistoryQuery::kBytesMax);
+    loop_.port->history(subscription.position.shard, subscription.token,
+                        subscription.cursor.query(static_cast<uint32_t>(bytes)));
+}
+
+void HistoryDesk::on_page(uint64_t token, cluster::HistoryPage& page) {
+    const auto asked = asked_.find(token);
+    Client* const client = asked != asked_.end() ? loop_.find(asked->second) : nullptr;
+    // Re-authentication can change the user's groups.
+    if (client == nullptr || !review(*client)) return;
+    Subscription& subscription =
+        *std::ranges::find(readers_.at(client->key()).subscriptions, token, &Subscription::token);
+    const HistoryCursor::Outcome outcome = subscription.cursor.take(page, loop_.now);
+    if (outcome == HistoryCursor::Outcome::Retry) {
+        subscription.repeat_at = loop_.now + kHistoryRetryPause;
+        return;
+    }
+    if (outcome != HistoryCursor::Outcome::Taken)
+        return refuse_or_end(*client, subscription, outcome);
+    asked_.erase(std::exchange(subscription.token, 0));
+    subscription.position.session = subscription.cursor.session();
+    count_page(subscription);
+    answer_waiters(subscription, mqtt::ReasonCode::Success);
+    on_room(*client);
+}
+
+void HistoryDesk::refuse_or_end(Client& client, Subscription& subscription,
+                                HistoryCursor::Outcome outcome) {
+    using Outcome = HistoryCursor::Outcome;
+    const bool failed = outcome == Outcome::Failed;
+    const bool placed = subscription.cursor.placed();
+    const char* why = "the next message has been deleted from the history";
+    if (failed) why = "the history could not be read";
+    if (outcome == Outcome::Foreign)
+        why = placed ? "the history has been removed" : "the position is not one of this history";
+    if (placed) {
+        return disconnect(
+            client, failed ? mqtt::ReasonCode::UnspecifiedError : mqtt::ReasonCode::QuotaExceeded,
+            why);
+    }
+    log_refused(client, subscription.entry.filter, why);
+    remove(client, subscription, mqtt::ReasonCode::ImplementationSpecificError);
+}
+
+void HistoryDesk::on_moved(ShardId shard) {
+    for (auto& [key, reader] : readers_) {
+        for (Subscription& each : reader.subscriptions) {
+            if (each.position.shard == shard) each.repeat_at = loop_.now;
+        }
+    }
+}
+
+void HistoryDesk::tick() {
+    if (readers_.empty()) return;
+    for (Client* const client : clients()) {
+        bool unanswered = false;
+        for (Subscription& each : readers_.at(client->key()).subscriptions) {
+            if (each.token != 0) {
+                unanswered = unanswered || loop_.now - each.asked_at >= kHistoryPatience;
+                if (loop_.now >= each.repeat_at) ask(*client, each);
+            } else if (loop_.status.queue_memory.history_pages.load() > pages_budget() &&
+                       loop_.now - each.cursor.page_taken_at() >= kHistoryPageKept &&
+                       !client->channel().writes_at_once(each.entry.qos)) {
+                each.cursor.release_page();
+                count_page(each);
+            }
+        }
+        if (unanswered) {
+            disconnect(*client, mqtt::ReasonCode::ServerUnavailable,
+                       "the history's shard has not answered for a minute");
+        } else {
+            on_room(*client);  // no event announces a lease
+        }
+    }
+}
+
+void HistoryDesk::on_room(const Client& client) {
+    Reader& reader = readers_.at(client.key());
+    const auto has_work = [](const Subscription& each) { return each.started && each.token == 0; };
+    if (reader.ready || std::ranges::none_of(reader.subscriptions, has_work)) return;
+    reader.ready = true;
+    if (ready_.empty()) loop_.wakeup();  // an output drains after the end of the turn
+    ready_.push_back(client.key());
+}
+
+void HistoryDesk::serve_ready() {
+    // Without a lease, the access rules and `readers` of this node may be out of date.
+    const bool leased = loop_.port->may_accept();
+    std::size_t left = kHistoryMessagesPerTurn;
+    while (!ready_.empty() && left > 0) {
+        const ClientKey key = ready_.front();
+        ready_.pop_front();
+        const auto found = readers_.find(key);
+        Client* const client = loop_.find(key);
+        if (found == readers_.end() || client == nullptr) continue;
+        found->second.ready = false;
+        if (!leased) continue;
+        std::vector<Subscription>& all = found->second.subscriptions;
+        std::size_t next = 0;
+        for (std::size_t i = 0; i < all.size(); ++i) {
+            const std::size_t passed = serve(*client, all[i], left);
+            left -= passed;
+            if (passed > 0 && next == 0) next = i + 1;
+        }
+        // Or the first one would take every free place of the window.
+        std::rotate(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(next), all.end());
+        if (left == 0) on_room(*client);
+    }
+    if (!ready_.empty()) loop_.wakeup();
+}
+
+std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
+                               std::size_t messages_max) {
+    if (!subscription.started || subscription.token != 0) return 0;
+    std::size_t passed = 0;
+    for (; passed < messages_max; ++passed) {
+        const Channel& channel = client.channel();
+        if (!channel.writes_at_once(subscription.entry.qos)) {
+            if (!channel.output_has_room()) client.await_drain();
+            break;
+        }
+        const auto item = subscription.cursor.front(loop_.now);
+        if (!item) {
+            ask(client, subscription);
+            break;
+        }
+        if (!subscription.entry.no_local || item->message.publisher != client.publisher()) {
+            const Clearance clearance = clear(client, item->message.topic);
+            if (clearance == Clearance::Unknown) break;  // the hook's answer resumes the client
+            if (clearance == Clearance::Allowed) send(client, subscription, *item);
+        }
+        subscription.cursor.pop();
+    }
+    count_page(subscription);
+    return passed;
+}
+
+// The channel of a hook's client asks again and counts the verdict, so this asks as for a later
+// message unless it has to wait.
+Clearance HistoryDesk::clear(const Client& client, std::string_view topic) {
+    const Clearance known = access_.clear(client, topic, false);
+    return known == Clearance::Unknown ? access_.clear(client, topic, true) : known;
+}
+
+void HistoryDesk::send(Client& client, Subscription& subscription,
+                       const HistoryCursor::Item& item) {
+    mqtt::MessageView message = item.message;
+    message.stamp = 0;  // its delay is no latency of the broker
+    std::string properties;
+    if (client.channel().version() == mqtt::ProtocolVersion::V5) {
+        subscription.position.number = item.number;
+        properties = with_history_properties(message.forward, subscription.position, item.time_ms);
+    }
+    message.forward = properties;
+    Offer offer;
+    offer.message = &message;
+    offer.qos = subscription.entry.qos;
+    if (subscription.subscription_id != 0)
+        offer.subscription_ids = {&subscription.subscription_id, 1};
+    // Dropped only for the client's Maximum Packet Size, which the channel counts and logs.
+    (void)client.channel().offer(loop_.now, offer);
+}
+
+}  // namespace quorate::broker
