@@ -76,7 +76,10 @@ class MemoryStateStore final : public StateStore {
                                                       std::string_view to) const override;
     [[nodiscard]] Status flush() override;
     [[nodiscard]] uint64_t approximate_bytes() const override;
+    [[nodiscard]] bool congested() const override { return congested_; }
 
+    // Requires: no other thread uses the store.
+    void set_congested(bool congested) { congested_ = congested; }
     // Power loss: back to the last flush, or to a later batch that a background flush had kept
     // (chosen by `random`; batches are never split and never kept out of order).
     void crash(Random& random);
@@ -96,6 +99,7 @@ class MemoryStateStore final : public StateStore {
 
   private:
     mutable std::mutex mutex_;
+    bool congested_ = false;
     uint64_t false_hints_ = 0;
     MemoryRecords records_;  // those that can be taken back: since the last flush
 };

@@ -158,4 +158,30 @@ TEST_CASE("the logs that followers hold back share an eighth of the volume") {
     CHECK_FALSE(scene.next().flush);  // nothing was added since the last one
 }
 
+TEST_CASE("a full history is compacted each time it has deleted a quarter of the state") {
+    Scene scene;
+    scene.reading.state_file_bytes = 200 * kMib;
+    for (int round = 0; round < 3; ++round) {
+        for (int second = 0; second < 4; ++second) {
+            scene.reading.groups[0].trimmed_bytes += 10 * kMib;
+            CHECK_FALSE(scene.stores(160).compact_state);
+        }
+        scene.reading.groups[0].trimmed_bytes += 10 * kMib;
+        const ReclaimWork work = scene.next();
+        CHECK((work.flush && work.compact_state));
+        CHECK(work.groups == std::vector{GroupId(16)});
+    }
+    scene.reading.groups[0].trimmed_bytes = 0;  // a snapshot was loaded
+    CHECK_FALSE(scene.next().compact_state);
+}
+
+TEST_CASE("the log that a large state keeps causes no flush until it grows") {
+    Scene scene;
+    scene.reading.groups[0].log_bytes = 70 * kMib;
+    CHECK(scene.stores(300).flush);
+    CHECK_FALSE(scene.next().flush);
+    scene.reading.groups[0].log_bytes += scene.plan.flush_log_max;
+    CHECK(scene.next().flush);
+}
+
 }  // namespace quorate::cluster::reclaim_test

@@ -83,6 +83,13 @@ bool votes_once() {
     return !votes_for(one, 2, term);
 }
 
+// Only a machine may state its size.
+struct Sized : StateMachine {
+    static void set(StateMachine& machine, uint64_t bytes) {
+        (machine.*&Sized::set_stored_bytes)(bytes);
+    }
+};
+
 }  // namespace
 
 TEST_CASE("after a power cut no key of a half received snapshot is among the old ones", "[R-8]") {
@@ -124,6 +131,43 @@ TEST_CASE("a replica whose disk forgot its vote does not vote under its old prom
     CHECK(votes_once());
     const WithMutant mutant(RuleMutant::KeepReplicaId);
     CHECK_FALSE(votes_once());
+}
+
+TEST_CASE("a large state keeps its log for a follower that is away", "[R-8]") {
+    const bool large = GENERATE(false, true);
+    Nodes nodes;
+    nodes.propose(5);
+    const uint32_t away = nodes.follower();
+    Node& one = nodes.node(away);
+    nodes.away = {away};
+    nodes.propose(30);
+    nodes.pass(700);  // beyond RaftOptions::hold_log_rounds
+    Sized::set(nodes.elect().machine, large ? kLargeStateBytes : kLargeStateBytes - 1);
+    nodes.cut(nodes.elect());
+    one.state.set_congested(true);  // so only the log can bring it back
+    nodes.away.clear();
+    nodes.pass(50);
+    CHECK(one.machine.number(1) == (large ? 35 : 5));
+}
+
+TEST_CASE("a snapshot waits while the receiver's store is congested", "[R-8]") {
+    Nodes nodes;
+    nodes.propose(5);
+    const uint32_t away = nodes.follower();
+    Node& one = nodes.node(away);
+    nodes.away = {away};
+    nodes.propose(30);
+    nodes.cut(nodes.elect());
+    const Term term = nodes.elect().group->term();
+    one.state.set_congested(true);
+    nodes.away.clear();
+    nodes.pass(30);
+    CHECK(one.generations() == 1);
+    CHECK(one.machine.number(1) == 5);
+    one.state.set_congested(false);
+    nodes.pass(100);
+    CHECK(one.machine.number(1) == 35);
+    CHECK(nodes.elect().group->term() == term);
 }
 
 }  // namespace quorate::cluster::test

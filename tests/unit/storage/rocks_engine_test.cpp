@@ -44,6 +44,27 @@ TEST_CASE("a data directory is made for its owner alone, with missing parents") 
     CHECK((info.st_mode & 0777U) == 0700U);
 }
 
+TEST_CASE("a bulk read leaves the block cache as it was") {
+    const quorate::test::TempDir dir;
+    const auto engine = RocksEngine::open(in(dir.path()));
+    REQUIRE(engine.ok());
+    StateView state((*engine)->state(), state_prefix(GroupId(16), Generation(1)));
+    StateBatch batch;
+    batch.set_prefix(state.prefix());
+    for (int key = 0; key < 1000; ++key)
+        batch.put(std::to_string(key), std::string(1000, 'x'));
+    REQUIRE((state.write(batch).ok() && state.flush().ok()));
+    const auto cached_after = [&engine](std::unique_ptr<StateCursor> at) {
+        int keys = 0;
+        for (; at->valid(); at->next())
+            ++keys;
+        CHECK(keys == 1000);
+        return (*engine)->usage().cache_bytes;
+    };
+    CHECK(cached_after(state.bulk_cursor({}, {})) < 200'000);
+    CHECK(cached_after(state.cursor({}, {})) > 1'000'000);
+}
+
 TEST_CASE("a data directory serves one process at a time") {
     const quorate::test::TempDir dir;
     const auto first = RocksEngine::open(in(dir.path()));

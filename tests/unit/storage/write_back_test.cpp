@@ -281,6 +281,28 @@ TEST_CASE("the write-back buffer keeps to its budget over all groups") {
     CHECK(counted.written[StateOp::Put] >= 1900);
 }
 
+TEST_CASE("a store is congested before level 0 delays its writers") {
+    const quorate::test::TempDir dir;
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.level0_file_num_compaction_trigger = 9;
+    options.level0_slowdown_writes_trigger = 9;
+    rocksdb::DB* db = nullptr;
+    REQUIRE(rocksdb::DB::Open(options, dir.path(), &db).ok());
+    StorageCounts counts;
+    RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts, 0);
+    for (int files = 0; files < 7; ++files) {
+        CHECK_FALSE(store.congested());
+        StateBatch batch;
+        batch.set_prefix(prefix_of(16));
+        batch.put("key", "value");
+        REQUIRE((store.write(batch).ok() && store.flush().ok()));
+    }
+    CHECK(store.congested());
+    REQUIRE(db->CompactRange({}, nullptr, nullptr).ok());
+    CHECK_FALSE(store.congested());
+}
+
 TEST_CASE("a memtable is flushed when it has many range deletions") {
     const quorate::test::TempDir dir;
     rocksdb::Options options;
