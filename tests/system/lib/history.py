@@ -39,7 +39,7 @@ def list_histories(node):
 
 def position_of(packet):
     """The position of a PUBLISH that an MQTT 5 client got from a history."""
-    return dict(packet.props["user"])["quorate-position"]
+    return dict(packet.props["user_property"])["quorate-position"]
 
 
 def number_of(position):
