@@ -1,12 +1,13 @@
 # quoratectl: the administration tool. All but main() is a library, for the unit tests.
 quorate_library(quorate_ctl
     SOURCES admin_client.cpp broker_stream.cpp certificates.cpp checks.cpp command.cpp command_line.cpp
-            contexts.cpp durations.cpp files.cpp json_path.cpp manual.cpp output.cpp programs.cpp
+            contexts.cpp durations.cpp files.cpp history_output.cpp history_pages.cpp
+            json_path.cpp manual.cpp output.cpp programs.cpp
             progress.cpp replies.cpp shards.cpp text.cpp traffic_rows.cpp waiting.cpp
             commands/acl.cpp commands/api.cpp commands/audit.cpp commands/backup.cpp
             commands/cert.cpp commands/check.cpp commands/client.cpp commands/cluster.cpp
             commands/config.cpp commands/connector.cpp commands/dead_letters.cpp
-            commands/context.cpp commands/debug.cpp commands/listener.cpp
+            commands/context.cpp commands/debug.cpp commands/history.cpp commands/listener.cpp
             commands/metrics.cpp commands/node.cpp
             commands/overview.cpp commands/publish.cpp commands/queue.cpp
             commands/raft.cpp commands/retained.cpp commands/session.cpp commands/token.cpp

@@ -271,7 +271,7 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
             unavailable = {ExitCode::Unavailable, server + ": " + reason};
         }
         if (code == grpc::StatusCode::DEADLINE_EXCEEDED) break;
-        at_ = (at_ + 1) % endpoint_.servers.size();
+        skip_server();
     }
     if (unavailable) return unavailable;
     return Refusal{

@@ -64,6 +64,8 @@ class AdminClient {
                                               google::protobuf::Message& reply);
     // With a request that has no fields set.
     [[nodiscard]] std::optional<Refusal> call(const Call& what, google::protobuf::Message& reply);
+    // Has the next call begin with the next server, as after a time-out.
+    void skip_server() { at_ = (at_ + 1) % endpoint_.servers.size(); }
     // Cached. The ID itself if the cluster does not know the node or does not answer.
     [[nodiscard]] std::string node_name(uint32_t id);
     // A certificate that has kept a call from a server, because it is outside its validity period.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/ctl/text.h"
+#include "proto/base/number.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::ctl {
@@ -32,6 +33,14 @@ const char* check_topic_name(const std::string& text) {
 const char* check_setting(const std::string& text) {
     const std::size_t sign = text.find('=');
     return sign == 0 || sign >= text.size() - 1 ? "OPTION=VALUE" : nullptr;
+}
+
+const char* check_whole_number(const std::string& text) {
+    return parse_number<uint32_t>(text) ? nullptr : "a whole number";
+}
+
+const char* check_above_zero(const std::string& text) {
+    return parse_number<uint64_t>(text).value_or(0) > 0 ? nullptr : "a whole number above 0";
 }
 
 void CommandTable::add_group(const char* name, const char* about) {

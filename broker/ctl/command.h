@@ -60,6 +60,8 @@ struct Command {
 [[nodiscard]] const char* check_directory(const std::string& text);
 [[nodiscard]] const char* check_topic_name(const std::string& text);
 [[nodiscard]] const char* check_setting(const std::string& text);
+[[nodiscard]] const char* check_whole_number(const std::string& text);  // of 32 bits
+[[nodiscard]] const char* check_above_zero(const std::string& text);
 
 // All commands, with flags that point into one Request.
 struct CommandTable {

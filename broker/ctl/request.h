@@ -116,6 +116,31 @@ struct MqttRequest {
     uint64_t count = 0;  // messages to wait for; 0: all that come in time
 };
 
+// Which messages of a history are read or replayed. Empty fields select all.
+struct HistorySelection {
+    std::string name;
+    std::string topic;    // a filter
+    std::string since;    // RFC 3339, or a duration before now
+    std::string until;    // exclusive
+    std::string after;    // a position
+    std::string through;  // inclusive
+    uint64_t last = 0;    // only the newest so many
+    std::string limit;    // as a number; empty: the command's default
+};
+
+struct ReplayTarget {
+    std::string client;
+    std::string connector;
+    bool dead_letters = false;
+};
+
+// The message of `connector try`, beside what it has in MqttRequest.
+struct SampleMessage {
+    std::string topic;
+    std::string payload_file;
+    std::vector<std::string> user_properties;  // NAME=VALUE
+};
+
 class AdminClient;
 struct Request;
 // Runs a command and prints its result. The caller prints a Refusal.
@@ -147,6 +172,9 @@ struct Request {
     std::vector<std::string> words;      // of a question; names of files
     std::vector<std::string> data_dirs;  // of further nodes, for a salvage
     ClientQuery clients;
+    HistorySelection history;
+    ReplayTarget replay;
+    SampleMessage sample;
     bool force = false;
     bool wait = false;        // until the order is carried out
     bool yes = false;         // what cannot be taken back is not asked about

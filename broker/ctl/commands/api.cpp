@@ -6,6 +6,7 @@
 #include <quorate/v1/connectors.pb.h>
 #include <quorate/v1/diagnostics.pb.h>
 #include <quorate/v1/health.pb.h>
+#include <quorate/v1/histories.pb.h>
 #include <quorate/v1/shards.pb.h>
 #include <quorate/v1/views.pb.h>
 
@@ -31,7 +32,7 @@ std::vector<const pb::MethodDescriptor*> methods() {
     for (const pb::Descriptor* message :
          {v1::Node::descriptor(), v1::Ban::descriptor(), v1::Session::descriptor(),
           v1::Token::descriptor(), v1::Connector::descriptor(), v1::Problem::descriptor(),
-          grpc::health::v1::HealthCheckRequest::descriptor()}) {
+          v1::HistoryInfo::descriptor(), grpc::health::v1::HealthCheckRequest::descriptor()}) {
         for (int index = 0; index < message->file()->service_count(); ++index) {
             const pb::ServiceDescriptor& service = *message->file()->service(index);
             for (int at = 0; at < service.method_count(); ++at)

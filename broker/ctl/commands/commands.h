@@ -25,6 +25,7 @@ void add_topic_message_commands(CommandTable& table);
 void add_retained_commands(CommandTable& table);
 void add_connector_commands(CommandTable& table);
 void add_dead_letter_commands(CommandTable& table);
+void add_history_commands(CommandTable& table);
 void add_trace_commands(CommandTable& table);
 void add_metrics_commands(CommandTable& table);
 void add_debug_commands(CommandTable& table);

@@ -1,7 +1,8 @@
-// `connector`: bridges, sinks and gateways.
+// `connector`: bridges, sinks, gateways, rules and the definitions of histories.
 #include <algorithm>
 
 #include <quorate/v1/connectors.pb.h>
+#include <quorate/v1/histories.pb.h>
 
 #include <fmt/format.h>
 
@@ -13,6 +14,15 @@ namespace {
 
 constexpr std::size_t kDefinitionsBytesMax = 256U << 10;
 constexpr std::size_t kListedErrorBytesMax = 100;
+constexpr std::size_t kSampleBytesMax = 3U << 20;
+
+bool is_rule(const v1::Connector& connector) {
+    return connector.kind() == "republish";
+}
+
+bool is_history(const v1::Connector& connector) {
+    return connector.kind() == "history";
+}
 
 // A lag of 0 would claim that nothing waits, also in CSV, which lacks the column lag_known.
 template <typename View>
@@ -45,17 +55,30 @@ Rows status_rows(const google::protobuf::Message& reply, const Views& views,
 Answer<ExitCode> list_connectors(AdminClient& client, const Request& request) {
     v1::ConnectorListReply reply;
     if (auto refusal = client.call({"Connectors.ConnectorList"}, reply)) return *refusal;
-    return tell(request, reply,
-                status_rows(reply, reply.connectors(),
-                            {"name", "kind", "target", "state", "nodes", "lag", "age_seconds",
-                             "last_error"},
-                            request.output));
+    std::vector<std::string> columns{"name",  "kind", "target",      "state",
+                                     "nodes", "lag",  "age_seconds", "last_error"};
+    const bool table = request.output == OutputForm::Table;
+    if (table && std::ranges::any_of(reply.connectors(), is_rule))
+        columns.insert(columns.end() - 1, "outputs");
+    Rows rows = status_rows(reply, reply.connectors(), columns, request.output);
+    auto row = rows.rows.begin();
+    for (const v1::Connector& connector : reply.connectors()) {
+        for (std::size_t at = 0; table && at < columns.size(); ++at) {
+            const bool of_queue = columns[at] == "lag" || columns[at] == "age_seconds";
+            if (of_queue ? is_history(connector) : columns[at] == "outputs" && !is_rule(connector))
+                (*row)[at] = "-";
+        }
+        ++row;
+    }
+    return tell(request, reply, std::move(rows));
 }
 
 Rows connector_fields(const v1::Connector& connector, const Output& form) {
     Rows rows = fields_of(connector, form);
     if (!form.for_people()) return rows;
     std::erase_if(rows.rows, [](const auto& row) { return row.front() == "lag known"; });
+    if (!is_rule(connector))
+        std::erase_if(rows.rows, [](const auto& row) { return row.front() == "outputs"; });
     for (std::vector<std::string>& row : rows.rows) {
         const std::string& label = row.front();
         const bool of_queue =
@@ -69,6 +92,31 @@ Rows connector_fields(const v1::Connector& connector, const Output& form) {
     return rows;
 }
 
+// A history has no queue and sends nothing, so its size takes the place of the counters.
+Answer<ExitCode> show_history(AdminClient& client, const Request& request,
+                              const v1::ConnectorShowReply& reply, const std::string& definition) {
+    v1::HistoryListReply list;
+    if (auto refusal = client.call({"Histories.HistoryList"}, list)) return *refusal;
+    Rows rows = connector_fields(reply.connector(), request.output);
+    const std::vector<std::string> kept{"name",       "kind",          "state",    "nodes",
+                                        "last error", "last error at", "revision", "source"};
+    std::erase_if(rows.rows,
+                  [&kept](const auto& row) { return std::ranges::count(kept, row.front()) == 0; });
+    const auto found = std::ranges::find(list.histories(), request.name, &v1::HistoryInfo::name);
+    const v1::HistoryInfo history = found == list.histories().end() ? v1::HistoryInfo() : *found;
+    const auto add = [&](const char* label, const std::string& value) {
+        rows.rows.push_back({label, !history.known() ? "?" : value.empty() ? "-" : value});
+    };
+    add("messages", std::to_string(history.messages()));
+    add("size", human_bytes(history.bytes()) + " of " + human_bytes(history.bytes_max()));
+    add("oldest", history.oldest());
+    add("newest", history.newest());
+    add("dropped early", std::to_string(history.dropped_early()));
+    const bool read = print(shown(reply.connector(), std::move(rows), request.output, false) +
+                            "\n" + escaped_lines(definition));
+    return read ? tell_missing(request, reply) : ExitCode::Failure;
+}
+
 Answer<ExitCode> show_connector(AdminClient& client, const Request& request) {
     v1::ConnectorRequest asked;
     asked.set_name(request.name);
@@ -80,6 +128,7 @@ Answer<ExitCode> show_connector(AdminClient& client, const Request& request) {
     const Output& form = request.output;
     Rows fields = connector_fields(reply.connector(), form);
     if (!form.for_people()) return tell(request, reply, std::move(fields));
+    if (is_history(reply.connector())) return show_history(client, request, reply, definition);
     Rows partitions = status_rows(reply, reply.partitions(),
                                   {"partition", "state", "node", "lag", "lag_bytes", "age_seconds",
                                    "sent", "received", "last_error"},
@@ -149,12 +198,105 @@ Answer<ExitCode> test_connectors(AdminClient& client, const Request& request) {
     return passed ? code : ExitCode::Failure;
 }
 
+std::optional<Refusal> read_sample_into(const Request& request, v1::ConnectorTryRequest& asked) {
+    const SampleMessage& sample = request.sample;
+    if (sample.topic.empty())
+        return Refusal{ExitCode::Usage, "missing flag --topic: the topic of the sample message"};
+    const std::string file = request.mqtt.payload == "-" ? "-" : sample.payload_file;
+    const bool from_file = request.name.empty() || !request.file.empty();
+    if (file == "-" && from_file && (request.file.empty() || request.file == "-")) {
+        return Refusal{ExitCode::Usage,
+                       "the definitions and the payload cannot both come from standard input"};
+    }
+    if (from_file) {
+        if (auto refusal = read_definitions_into(request, asked)) return refusal;
+    }
+    const Answer<std::string> payload = file.empty() ? Answer<std::string>(request.mqtt.payload)
+                                                     : read_input(file, kSampleBytesMax);
+    if (const auto* refusal = std::get_if<Refusal>(&payload)) return *refusal;
+    asked.set_name(request.name);
+    asked.set_topic(sample.topic);
+    asked.set_payload(std::get<std::string>(payload));
+    asked.set_qos(request.mqtt.qos);
+    asked.set_retain(request.mqtt.retain);
+    asked.set_client_id(request.mqtt.client_id);
+    asked.set_user(request.mqtt.user);
+    for (const std::string& pair : sample.user_properties) {
+        v1::ConnectorTryRequest::Property& property = *asked.add_user_properties();
+        property.set_name(pair.substr(0, pair.find('=')));
+        property.set_value(pair.substr(pair.find('=') + 1));
+    }
+    return std::nullopt;
+}
+
+Answer<ExitCode> try_connector(AdminClient& client, const Request& request) {
+    v1::ConnectorTryRequest asked;
+    if (auto refusal = read_sample_into(request, asked)) return *refusal;
+    v1::ConnectorTryReply reply;
+    if (auto refusal = client.call({"Connectors.ConnectorTry"}, asked, reply)) {
+        if (refusal->code == ExitCode::NotFound && asked.text().empty())
+            refusal->text += "; to try a file, use --file";
+        return *refusal;
+    }
+    for (const std::string& warning : reply.warnings())
+        remark("warning: " + warning);
+    Rows rows;
+    for (const v1::ConnectorTryReply::Output& output : reply.outputs()) {
+        rows.rows.push_back({output.topic(), output.payload()});
+        rows.names.push_back(output.topic());
+    }
+    const ExitCode code = tell(request, reply, std::move(rows));
+    if (reply.outcome() == "dead_letter")
+        return Refusal{ExitCode::Failure, "dead letter: " + reply.error()};
+    if (reply.outcome() == "filtered" && !request.output.whole() && !request.quiet)
+        remark("filtered: the message gives no output");
+    return code;
+}
+
+const char* check_user_property(const std::string& text) {
+    return text.find('=') == std::string::npos ? "NAME=VALUE" : nullptr;
+}
+
+void add_try_command(CommandTable& table) {
+    Request& to = table.to;
+    table.add(
+        "connector try", try_connector,
+        "Run a sample message through a rule or a sink, and print the topic and payload of each "
+        "output. Nothing is published or stored. Exits with 1 for a dead letter, and with 2 for a "
+        "wrong definition.",
+        "hot --topic plant/press/state --payload '{\"f\":212}'\n"
+        "hot -f rules.yaml --topic plant/press/state --payload-file sample.bin -o json",
+        Flag{"[NAME]", &to.name, "", "A stored connector, or with --file one of that file",
+             check_not_empty},
+        Flag{"-f,--file", &to.file, "FILE",
+             "Definitions to use instead of a stored one (default without NAME: standard input)",
+             check_not_empty},
+        Flag{"--topic", &to.sample.topic, "TOPIC", "Topic of the message; required",
+             check_topic_name},
+        Flag{"--payload", &to.mqtt.payload, "DATA",
+             "Its payload, or - for standard input (default: empty)"},
+        Flag{"--payload-file", &to.sample.payload_file, "FILE",
+             "Read the payload from a file, or - for standard input", check_not_empty, "--payload"},
+        Flag{"--qos",
+             &to.mqtt.qos,
+             "NUMBER",
+             "Its QoS level (default: 1)",
+             nullptr,
+             nullptr,
+             {"0", "1", "2"}},
+        Flag{"--retain", &to.mqtt.retain, "", "Set its retain flag"},
+        Flag{"--client", &to.mqtt.client_id, "ID", "Client ID of its publisher"},
+        Flag{"--user", &to.mqtt.user, "NAME", "User name of its publisher"},
+        Flag{"--property", &to.sample.user_properties, "NAME=VALUE", "A user property",
+             check_user_property});
+}
+
 }  // namespace
 
 void add_connector_commands(CommandTable& table) {
     Request& to = table.to;
     const Flag name{"NAME", &to.name, "", "Name of the connector", check_not_empty};
-    table.add_group("connector", "Manage bridges, sinks and gateways.");
+    table.add_group("connector", "Manage bridges, sinks, gateways, rules and histories.");
     table.add_lasting(
         "connector put", put_connectors,
         "Create or replace the connectors of a YAML file. It returns when messages are queued for "
@@ -183,6 +325,7 @@ void add_connector_commands(CommandTable& table) {
              "Definitions to check instead of a stored one (default without NAME: standard input)",
              check_not_empty},
         Flag{"--all-nodes", &to.all, "", "Check from every node that may run it"});
+    add_try_command(table);
     table.add_lasting("connector pause",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorPause")),
                       "Disconnect a connector from its far side. Its queue goes on filling.",

@@ -118,14 +118,6 @@ Answer<ExitCode> skip_messages(AdminClient& client, const Request& request) {
     return tell_line(request, reply, skip_line(reply), request.name);
 }
 
-const char* check_partition(const std::string& text) {
-    return parse_number<uint32_t>(text) ? nullptr : "a whole number";
-}
-
-const char* check_above_zero(const std::string& text) {
-    return parse_number<uint64_t>(text).value_or(0) > 0 ? nullptr : "a whole number above 0";
-}
-
 }  // namespace
 
 void add_dead_letter_commands(CommandTable& table) {
@@ -140,7 +132,7 @@ void add_dead_letter_commands(CommandTable& table) {
         "history --dry-run\nhistory --partition 2 --through 4711", name,
         Flag{"--partition", &to.partition, "NUMBER",
              "The partition (default: the only one that has messages, or that is retrying)",
-             check_partition},
+             check_whole_number},
         Flag{"--count", &to.count, "NUMBER", "Skip up to this many messages (default: 1)",
              check_above_zero},
         Flag{"--through", &to.number, "NUMBER",

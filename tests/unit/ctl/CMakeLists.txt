@@ -1,4 +1,5 @@
 quorate_test(ctl_test
     SOURCES admin_client_test.cpp certificates_test.cpp checks_test.cpp command_line_test.cpp
-            contexts_test.cpp flow_test.cpp output_test.cpp settings_test.cpp waiting_test.cpp
+            contexts_test.cpp flow_test.cpp history_test.cpp output_test.cpp settings_test.cpp
+            waiting_test.cpp
     DEPS quorate_ctl quorate_wire OpenSSL::SSL)
