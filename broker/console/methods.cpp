@@ -81,6 +81,7 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
     "Connectors/ConnectorShow",
     "Connectors/ConnectorPut",
     "Connectors/ConnectorTest",
+    "Connectors/ConnectorTry",
     "Connectors/ConnectorPause",
     "Connectors/ConnectorResume",
     "Connectors/ConnectorRemove",
@@ -89,6 +90,9 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
     "Connectors/DeadLetterShow",
     "Connectors/DeadLetterRedrive",
     "Connectors/DeadLetterPurge",
+
+    "Histories/HistoryList",
+    "Histories/HistoryRead",
 
     "Overview/ClusterOverview",
     "Overview/ClusterHistory",

@@ -1,11 +1,12 @@
 // A line chart over time, drawn by Chart.js in the colours of the theme.
 
 import { h } from "./dom.js";
-import { time } from "./format.js";
+import { dateTime, time } from "./format.js";
 
 /** @typedef {{x: number, y: number | null, partial?: boolean}} Point x: ms; null: a gap */
 
-const TICK_SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21600];
+const DAY_MS = 86_400_000;
+const TICK_SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21600, 43200];
 
 /** @param {string} name */
 function colour(name) {
@@ -15,10 +16,22 @@ function colour(name) {
 /** Round times, about one per 65 pixels. @param {{min: number, max: number, width: number}} axis */
 function timeTicks({ min, max, width }) {
   const least = (max - min) / 1000 / Math.max(2, width / 65);
-  const step = 1000 * (TICK_SECONDS.find((seconds) => seconds >= least) ?? least);
+  const step = 1000 * (TICK_SECONDS.find((seconds) => seconds >= least) ?? 0) ||
+    Math.ceil(least * 1000 / DAY_MS) * DAY_MS;
+  const zone = new Date(min).getTimezoneOffset() * 60_000;
   const ticks = [];
-  for (let value = Math.ceil(min / step) * step; value <= max; value += step) ticks.push({ value });
+  for (let value = Math.ceil((min - zone) / step) * step + zone; value <= max; value += step) {
+    ticks.push({ value });
+  }
   return ticks;
+}
+
+/** The date for midnight, else the time. @param {number} at @param {{value: number}[]} all */
+function tickLabel(at, all) {
+  const daily = all.length > 1 && all[1].value - all[0].value >= DAY_MS;
+  // Noon is on the same day also after a change to or from summer time.
+  if (daily || time(at) === "00:00:00") return dateTime(at + DAY_MS / 2).slice(5, 10);
+  return time(at).slice(0, all.every(({ value }) => value % 60_000 === 0) ? 5 : 8);
 }
 
 /** @param {(value: number) => string} format @param {boolean} fromZero @param {boolean} whole */
@@ -29,7 +42,7 @@ function scales(format, fromZero, whole) {
       afterBuildTicks: (/** @type {any} */ axis) => (axis.ticks = timeTicks(axis)),
       ticks: { color: muted, maxRotation: 0,
         callback: (/** @type {number} */ at, /** @type {number} */ _, /** @type {any[]} */ all) =>
-          time(at).slice(0, all.every(({ value }) => value % 60_000 === 0) ? 5 : 8) } },
+          tickLabel(at, all) } },
     y: { beginAtZero: fromZero, suggestedMax: fromZero ? 1 : undefined,
       grid: { color: () => colour("line"), drawBorder: false, tickLength: 0 },
       ticks: { color: muted, padding: 8, maxTicksLimit: 5, precision: whole ? 0 : undefined,
@@ -67,7 +80,7 @@ export class TimeChart {
         interaction: { mode: "index", intersect: false }, scales: scales(format, fromZero, whole),
         plugins: { legend: { display: false }, tooltip: { callbacks: {
           title: (/** @type {{raw: Point}[]} */ [first]) =>
-            first && `${time(first.raw.x)}${first.raw.partial ? " (partial)" : ""}`,
+            first && `${dateTime(first.raw.x)}${first.raw.partial ? " (partial)" : ""}`,
           label: (/** @type {{raw: Point, dataset: {label: string}}} */ { raw, dataset }) =>
             `${dataset.label}: ${raw.y === null ? "none" : format(raw.y)}` } } } },
     });

@@ -8,13 +8,17 @@ import { href } from "../lib/page.js";
 import { badge, card, facts, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
 import { muted } from "./client_parts.js";
 import { editButton, pauseButton, removeButton, testButton } from "./connector_actions.js";
+import { historyFigures } from "./connector_history.js";
 import { LETTERS_SHOWN, lettersCard, skipButton } from "./connector_letters.js";
-import { age, connectorState, isFailing, kindName, lag, lastError, queueFigure }
+import { age, connectorState, isFailing, isHistory, kindName, lag, lastError, queueFigure }
   from "./connector_parts.js";
+import { TryBox } from "./connector_try.js";
+import { HistoryView } from "./history_view.js";
 import { ifFound, liveRegion } from "./live_region.js";
 
 const REFRESH_MS = 5000;
 const SATURATED_SECONDS = 60; // as for the problem connector_saturated
+const TRIED_KINDS = ["republish", "postgres", "kafka", "http"];
 
 /** @param {v1.Connector} connector @param {v1.ConnectorPartition[]} rows */
 function notices(connector, rows) {
@@ -46,8 +50,11 @@ function figures(connector, partial) {
     h("div", { class: "stats" },
       stat("Lag", lag(connector), queueFigure(connector, connector.lag_bytes, bytes)),
       stat("Age", age(connector), "of the oldest message"),
-      stat("Sent", total(connector.sent), "to the far side"),
-      stat("Received", total(connector.received), "from the far side")),
+      connector.kind === "republish"
+        ? [stat("Inputs", total(connector.sent), "that gave outputs"),
+          stat("Outputs", total(connector.outputs), "published")]
+        : [stat("Sent", total(connector.sent), "to the far side"),
+          stat("Received", total(connector.received), "from the far side")]),
     card({ title: "Counters" }, facts([
       ["Retries", total(connector.retries)],
       ["Filtered out", total(connector.filtered)],
@@ -68,7 +75,7 @@ function summary(connector) {
     ["Runs on", nodes.map(nodeName).join(", ") || muted("no node")],
     ["May run on", allowed.length ? literal(allowed.join(", ")) : "All nodes"],
     ["Defined by", source ? `The configuration file of ${source}` : "The admin API"],
-    ["Target", target ? literal(target) : muted("unknown")],
+    !isHistory(connector) && ["Target", target ? literal(target) : muted("unknown")],
     connector.last_error !== "" && !isFailing(connector) && ["Last error", lastError(connector)],
   ]));
 }
@@ -113,6 +120,10 @@ function isInFile({ source, state }) {
 async function load(name, after, signal) {
   const reply = await ifFound(call("Connectors/ConnectorShow", { name }, signal));
   const connector = reply?.connector;
+  if (connector && isHistory(connector)) {
+    const { histories } = await call("Histories/HistoryList", {}, signal);
+    return { reply, page: null, after, history: histories.find((each) => each.name === name) };
+  }
   if (connector && !connector.lag_known && Number(connector.dead_letters_kept) === 0) {
     return { reply, page: new Error("a queue has not reported."), after };
   }
@@ -122,19 +133,32 @@ async function load(name, after, signal) {
   return { reply, page, after };
 }
 
-/** @param {v1.Connector} connector @param {v1.ConnectorShowReply} reply @param {Node} letters */
-function detailsView(connector, reply, letters) {
+/**
+ * @param {v1.Connector} connector @param {v1.ConnectorShowReply} reply @param {Node} letters
+ * @param {v1.HistoryInfo | undefined} history
+ */
+function detailsView(connector, reply, letters, history) {
   return [
     h("div", { class: "stack" }, missingNotice(reply.missing), notices(connector, reply.partitions)),
     summary(connector),
-    figures(connector, reply.missing.length > 0),
-    partitions(connector.name, reply.partitions),
-    letters,
+    isHistory(connector) ? historyFigures(history) : [
+      ...figures(connector, reply.missing.length > 0),
+      partitions(connector.name, reply.partitions),
+      letters],
     card({ title: "Definition", actions: muted(`Revision ${connector.revision}`) },
       block(reply.definition),
       isInFile(connector) &&
         h("small", {}, "To change it, edit the nodes' configuration files and reload them.")),
   ];
+}
+
+/** The part with inputs. @param {string} name @param {string} kind @param {AbortSignal} signal */
+function toolsOf(name, kind, signal) {
+  if (kind === "history") {
+    return [new HistoryView({ names: [name], topic: "", title: "Recorded messages" }, signal).element];
+  }
+  if (!TRIED_KINDS.includes(kind)) return [];
+  return [card({ title: "Try a message" }, new TryBox(() => ({ name, text: "" })).element)];
 }
 
 /** @param {import("../lib/page.js").Page} page */
@@ -145,6 +169,8 @@ export function render(page) {
   const leave = () => {
     if (!page.signal.aborted) location.hash = href("connectors");
   };
+  const tools = h("div", { class: "stack" });
+  let kind = "";
   let after = "";
   const turn = (/** @type {string} */ to) => {
     after = to;
@@ -153,18 +179,24 @@ export function render(page) {
   /** @type {ReturnType<typeof liveRegion>} */
   const live = liveRegion(page, { region: details, everyMs: REFRESH_MS,
     load: (signal) => load(name, after, signal),
-    view: ({ reply, ...listed }) => {
+    view: ({ reply, history, ...listed }) => {
       const connector = reply?.connector;
+      if (kind !== (connector?.kind ?? "")) {
+        kind = connector?.kind ?? "";
+        tools.replaceChildren(...toolsOf(name, kind, page.signal));
+      }
+      const queues = kind !== "history";
       update(buttons, connector && connector.state !== "removing" && [
-        testButton(name, (result) => update(tested, testResults(result))),
-        connector.state !== "withdrawn" && pauseButton(connector, live.refresh),
-        Number(connector.lag) > 0 && skipButton(name, reply.partitions, live.refresh),
+        queues && kind !== "republish" &&
+          testButton(name, (result) => update(tested, testResults(result))),
+        queues && connector.state !== "withdrawn" && pauseButton(connector, live.refresh),
+        queues && Number(connector.lag) > 0 && skipButton(name, reply.partitions, live.refresh),
         !isInFile(connector) && editButton({ name, definition: reply.definition }, live.refresh),
-        removeButton(name, leave)]);
+        removeButton(connector, leave)]);
       return connector ? detailsView(connector, reply,
-        lettersCard(connector, listed, { refresh: live.refresh, turn }))
+        lettersCard(connector, listed, { refresh: live.refresh, turn }), history)
         : notice("info", "There is no connector with this name.");
     } });
   page.show({ title: name ? literal(name) : "Connector", actions: buttons,
-    lead: h("a", { href: href("connectors") }, "All connectors") }, tested, details);
+    lead: h("a", { href: href("connectors") }, "All connectors") }, tested, details, tools);
 }

@@ -7,6 +7,7 @@ import { quoratectl, withInput } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { field, notice } from "../lib/widgets.js";
+import { TryBox } from "./connector_try.js";
 
 export const EXAMPLE = `connectors:
   alarms:
@@ -64,12 +65,17 @@ export function editButton(stored, done) {
       const source = yaml.value.split("\n")[Number(line) - 1]?.trim().slice(0, 200);
       throw new Error(`Line ${line}: ${cause}${source ? `\n${source}` : ""}`);
     };
+    // The text may define it under another name.
+    const trial = new TryBox(() => ({ text: yaml.value,
+      name: stored && yaml.value.includes(`  ${stored.name}:`) ? stored.name : "" }));
+    yaml.addEventListener("input", () => trial.clear());
     let failed = false;
     return {
       title: stored ? `Edit ${stored.name}` : "Add a connector",
       confirm: "Save",
       fields: [field("Definition", yaml,
-        "YAML. Passwords, tokens and keys are named by file, never written here.")],
+        "YAML. Passwords, tokens and keys are named by file, never written here."),
+      h("details", {}, h("summary", {}, "Try it with a sample message"), trial.element)],
       command: () => withInput(quoratectl("connector put"), yaml.value),
       previewOnRequest: true,
       previewHint: "Start a dry run first. It tests the far side, and sends no message.",
@@ -137,11 +143,12 @@ export function testButton(name, show) {
   });
 }
 
-/** @param {string} name @param {() => void} done */
-export function removeButton(name, done) {
+/** @param {v1.Connector} connector @param {() => void} done */
+export function removeButton({ name, kind }, done) {
   const remove = (dry_run = false) => call("Connectors/ConnectorRemove", { name, dry_run });
   const discarded = (/** @type {v1.ConnectorChangeReply} */ reply) =>
-    plural(reply.connectors[0].discarded, "queued message");
+    (kind === "history" ? "all recorded messages"
+      : plural(reply.connectors[0].discarded, "queued message"));
   return actionButton({ label: "Remove", role: "admin" }, () => ({
     title: `Remove ${name}`,
     confirm: "Remove",

@@ -12,11 +12,16 @@ const TONES = new Map([["running", "ok"], ["starting", "info"], ["connecting", "
   ["paused", "neutral"], ["removing", "neutral"], ["retrying", "critical"],
   ["stopped", "critical"]]);
 const KINDS = new Map([["mqtt", "MQTT bridge"], ["postgres", "PostgreSQL"], ["kafka", "Kafka"],
-  ["http", "HTTP"], ["modbus", "Modbus TCP"]]);
+  ["http", "HTTP"], ["modbus", "Modbus TCP"], ["republish", "Rule"], ["history", "History"]]);
 
 /** @param {Reported} reported */
 export function connectorState({ state }) {
   return badge(TONES.get(state) ?? "warning", state.charAt(0).toUpperCase() + state.slice(1));
+}
+
+/** It has no queue and no far side. @param {Reported} reported */
+export function isHistory(reported) {
+  return "kind" in reported && reported.kind === "history";
 }
 
 /** @param {v1.Connector} connector */
@@ -35,12 +40,13 @@ export function queueFigure({ lag_known: known }, value, format) {
 
 /** @param {Reported} reported */
 export function lag(reported) {
+  if (isHistory(reported)) return muted("–");
   return queueFigure(reported, reported.lag, count);
 }
 
 /** @param {Reported} reported */
 export function age(reported) {
-  if (reported.lag_known && Number(reported.lag) === 0) return muted("–");
+  if (isHistory(reported) || (reported.lag_known && Number(reported.lag) === 0)) return muted("–");
   return queueFigure(reported, reported.age_seconds, duration);
 }
 

@@ -29,7 +29,8 @@ const COLUMNS = [
 function introduction() {
   return card({ title: "No connectors yet" },
     h("p", {}, "A connector sends messages to another MQTT broker, PostgreSQL, Kafka or a " +
-      "webhook, or polls Modbus devices. This definition posts alarms to a webhook:"),
+      "webhook, or polls Modbus devices. A rule reshapes messages, and a history records them. " +
+      "This definition posts alarms to a webhook:"),
     block(EXAMPLE),
     h("p", {}, "Choose Add connector to adapt it, or save it in a file and run:"),
     commandLine(quoratectl("connector put", ["connectors.yaml"])));
@@ -50,6 +51,6 @@ export function render(page) {
   const list = region();
   const { refresh } = liveRegion(page, { region: list, everyMs: REFRESH_MS, view: listView,
     load: (signal) => call("Connectors/ConnectorList", {}, signal) });
-  page.show({ title: "Connectors", lead: "Bridges, sinks and gateways to other systems.",
+  page.show({ title: "Connectors", lead: "Bridges, sinks, gateways, rules and histories.",
     actions: editButton(null, refresh) }, list);
 }

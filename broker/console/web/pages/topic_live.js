@@ -4,7 +4,7 @@ import { hasRole } from "../lib/api.js";
 import { h, literal, update } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { badge, missingNotice, notice } from "../lib/widgets.js";
-import { History } from "./topic_history.js";
+import { LiveSamples } from "./topic_samples.js";
 import { isCut } from "./topic_payload.js";
 import { Watch } from "./topic_watch.js";
 
@@ -17,7 +17,7 @@ const STATES = { off: ["neutral", "Paused"], connecting: ["neutral", "Connecting
   live: ["ok", "Live"], failed: ["critical", "Interrupted"] };
 
 export class LiveFeed {
-  history = new History();
+  samples = new LiveSamples();
   /** When the watch began or resumed. @type {number[]} */
   gaps = [];
   controls = h("div", { class: "row live-controls" });
@@ -110,7 +110,7 @@ export class LiveFeed {
       this.store.count(node, fresh);
       if (node === this.#followed && this.following && this.#followedHasValue) continue;
       this.store.setLive(node, live);
-      this.history.add(topic, live);
+      this.samples.add(topic, live);
     }
     if (changes) this.store.changed();
   }
@@ -123,7 +123,7 @@ export class LiveFeed {
     if (!node || !live) return;
     this.#followedHasValue = true;
     this.store.setLive(node, live);
-    this.history.add(node.topic, live);
+    this.samples.add(node.topic, live);
     this.store.changed();
   }
 
@@ -146,7 +146,7 @@ export class LiveFeed {
     if (selected !== this.#followed) {
       this.#followed = selected && this.#needsOwnWatch(selected) ? selected : null;
     }
-    this.history.favourite = selected?.topic ?? "";
+    this.samples.favourite = selected?.topic ?? "";
     this.#all.set(this.paused ? null : { prefix: this.scope, may_sample: true });
     this.#exact.set(this.paused || !this.#followed ? null
       : { prefix: this.#followed.topic, exact: true, may_sample: true });

@@ -2,6 +2,8 @@
 
 import { fromBase64, shortened } from "../lib/format.js";
 
+/** @typedef {Pick<v1.TopicValue, "preview" | "text" | "bytes" | "sparkplug" | "metrics">} Payload */
+
 const TEXT_BYTES_MAX = 256 * 1024;
 const HEX_BYTES_MAX = 4096;
 const INDENT_MAX = 20;
@@ -63,7 +65,13 @@ function head(base64, bytes) {
   return fromBase64(base64.slice(0, Math.ceil(bytes / 3) * 4));
 }
 
-/** `bytes` of the result is how much of the payload it shows. @param {v1.TopicValue} value */
+/** One that the server has not decoded. @param {string} preview base64 @param {string} bytes */
+export function plainPayload(preview, bytes) {
+  const text = Number(bytes) > TEXT_BYTES_MAX ? null : textOf(fromBase64(preview), false);
+  return { preview, bytes, text: text ?? "", sparkplug: false, metrics: [] };
+}
+
+/** `bytes` of the result is how much of the payload it shows. @param {Payload} value */
 export function decode(value) {
   const data = head(value.preview, TEXT_BYTES_MAX).subarray(0, TEXT_BYTES_MAX);
   const cut = data.length < Number(value.bytes);
@@ -77,7 +85,7 @@ export function decode(value) {
     bytes: data.length };
 }
 
-/** Whether a preview lacks a part of its payload. @param {v1.TopicValue} value */
+/** Whether a preview lacks a part of its payload. @param {Payload} value */
 export function isCut({ preview, bytes, sparkplug }) {
   return !sparkplug && Math.floor(preview.replace(/=+$/, "").length * 3 / 4) < Number(bytes);
 }
@@ -87,7 +95,7 @@ export function metricName({ name, aliased, alias }) {
   return name || (aliased ? `(alias ${alias})` : "(no name)");
 }
 
-/** One line for a row of the tree; empty without a payload. @param {v1.TopicValue} value */
+/** One line for a row of the tree; empty without a payload. @param {Payload} value */
 export function summary(value) {
   if (value.sparkplug) {
     return shortened(value.metrics.slice(0, 8)
@@ -114,7 +122,7 @@ function collectNumbers(value, path, found) {
 
 /**
  * The numbers and booleans of a value, by JSON path or metric; "" is the payload itself.
- * @param {v1.TopicValue} value
+ * @param {Payload} value
  */
 export function numbersOf(value) {
   /** @type {Map<string, number>} */

@@ -1,8 +1,10 @@
-// A plot of one number of the selected topic.
+// A plot of one number of a topic's messages.
 
 import { TimeChart } from "../lib/chart.js";
 import { h, literal, update } from "../lib/dom.js";
 import { card } from "../lib/widgets.js";
+
+/** @typedef {import("./topic_samples.js").Sample} Sample */
 
 const SPAN_MIN_MS = 1000;
 const FIGURE = new Intl.NumberFormat("en", { maximumSignificantDigits: 10 });
@@ -15,25 +17,31 @@ export class TopicPlot {
   #topic = "";
   /** @type {string | null} */
   #chosen = null;
-  /** @type {import("./topic_history.js").Sample | undefined} */
+  /** @type {Sample | undefined} */
   #drawn;
+  /** @type {Sample[]} */
+  #samples = [];
+  /** @type {number[]} */
+  #gaps = [];
 
-  /** @param {import("./topic_live.js").LiveFeed} feed @param {AbortSignal} signal */
-  constructor(feed, signal) {
-    this.feed = feed;
+  /** @param {AbortSignal} signal */
+  constructor(signal) {
     this.signal = signal;
     this.element.hidden = true;
   }
 
   #choose() {
     [this.#chosen, this.#drawn] = [this.#field.value, undefined];
-    this.draw(this.#topic);
+    this.draw(this.#topic, this.#samples, this.#gaps);
   }
 
-  /** @param {string} topic */
-  draw(topic) {
+  /**
+   * @param {string} topic @param {Sample[]} samples the oldest first
+   * @param {number[]} [gaps] the times at which the line is broken
+   */
+  draw(topic, samples, gaps = []) {
     if (topic !== this.#topic) [this.#topic, this.#chosen] = [topic, null];
-    const samples = this.feed.history.of(topic);
+    [this.#samples, this.#gaps] = [samples, gaps];
     const latest = samples.at(-1);
     this.element.hidden = !latest;
     if (!latest || latest === this.#drawn) return;
@@ -56,10 +64,7 @@ export class TopicPlot {
       Math.min(samples[0].at, latest.at - SPAN_MIN_MS), latest.at);
   }
 
-  /**
-   * The line is broken where the watch was interrupted.
-   * @param {import("./topic_history.js").Sample[]} samples @param {string} name
-   */
+  /** @param {Sample[]} samples @param {string} name */
   #points(samples, name) {
     /** @type {import("../lib/chart.js").Point[]} */
     const points = [];
@@ -67,7 +72,7 @@ export class TopicPlot {
       const y = numbers.get(name);
       if (y === undefined) continue;
       const before = points.at(-1)?.x ?? at;
-      const gap = this.feed.gaps.find((each) => before < each && each <= at);
+      const gap = this.#gaps.find((each) => before < each && each <= at);
       if (gap) points.push({ x: gap, y: null });
       points.push({ x: at, y });
     }

@@ -1,7 +1,9 @@
 // The tree of topics, and the selected topic beside it.
 
 import { h } from "../lib/dom.js";
+import { href } from "../lib/page.js";
 import { card } from "../lib/widgets.js";
+import { historyTab } from "./history_tab.js";
 import { publishButton } from "./topic_actions.js";
 import { TopicDetail } from "./topic_detail.js";
 import { LiveFeed } from "./topic_live.js";
@@ -29,7 +31,7 @@ class TopicsPage {
     this.feed = new LiveFeed(this.store, page);
     this.tree = new TopicTree(this.store, this.feed, (topic) => this.#pick(topic));
     this.search = new TopicSearch(this.store, page, (topic) => this.#reveal(topic));
-    this.plot = new TopicPlot(this.feed, page.signal);
+    this.plot = new TopicPlot(page.signal);
     this.browser = h("div", { class: "stack" }, this.tree.notices, this.tree.element);
   }
 
@@ -54,11 +56,29 @@ class TopicsPage {
     this.#selection = new AbortController();
     const node = this.store.select(topic);
     this.page.remember({ topic });
-    this.#detail = new TopicDetail(node, this.feed,
-      AbortSignal.any([this.page.signal, this.#selection.signal]));
-    this.#side.replaceChildren(this.#detail.head, this.plot.element, ...this.#detail.cards);
+    const signal = AbortSignal.any([this.page.signal, this.#selection.signal]);
+    const recorded = this.page.params.get("view") === "history";
+    this.#detail = recorded ? null : new TopicDetail(node, this.feed, signal);
+    this.#side.replaceChildren(this.#viewTabs(topic, recorded), ...(this.#detail
+      ? [this.#detail.head, this.plot.element, ...this.#detail.cards]
+      : [historyTab(node, signal)]));
     this.#draw();
     return node;
+  }
+
+  /** They keep the tree and its live values. @param {string} topic @param {boolean} recorded */
+  #viewTabs(topic, recorded) {
+    const tab = (/** @type {string} */ text, /** @type {string} */ view) => h("a", {
+      href: href("topics", { topic, view }), "aria-current": recorded === (view !== "") && "page",
+      onclick: (/** @type {MouseEvent} */ event) => {
+        if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+        event.preventDefault();
+        this.page.remember({ view });
+        this.#select(topic);
+        /** @type {HTMLElement} */ (this.#side.querySelector(".tabs [aria-current]")).focus();
+      } }, text);
+    return h("nav", { class: "tabs", "aria-label": "Views of the topic" }, tab("Live", ""),
+      tab("History", "history"));
   }
 
   /** @param {string} topic */
@@ -67,7 +87,7 @@ class TopicsPage {
     // On a narrow screen the details are below the tree, which keyboard users keep in view.
     const stacked = this.#side.offsetTop > this.browser.offsetTop;
     if (stacked && !node.hasChildren && !this.tree.element.querySelector(":focus-visible")) {
-      this.#detail?.head.scrollIntoView({ block: "nearest" });
+      (this.#detail?.head ?? this.#side).scrollIntoView({ block: "nearest" });
     }
   }
 
@@ -84,7 +104,8 @@ class TopicsPage {
     this.browser.hidden = this.search.text !== "";
     this.tree.draw();
     this.#detail?.draw();
-    this.plot.draw(this.store.selected?.topic ?? "");
+    const topic = this.store.selected?.topic ?? "";
+    this.plot.draw(topic, this.feed.samples.of(topic), this.feed.gaps);
   }
 }
 

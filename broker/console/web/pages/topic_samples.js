@@ -14,7 +14,7 @@ function weightOf(samples) {
   return samples.reduce((sum, { numbers }) => sum + SAMPLE_WEIGHT + numbers.size, 0);
 }
 
-export class History {
+export class LiveSamples {
   /** @type {Map<string, Sample[]>} */
   #topics = new Map();
   #weight = 0;
