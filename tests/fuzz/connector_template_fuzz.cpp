@@ -1,6 +1,6 @@
 // libFuzzer target: the first line as a template, and the other bytes as a payload.
 // Oracle: evaluating and expanding give the same text; text is UTF-8; a serialized array or object
-// is JSON that serializes to itself.
+// is JSON that serializes to itself; an expanded topic is valid and matches the template's filters.
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -8,7 +8,28 @@
 
 #include "broker/connector/template/template.h"
 #include "proto/base/text.h"
+#include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+void check_topics(const Template& parsed, Fields& fields) {
+    const Result<std::string> filter = parsed.topic_filter();
+    if (!filter) return;
+    const std::string covering = parsed.covering_filter();
+    if (!mqtt::valid_topic_filter(*filter) || !mqtt::valid_topic_filter(covering)) std::abort();
+    const auto usable = [](const std::string& topic) {
+        return mqtt::valid_topic_name(topic) && !topic.starts_with('$');
+    };
+    const Result<std::string> topic = parsed.expand_topic(fields);
+    if (topic && !(usable(*topic) && mqtt::filter_matches(*filter, *topic))) std::abort();
+    const Result<Value> plain = parsed.evaluate(fields);
+    if (plain && usable(plain->text) && !mqtt::filter_matches(covering, plain->text)) std::abort();
+}
+
+}  // namespace
+}  // namespace quorate::broker::connector
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace quorate;
@@ -20,6 +41,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     message.content.topic = "plant//state";
     message.content.payload = input;
     Fields fields(message, "s");
+    check_topics(*parsed, fields);
     const Result<Value> value = parsed->evaluate(fields);
     std::string joined;
     const Status expanded = parsed->expand(

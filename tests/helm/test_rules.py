@@ -44,6 +44,10 @@ def of_connector(name, **labels):
     return f'quorate_connector_{name}{{connector="c",partition="0"{inner}}}'
 
 
+def history_drops(reason):
+    return f'quorate_history_dropped_total{{connector="h",reason="{reason}"}}'
+
+
 RUNNING, RETRYING = of_connector("state", state="running"), of_connector("state", state="retrying")
 HEALTHY = {
     # Each pod runs one partition. An outage of five minutes is ordinary.
@@ -57,6 +61,9 @@ HEALTHY = {
     **{of_connector(f"{name}_total"): level(4)
        for name in ("queue_dropped", "dropped", "dead_letters", "remote_sessions_lost",
                     "dead_letter_queue_dropped")},
+    # A pod that becomes a history's leader continues its counts.
+    history_drops("bytes"): "_x8 700x100", history_drops("budget"): "_x8 40x100",
+    history_drops("age"): "0+100x100", history_drops("purged"): "0x10 500x100",
     # Five minutes of pacing are ordinary.
     "quorate_publish_paced_total": "0+600x5 3000x100", "quorate_evictions_total": level(2),
     BUDGET_USED: level(7e7), 'quorate_queue_budget_limit_bytes{budget="index"}': level(1e8),
@@ -186,6 +193,8 @@ FAULTS = (
     ("QuorateConnectorDeadLetterDrops",
      {of_connector("dead_letter_queue_dropped_total"): "4x10 5x100"}, 12),
     ("QuorateConnectorSessionLost", {of_connector("remote_sessions_lost_total"): "4x10 5x100"}, 12),
+    ("QuorateHistoryFull", {history_drops("bytes"): "4x10 900x100"}, 12),
+    ("QuorateHistoryTrimmed", {history_drops("budget"): "4x10 900x100"}, 12),
 )
 
 

@@ -73,6 +73,8 @@ BAD = (
     ({"connectors": {"a": {"http": {}, "kafka": {}}}}, "connectors.a: needs exactly one of"),
     ({"connectors": {"a": {"kafka": {}}}}, "connectors.a.queue.bytes: required"),
     ({"connectors": {"a": {"mqtt": {}, "out": [], "queue": "1GiB"}}}, "connectors.a.queue.bytes"),
+    ({"connectors": {"a": {"republish": {}}}}, "connectors.a.queue.bytes: required"),
+    ({"connectors": {"a": {"history": {"age": "1d"}}}}, "connectors.a.history.bytes: required"),
     ({"connectorSecrets": ["../users"]}, "connectorSecrets.0"),
     ({"connectorSecrets": ["a", "a"]}, "connectorSecrets"),
     ({"terminationGracePeriodSeconds": 10}, "terminationGracePeriodSeconds"),

@@ -130,7 +130,12 @@ bool Manager::follow_histories() {
     }
     if (directory.by_name.empty()) return std::exchange(histories_, nullptr) != nullptr;
     if (histories_ != nullptr) directory.cluster = histories_->cluster;
-    if (directory.cluster.empty()) directory.cluster = members().cluster;
+    if (directory.cluster.empty()) {
+        // It is 0 while a renewed copy of `meta` catches up, and follow() then asks again.
+        const Result<cluster::ClusterSummary> summary = parts_.cluster.summary();
+        if (summary.ok() && summary->cluster_id != 0)
+            directory.cluster = cluster::link_cluster_id(summary->cluster_id);
+    }
     if (histories_ != nullptr && *histories_ == directory) return false;
     histories_ = std::make_shared<const HistoryDirectory>(std::move(directory));
     return true;

@@ -538,6 +538,11 @@
           unit: "ops"
           legend: '{{connector}}'
           query: 'sum by (connector) (rate(quorate_connector_filtered_total{SELF}[$__rate_interval]))'
+        - title: Outputs
+          about: "Messages that rules have published."
+          unit: "ops"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (rate(quorate_connector_outputs_total{SELF}[$__rate_interval]))'
     - title: Backlog
       panels:
         - title: Lag
@@ -579,3 +584,20 @@
           unit: "short"
           legend: '{{connector}}'
           query: 'sum by (connector) (increase(quorate_connector_remote_sessions_lost_total{SELF}[1h]))'
+    - title: Histories
+      panels:
+        - title: History size
+          about: "Size of each history, as history.bytes counts it."
+          unit: "bytes"
+          legend: '{{connector}}'
+          query: 'max by (connector) (quorate_history_bytes{SELF})'
+        - title: Time covered
+          about: "Age of the oldest recorded message."
+          unit: "s"
+          legend: '{{connector}}'
+          query: 'max by (connector) (quorate_history_oldest_seconds{SELF})'
+        - title: Deleted early
+          about: "Messages deleted in the last hour before they had reached history.age."
+          unit: "short"
+          legend: '{{connector}} {{reason}}'
+          query: 'max by (connector, reason) (increase(quorate_history_dropped_total{SELF,reason!="age"}[1h]))'

@@ -131,13 +131,20 @@
 {{- $out := dict -}}
 {{- range $name, $each := .Values.connectors -}}
 {{- if kindIs "map" $each -}}
-{{- $kinds := pick $each "mqtt" "http" "kafka" "modbus" "postgres" -}}
+{{- $kinds := pick $each "mqtt" "http" "kafka" "modbus" "postgres" "republish" "history" -}}
 {{- if ne (len $kinds) 1 -}}
-{{- fail (printf "connectors.%s: needs exactly one of the keys mqtt, http, kafka, modbus and postgres" $name) -}}
+{{- fail (printf "connectors.%s: needs exactly one of the keys mqtt, http, kafka, modbus, postgres, republish and history" $name) -}}
 {{- end -}}
 {{- $limited := and (kindIs "map" $each.queue) (get $each.queue "bytes") -}}
-{{- if and (pick $each "http" "kafka" "postgres" "out") (not $limited) -}}
+{{- if and (pick $each "http" "kafka" "postgres" "republish" "out") (not $limited) -}}
 {{- fail (printf "connectors.%s.queue.bytes: required, to limit the disk space that messages take while the far side is down" $name) -}}
+{{- end -}}
+{{- if hasKey $each "history" -}}
+{{- range $key := list "age" "bytes" -}}
+{{- if not (and (kindIs "map" $each.history) (get $each.history $key)) -}}
+{{- fail (printf "connectors.%s.history.%s: required, to limit what the history keeps" $name $key) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- $_ := set $out $name $each -}}
 {{- end -}}

@@ -165,6 +165,54 @@ TEST_CASE("A template says what it needs") {
         CHECK(Template::parse(text)->needs_origin());
 }
 
+TEST_CASE("The rest of a topic begins at a level, and is null behind the last") {
+    const Message message = reading_of();
+    check_value("${topic[1..]}", message, ValueKind::Text, "plant/press/state");
+    check_value("${topic[2..]}", message, ValueKind::Text, "press/state");
+    check_value("${topic[4..]}", message, ValueKind::Null, "");
+    for (const char* text : {"${topic[..]}", "${topic[0..]}", "${topic[1..2]}", "${topic[1...]}"})
+        CHECK_FALSE(Template::parse(text).ok());
+}
+
+TEST_CASE("A topic template has a filter that matches all its results, or is refused") {
+    const std::vector<std::pair<std::string, std::string>> cases{
+        {"a//b/", "a//b/"},           {"a/x${user}y${qos}/z", "a/+/z"},
+        {"${json:/a}/${id}", "+/+"},  {"a/${user}-${topic[2..]}", "a/#"},
+        {"${topic}", "#"},            {"a/$${topic}", "a/${topic}"},
+        {"${topic}/a", "${topic}: "}, {"", "a topic cannot be empty"},
+        {"a/+", "a topic cannot"},    {"$SYS/${user}", "the topic cannot"}};
+    for (const auto& [text, expected] : cases) {
+        const Result<std::string> filter = Template::parse(text)->topic_filter();
+        CHECK((filter.ok() ? *filter : filter.error().message.substr(0, expected.size())) ==
+              expected);
+    }
+    CHECK(Template::parse("a/${topic[1]}/b${user}/c")->covering_filter() == "a/+/#");
+}
+
+TEST_CASE("No value steers a topic out of its level or below $") {
+    const auto topic_of = [](const char* text, const char* payload, const char* topic = "a/b") {
+        Message message = reading_of(payload);
+        message.content.topic = topic;
+        Fields fields(message, "s");
+        const Result<std::string> made = Template::parse(text)->expand_topic(fields);
+        return made.ok() ? *made : made.error().message.substr(0, made.error().message.find(' '));
+    };
+    CHECK(topic_of("n/x${json:}", "1.5") == "n/x1.5");
+    CHECK(topic_of("n/${payload}", "$b") == "n/$b");
+    for (const char* payload : {"", "../set", "+", "a#", "a\n", "\xFF"})
+        CHECK(topic_of("n/x${payload}", payload) == "${payload}:");
+    CHECK(topic_of("n/${json:/a}", "{}") == "${json:/a}:");
+    CHECK(topic_of("n/${json:/a}", "{") == "${json:/a}:");
+    CHECK(topic_of("${payload}/x", "$SYS") == "${payload}:");
+    CHECK(topic_of("${topic}", "", "$events/a") == "${topic}:");
+    CHECK(topic_of("n/${topic}", "", "$events/a") == "n/$events/a");
+    CHECK(topic_of("n/${topic[2..]}", "", "a//b/") == "n//b/");
+    CHECK(topic_of("n/${topic[2..]}", "", "a/") == "n/");
+    CHECK(topic_of("n/${topic[2..]}", "", "a") == "n");
+    CHECK(topic_of("n/${topic[3..]}", "", "a") == "${topic[3..]}:");
+    CHECK(topic_of("${topic[2..]}", "", "a/") == "${topic[2..]}:");
+}
+
 TEST_CASE("A wrong template is refused with its cause") {
     std::string many;
     for (int i = 0; i < 65; ++i)

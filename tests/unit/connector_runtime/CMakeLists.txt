@@ -1,3 +1,3 @@
 quorate_test(connector_runtime_test
-    SOURCES placement_test.cpp saturation_watch_test.cpp
+    SOURCES kinds_test.cpp placement_test.cpp saturation_watch_test.cpp
     DEPS quorate_connector_runtime)
