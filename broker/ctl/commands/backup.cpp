@@ -1,5 +1,6 @@
 // `backup`: written to a file or a pipe, checked, restored, salvaged from a stopped node.
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
@@ -23,6 +24,7 @@ namespace quorate::ctl {
 namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
+constexpr uint64_t kSyncBytes = uint64_t{8} << 20U;
 
 Status look_at(const BackupHead& /*head*/, const BackupPart& /*part*/) {
     return {};
@@ -89,10 +91,17 @@ std::optional<Refusal> receive(AdminClient& client, const Request& request, int 
     std::optional<Refusal> broken;
     v1::BackupPiece piece;
     Progress progress(request, "waiting for the backup to start");
+    uint64_t synced = 0;
     const auto sink = [&] {
         const Status taken = backup.add(piece.bytes(), look_at);
         if (!taken.ok()) broken = Refusal{ExitCode::Failure, taken.error().message};
         if (!broken && !write_all(out, piece.bytes())) broken = file_error(name);
+        // One sync of gigabytes at the end would stall a node's log on the same disk.
+        if (!broken && backup.bytes() - synced >= kSyncBytes) {
+            synced = backup.bytes();
+            // A pipe gives EINVAL.
+            if (::fdatasync(out) != 0 && errno != EINVAL) broken = file_error(name);
+        }
         progress.update(fmt::format("backing up: {} received", human_bytes(backup.bytes())));
         return !broken;
     };
@@ -218,6 +227,12 @@ Answer<SalvageReport> receive_salvage(const Request& request, int out, const std
         const Status taken = backup.add(bytes, look_at);
         if (!taken.ok()) broken = Refusal{ExitCode::Failure, taken.error().message};
         if (!broken && !write_all(out, bytes)) broken = file_error(name);
+        // One sync of gigabytes at the end would stall a node's log on the same disk.
+        if (!broken && backup.bytes() - synced >= kSyncBytes) {
+            synced = backup.bytes();
+            // A pipe gives EINVAL.
+            if (::fdatasync(out) != 0 && errno != EINVAL) broken = file_error(name);
+        }
         progress.update(fmt::format("salvaging: {} written", human_bytes(backup.bytes())));
         return !broken;
     };
