@@ -147,8 +147,7 @@ export function testButton(name, show) {
 export function removeButton({ name, kind }, done) {
   const remove = (dry_run = false) => call("Connectors/ConnectorRemove", { name, dry_run });
   const discarded = (/** @type {v1.ConnectorChangeReply} */ reply) =>
-    (kind === "history" ? "all recorded messages"
-      : plural(reply.connectors[0].discarded, "queued message"));
+    plural(reply.connectors[0].discarded, `${kind === "history" ? "recorded" : "queued"} message`);
   return actionButton({ label: "Remove", role: "admin" }, () => ({
     title: `Remove ${name}`,
     confirm: "Remove",
