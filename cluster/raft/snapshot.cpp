@@ -15,9 +15,6 @@
 namespace quorate::raft {
 namespace {
 
-// Silent for so many rounds of check-quorum, a receiver is given up: its transfer holds memory.
-constexpr uint32_t kSilentRoundsMax = 10;
-
 bool believable(const SnapshotMeta& snapshot, Term now) {
     const EntryId last = snapshot.last;
     return last.index.value() > 0 && last.index.value() <= kCountMax && last.term <= now &&
@@ -84,8 +81,8 @@ void RaftNode::snapshot_chunk(const SnapshotRequest& request, const SnapshotMeta
 // A round of check-quorum found this follower silent.
 void RaftNode::silent_receiver(ReplicaId replica) {
     const auto sender = senders_.find(replica);
-    if (sender == senders_.end() || sender->second.silent() < kSilentRoundsMax) return;
-    end_transfer(replica);
+    if (sender == senders_.end()) return;
+    if (sender->second.silent() >= sender->second.silent_rounds_max()) end_transfer(replica);
 }
 
 void RaftNode::on_install_snapshot(const Message& message, const InstallSnapshot& chunk) {

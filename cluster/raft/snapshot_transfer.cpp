@@ -7,6 +7,10 @@ namespace {
 
 // A minute of regular heartbeats.
 constexpr uint32_t kUnmovedMax = 300;
+// In rounds of check-quorum. A transfer holds memory, and the log.
+constexpr uint64_t kSilentRoundsMax = 10;
+// What a receiver with a slow disk loads in one round.
+constexpr uint64_t kLoadedPerRound = uint64_t{16} << 20U;
 
 }  // namespace
 
@@ -66,6 +70,12 @@ bool SnapshotSender::heard() {
     }
     ask_end_ = chunks_.empty() && all_read_;
     return true;
+}
+
+// A receiver is silent while it loads a whole snapshot. Giving it up then would start another
+// transfer, which would end the same way.
+uint64_t SnapshotSender::silent_rounds_max() const {
+    return kSilentRoundsMax + (all_read_ ? read_ / kLoadedPerRound : 0);
 }
 
 bool SnapshotReceiver::take(ReplicaId from, Term term, const InstallSnapshot& chunk) {

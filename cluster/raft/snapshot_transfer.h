@@ -60,6 +60,8 @@ class SnapshotSender {
     [[nodiscard]] bool heard();
     // Check-quorum found it silent; how often in a row.
     [[nodiscard]] uint32_t silent() { return ++silent_rounds_; }
+    // After so many it is given up.
+    [[nodiscard]] uint64_t silent_rounds_max() const;
 
     // See RaftNode::fingerprint.
     [[nodiscard]] uint64_t fingerprint() const;

@@ -170,4 +170,17 @@ TEST_CASE("a snapshot waits while the receiver's store is congested", "[R-8]") {
     CHECK(nodes.elect().group->term() == term);
 }
 
+TEST_CASE("a receiver may be silent for as long as it needs to load the snapshot", "[R-8]") {
+    raft::SnapshotSender sender(raft::TransferId(1), {});
+    const SharedBytes chunk(as_bytes(std::string(std::size_t{1} << 20U, 'x')));
+    for (int left = 2048; left > 0; --left) {
+        REQUIRE(sender.silent_rounds_max() == 10);
+        const uint64_t offset = sender.take_request().value();
+        REQUIRE(sender.add({}, offset, chunk, left == 1));
+        REQUIRE(sender.take_chunks().size() == 1);
+        sender.acknowledged(offset + chunk.size());
+    }
+    CHECK(sender.silent_rounds_max() == 138);
+}
+
 }  // namespace quorate::cluster::test
