@@ -170,6 +170,8 @@ class Group {
         return context_.disk == nullptr ? storage::DiskState::Ample
                                         : context_.disk->state(context_.clock.now(), bytes);
     }
+    // Null: the disk is never full.
+    [[nodiscard]] const storage::DiskWatch* disk_watch() const { return context_.disk; }
     // The machine's. From any thread.
     [[nodiscard]] uint64_t stored_bytes() const { return machine_.stored_bytes(); }
     [[nodiscard]] uint64_t purged() const { return machine_.purged(); }
