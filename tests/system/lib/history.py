@@ -20,6 +20,16 @@ def history_shard(name, shards=4):
     return shard_of(f"$connector/{name}/0", shards)
 
 
+def history_leader(nodes, name, shards=4):
+    """The node that leads the history's shard. Requires that all of `nodes` run."""
+    groups = json.loads(nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
+    of_shards = {int(each["name"][len("shard") + 1:]): each["leader"]
+                 for each in groups if each["name"].startswith("shard")}
+    leader = of_shards[history_shard(name, shards)]
+    listed = nodes[0].listed()
+    return next(node for node in nodes if listed[f"n{node.number}"]["id"] == leader)
+
+
 def read_history(node, name, *selectors):
     """All messages that the selectors of `history read` give, as in its JSON."""
     whole = () if {"--last", "--limit"} & set(selectors) else ("--limit", "0")

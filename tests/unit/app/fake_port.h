@@ -56,7 +56,8 @@ class FakePort final : public cluster::LoopPort {
     std::vector<cluster::TakenBatch::Taken> taken_by_us;
     std::vector<cluster::SharedAck> shared_acks;
     std::vector<cluster::RetainedQuery> queries;
-    std::vector<std::string> surveyed;  // filters
+    std::vector<std::pair<uint64_t, cluster::HistoryQuery>> history_queries;  // with their tokens
+    std::vector<std::string> surveyed;                                        // filters
     std::set<ShardId> shards_with_retained;
     std::vector<uint64_t> gone;          // publishers
     std::vector<uint64_t> routes_asked;  // tokens of loop_route
@@ -112,6 +113,9 @@ class FakePort final : public cluster::LoopPort {
     void want(const cluster::Want& want) override { wants.push_back(want); }
     void shared_ack(const cluster::SharedAck& ack) override { shared_acks.push_back(ack); }
     void retained(const cluster::RetainedQuery& query) override { queries.push_back(query); }
+    void history(ShardId, uint64_t token, const cluster::HistoryQuery& query) override {
+        history_queries.emplace_back(token, query);
+    }
     bool has_surveys() const override { return surveys; }
     std::optional<uint32_t> survey(std::string_view filter) override {
         if (survey_open) return std::nullopt;

@@ -1,0 +1,1 @@
+quorate_fuzzer(history_filter_fuzz SOURCES history_filter_fuzz.cpp DEPS quorate_history)
