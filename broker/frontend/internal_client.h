@@ -42,7 +42,7 @@ class InternalClient : public ClientTransport, public TurnTask {
     // Answers SessionDesk::fence().
     virtual void on_fenced(uint64_t token, FenceResult result) = 0;
     // Answers SessionDesk::store().
-    virtual void on_stored(uint64_t /*token*/, cluster::AnswerCode /*code*/) {}
+    virtual void on_stored(uint64_t /*token*/, const cluster::Answer& /*answer*/) {}
 };
 
 }  // namespace quorate::broker

@@ -449,6 +449,14 @@ std::optional<uint64_t> SessionDesk::store(Client& client, const cluster::Comman
     return std::nullopt;
 }
 
+void SessionDesk::settle_locally(Client& client, std::span<const mqtt::Ack> acks) {
+    const std::size_t earlier = client.extras().acks.size();
+    const bool staged = client.session.acks_staged;
+    client.channel().on_direct_acks(loop_.now, acks);
+    client.extras().acks.resize(earlier);
+    client.session.acks_staged = staged;
+}
+
 void SessionDesk::end_turn() {
     std::vector<Refused> refused;
     refused.swap(refused_);
@@ -520,7 +528,7 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
     }
     if (std::holds_alternative<Storing>(operation.kind)) {
         if (InternalClient* internal = client->internal_transport()) {
-            internal->on_stored(token, answer.code);
+            internal->on_stored(token, answer);
         } else {
             front_end_.gateways().on_stored(*client, token, answer.code);
         }

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <span>
 #include <unordered_map>
 #include <variant>
 #include <vector>
@@ -39,6 +40,9 @@ class SessionDesk {
     // Sends a command of GatewayDesk or of an InternalClient, and returns the number by which it is
     // answered there. Nothing: the lane is full.
     [[nodiscard]] std::optional<uint64_t> store(Client& client, const cluster::CommandBody& body);
+    // Frees places in the window of an InternalClient without telling the shard, where a Forward
+    // settles these messages.
+    void settle_locally(Client& client, std::span<const mqtt::Ack> acks);
     // Applies the ACL and the content rules to a will, and encodes it with its author. `flat` stays
     // empty if the client goes on without the will.
     struct WillVerdict {

@@ -4,6 +4,7 @@
 // Thread: the connector's.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -55,7 +56,30 @@ struct Published {
 struct Released {
     uint16_t packet_id = 0;
 };
-using SessionEvent = std::variant<Delivered, Releasable, Fenced, Published, Released>;
+
+// A message of a rule with what the rule has made of it.
+struct RuleInput {
+    Message message;
+    std::vector<mqtt::Message> outputs{};  // each with the origin of `message`
+    std::chrono::milliseconds aged_at{0};  // the caller's
+    // The session has checked the outputs and taken the message out of its window. From then on
+    // only forward() can settle it.
+    bool admitted = false;
+    std::string refusal{};  // why the broker takes none of the outputs; the message is still open
+};
+// Answers forward(), and gives its inputs back.
+struct Forwarded {
+    // Of the inputs without a refusal.
+    enum class Outcome : uint8_t {
+        Done,       // they are settled, and their outputs committed
+        NoRoom,     // nothing has changed
+        InputGone,  // nothing has changed, because one has left the queue
+    };
+    Outcome outcome = Outcome::Done;
+    std::chrono::milliseconds hold{0};  // before the next call, because a subscriber is slow (G11)
+    std::vector<RuleInput> inputs{};
+};
+using SessionEvent = std::variant<Delivered, Releasable, Fenced, Published, Released, Forwarded>;
 
 // Whether a refused publish would be refused again.
 [[nodiscard]] constexpr bool is_permanent(mqtt::ReasonCode reason) {
@@ -101,6 +125,7 @@ class Session {
     static constexpr uint16_t kAllPacketIds = 0;
     // A caller stops taking input while publish_backlog() is above it.
     static constexpr std::size_t kPublishBacklogMax = std::size_t{4} << 20U;
+    static constexpr std::size_t kForwardOutputsMax = 4096;
 
     virtual ~Session() = default;
 
@@ -113,6 +138,11 @@ class Session {
     virtual void release(uint16_t packet_id) = 0;
     // Bytes given to publish() that the broker has not taken yet.
     [[nodiscard]] virtual std::size_t publish_backlog() const = 0;
+
+    // For a rule. Settles queued inputs and commits their outputs in one step, or publishes
+    // the outputs of live ones. Requires: not empty; all live, or all queued and ascending; at most
+    // kForwardOutputsMax outputs; the last call with inputs of that sort has been answered.
+    virtual void forward(std::vector<RuleInput>&& /*inputs*/) {}
 
     // The rest is for a driver that keeps the retained messages of its far side up to date.
     // Subscribes again to a filter of the plan. Retained messages follow what is queued, as there

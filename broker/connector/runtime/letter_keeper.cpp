@@ -1,7 +1,9 @@
 #include "broker/connector/runtime/letter_keeper.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "broker/connector/runtime/output_gate.h"
 #include "proto/base/environment.h"
 #include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/topic.h"
@@ -17,6 +19,36 @@ cluster::DeadLetterKind letter_kind(const Original& original) {
 }
 
 }  // namespace
+
+uint32_t LetterKeeper::packet_size_max() const {
+    constexpr uint32_t kRoomForProperties = 128U << 10U;
+    return std::min(front_end_.channel_context().limits.max_packet_size + kRoomForProperties,
+                    mqtt::kPacketSizeMax);
+}
+
+bool LetterKeeper::publishes_itself(const Outgoing& letter) const {
+    return of_rule_ && letter.dead_letter && letter.original.number != 0;
+}
+
+void LetterKeeper::keep_and_publish(Outgoing letter) {
+    const bool publishes = may_publish(letter);
+    waiting_.push_back({std::move(letter), mqtt::ReasonCode::QuotaExceeded, publishes});
+}
+
+std::string LetterKeeper::notice_of(const Client& client, const Outgoing& letter) const {
+    mqtt::MessageView notice = letter.message.view();
+    const AccessDesk& access = front_end_.access();
+    if (access.guards_certificates(notice.topic) || access.guards_events(notice.topic) ||
+        !fits_packet(notice, packet_size_max()))
+        return {};
+    notice.publisher = client.publisher();
+    front_end_.stamp_origin(client, notice);
+    front_end_.admission().limit_expiry(notice);
+    notice.payload = {};
+    std::string flat;
+    mqtt::encode_message(flat, notice);
+    return flat;
+}
 
 // On a dead-letter topic the topic alone decides, since a client's copy has lost its properties
 // there. Elsewhere anybody can have set them, so such a message gets one more dead letter, whose
@@ -54,6 +86,7 @@ void LetterKeeper::send(Client& client) {
         message.payload = letter.message.payload;
         std::string flat;
         mqtt::encode_message(flat, message);
+        const std::string notice = waiting_.front().publishes ? notice_of(client, letter) : "";
         const cluster::KeepDeadLetter command{client.session.id,
                                               client.session.epoch,
                                               letter_kind(letter.original),
@@ -62,7 +95,8 @@ void LetterKeeper::send(Client& client) {
                                               limits_.bytes,
                                               static_cast<uint64_t>(SystemClock().wall().count()),
                                               letter.original.cause,
-                                              flat};
+                                              flat,
+                                              notice};
         const std::optional<uint64_t> operation = front_end_.sessions().store(client, command);
         if (!operation) return;
         sent_[*operation] = {letter.token, waiting_.front().if_refused};

@@ -8,6 +8,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string>
 
 #include "broker/connector/definition/driver.h"
 #include "broker/frontend/front_end.h"
@@ -17,8 +18,16 @@ namespace quorate::broker::connector {
 class LetterKeeper {
   public:
     // `limits`: of this partition.
-    LetterKeeper(FrontEnd& front_end, const DeadLetterLimits& limits)
-        : front_end_(front_end), limits_(limits) {}
+    LetterKeeper(FrontEnd& front_end, const DeadLetterLimits& limits, bool of_rule)
+        : front_end_(front_end), limits_(limits), of_rule_(of_rule) {}
+
+    // Of a dead letter on its topic.
+    [[nodiscard]] uint32_t packet_size_max() const;
+    // True for a queued input of a rule. If its dead letter were published before it is kept, a
+    // later holder could still give it outputs.
+    [[nodiscard]] bool publishes_itself(const Outgoing& letter) const;
+    // Does both in one commit. on_stored() answers.
+    void keep_and_publish(Outgoing letter);
 
     // False for the dead letter of a dead letter, which could circle.
     [[nodiscard]] bool may_publish(const Outgoing& letter) const;
@@ -36,12 +45,17 @@ class LetterKeeper {
     struct Waiting {
         Outgoing letter;
         mqtt::ReasonCode if_refused;
+        bool publishes = false;
     };
+
+    // See cluster::KeepDeadLetter::notice. Empty: the broker would refuse to publish it.
+    [[nodiscard]] std::string notice_of(const Client& client, const Outgoing& letter) const;
 
     FrontEnd& front_end_;
     const DeadLetterLimits limits_;
+    const bool of_rule_;
     std::deque<Waiting> waiting_;
-    std::map<uint64_t, Published> sent_;  // by operation; the answer if the disk is full
+    std::map<uint64_t, Published> sent_;  // by operation; the answer if there is no room
 };
 
 }  // namespace quorate::broker::connector

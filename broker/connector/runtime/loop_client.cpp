@@ -21,7 +21,6 @@ constexpr auto kVersion = mqtt::ProtocolVersion::V5;
 constexpr std::size_t kHeldBytesMax = std::size_t{24} << 20U;
 constexpr std::size_t kUnansweredMax = 4096;
 constexpr std::size_t kPacketsPerTurn = 1024;
-constexpr uint32_t kDeadLetterRoom = 128U << 10U;  // for its properties
 constexpr uint64_t kReleaseAllFence = UINT64_MAX;
 constexpr LoopTime kFenceRetry{20};
 // Session::mark() is this subscription, which every release can store and an older one removes.
@@ -213,8 +212,12 @@ void LoopClient::on_message(const DirectMessage& direct) {
     wake();
 }
 
-void LoopClient::on_stored(uint64_t token, cluster::AnswerCode code) {
-    const std::optional<Published> published = letters_.on_stored(token, code);
+void LoopClient::on_stored(uint64_t token, const cluster::Answer& stored) {
+    if (forwarder_.awaits(token)) {
+        if (!forwarder_.on_stored(stored)) return end("another node has taken the session");
+        return wake();
+    }
+    const std::optional<Published> published = letters_.on_stored(token, stored.code);
     if (!published) return end("another node has taken the session");
     answer(*published);
 }
@@ -302,6 +305,7 @@ bool LoopClient::work(Client& client) {
     for (SessionCommands::Input& input : std::exchange(commands_.inputs, {}))
         inputs_.push_back(std::move(input));
     if (!commands_.acks.empty()) apply_acks(client);
+    if (plan_.session.forwards && !ending_ && !commands_.close) run_forwarder(client);
     if (awaits_drain_ && output_bytes() == 0) {
         awaits_drain_ = false;
         front_end_.on_drained(client);
@@ -338,6 +342,15 @@ void LoopClient::apply_acks(Client& client) {
     commands_.acks.clear();
     client.channel().on_direct_acks(front_end_.now(), acks);
     front_end_.after_event(client);
+}
+
+void LoopClient::run_forwarder(Client& client) {
+    for (std::vector<RuleInput>& inputs : commands_.forwards)
+        forwarder_.add(std::move(inputs));
+    commands_.forwards.clear();
+    for (const mqtt::Ack& admitted : forwarder_.work(client, events_))
+        unacknowledged_bytes_ -=
+            std::exchange(unacknowledged_[admitted.packet_id.value()].bytes, 0);
 }
 
 void LoopClient::send_fences(Client& client) {
@@ -417,6 +430,7 @@ void LoopClient::encode_resubscribe(const Resubscription& request) {
 }
 
 void LoopClient::publish(Outgoing outgoing) {
+    if (letters_.publishes_itself(outgoing)) return letters_.keep_and_publish(std::move(outgoing));
     std::optional<ReasonCode> reason;
     if (!outgoing.dead_letter || letters_.may_publish(outgoing)) reason = encode_publish(outgoing);
     const QoS qos = outgoing.message.qos;
@@ -442,9 +456,10 @@ ReasonCode LoopClient::encode_publish(const Outgoing& outgoing) {
     // At QoS 1 the channel only echoes it.
     if (answered) fields.packet_id = PacketId(twice ? outgoing.packet_id : uint16_t{1});
     dead_letter_ = outgoing.dead_letter;
-    const uint32_t limit = std::min(
-        front_end_.channel_context().limits.max_packet_size + (dead_letter_ ? kDeadLetterRoom : 0),
-        mqtt::kPacketSizeMax);
+    const uint32_t limit =
+        dead_letter_
+            ? letters_.packet_size_max()
+            : std::min(front_end_.channel_context().limits.max_packet_size, mqtt::kPacketSizeMax);
     ReasonCode reason = ReasonCode::TopicNameInvalid;
     if (mqtt::valid_topic_name(message.topic)) {
         reason = mqtt::append_publish(input_, kVersion, fields, limit)

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/connector/runtime/forwarder.h"
 #include "broker/connector/runtime/inbound_redrive.h"
 #include "broker/connector/runtime/letter_keeper.h"
 #include "broker/connector/runtime/session_pipe.h"
@@ -57,7 +58,7 @@ class LoopClient final : public InternalClient {
     void on_attached(ShardId shard, const cluster::AttachResult& result) override;
     void on_message(const DirectMessage& direct) override;
     void on_fenced(uint64_t token, FenceResult result) override;
-    void on_stored(uint64_t token, cluster::AnswerCode code) override;
+    void on_stored(uint64_t token, const cluster::Answer& stored) override;
     bool work(Client& client) override;
 
   private:
@@ -80,6 +81,7 @@ class LoopClient final : public InternalClient {
     void on_ack(const mqtt::Ack& ack);
     void on_suback(const mqtt::Frame& frame);
     void apply_acks(Client& client);
+    void run_forwarder(Client& client);
     void send_fences(Client& client);
     void feed(Client& client);
     // Puts the next packet into input_. False: there is none, or it has to wait.
@@ -102,7 +104,8 @@ class LoopClient final : public InternalClient {
     SessionCommands commands_;
     std::deque<SessionCommands::Input> inputs_;
     std::array<std::deque<Unanswered>, 2> unanswered_;  // publishes of QoS 1 and 2
-    LetterKeeper letters_{front_end_, plan_.dead_letter_queue};
+    LetterKeeper letters_{front_end_, plan_.dead_letter_queue, plan_.session.forwards};
+    Forwarder forwarder_{front_end_};
     InboundRedrive redrive_{plan_.dead_letter};
     std::vector<SessionEvent> events_;
     std::vector<Unacknowledged> unacknowledged_;  // by packet ID

@@ -20,6 +20,7 @@ void move_append(SessionCommands& from, SessionCommands& to) {
     move_append(from.acks, to.acks);
     move_append(from.fences, to.fences);
     move_append(from.inputs, to.inputs);
+    move_append(from.forwards, to.forwards);
     to.close = std::exchange(from.close, false) || to.close;
 }
 
@@ -49,6 +50,10 @@ void SessionPipe::release(uint16_t packet_id) {
     staged_.inputs.emplace_back(SessionCommands::Release{packet_id});
 }
 
+void SessionPipe::forward(std::vector<RuleInput>&& inputs) {
+    staged_.forwards.push_back(std::move(inputs));
+}
+
 void SessionPipe::resubscribe(const Resubscription& request) {
     staged_.inputs.emplace_back(request);
 }
@@ -70,7 +75,8 @@ void SessionPipe::take(std::vector<SessionEvent>& events) {
 }
 
 void SessionPipe::flush() {
-    if (staged_.acks.empty() && staged_.fences.empty() && staged_.inputs.empty() && !staged_.close)
+    if (staged_.acks.empty() && staged_.fences.empty() && staged_.inputs.empty() &&
+        staged_.forwards.empty() && !staged_.close)
         return;
     {
         const std::lock_guard lock(mutex_);

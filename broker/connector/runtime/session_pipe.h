@@ -32,6 +32,7 @@ struct SessionCommands {
     std::vector<Acknowledge> acks;
     std::vector<uint64_t> fences;  // they follow `acks`
     std::vector<Input> inputs;
+    std::vector<std::vector<RuleInput>> forwards;
     bool close = false;
 };
 
@@ -47,6 +48,7 @@ class SessionPipe final : public SessionLink {
     void publish(Outgoing outgoing) override;
     void release(uint16_t packet_id) override;
     [[nodiscard]] std::size_t publish_backlog() const override { return backlog_.load(); }
+    void forward(std::vector<RuleInput>&& inputs) override;
     void resubscribe(const Resubscription& request) override;
     void mark(bool marked) override;
     void hold_live(std::size_t bytes) override;

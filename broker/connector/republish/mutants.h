@@ -1,0 +1,28 @@
+// Deliberate bugs in RulePump, one at a time, which tests/sim/republish must catch. In the product
+// `mutated` is constant false; only tests are compiled with QUORATE_MUTANTS.
+//
+// Thread: one; the test's.
+#pragma once
+
+#include <cstdint>
+
+namespace quorate::broker::connector {
+
+enum class PumpMutant : uint8_t {
+    None,
+    TwoInFlight,       // a Forward leaves before the last one is answered
+    GoneCountsAsDone,  // all inputs of a Forward are forgotten because one has left the queue
+};
+
+#ifdef QUORATE_MUTANTS
+inline PumpMutant pump_mutant = PumpMutant::None;
+[[nodiscard]] inline bool mutated(PumpMutant mutant) {
+    return pump_mutant == mutant;
+}
+#else
+[[nodiscard]] constexpr bool mutated(PumpMutant /*mutant*/) {
+    return false;
+}
+#endif
+
+}  // namespace quorate::broker::connector

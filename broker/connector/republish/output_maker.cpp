@@ -1,0 +1,96 @@
+#include "broker/connector/republish/output_maker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "broker/connector/api/session.h"
+#include "proto/mqtt/origin.h"
+#include "proto/mqtt/properties.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+std::string without_payload_description(std::string_view forward) {
+    std::string out;
+    std::string_view rest = forward;
+    for (mqtt::Property each; mqtt::next_property(rest, each); forward = rest) {
+        if (each.id != mqtt::PropertyId::ContentType &&
+            each.id != mqtt::PropertyId::PayloadFormatIndicator)
+            out += forward.substr(0, forward.size() - rest.size());
+    }
+    return out;
+}
+
+Error in_key(std::string_view key, const Error& error) {
+    return {error.code, fmt::format("republish.{}: {}", key, error.message)};
+}
+
+}  // namespace
+
+OutputMaker::OutputMaker(Section& republish)
+    : topic_text_(republish.text("topic")),
+      topic_(republish.templated("topic")),
+      payload_(republish.templated("payload", "${payload}")),
+      qos_(static_cast<mqtt::QoS>(republish.number("qos", {0, 2}, 1))),
+      retain_(static_cast<Retain>(republish.choice("retain", {"false", "true", "keep"}, 0))) {
+    if (republish.failed()) return;
+    Result<std::string> filter = topic_.topic_filter();
+    if (filter.ok()) {
+        topic_filter_ = std::move(filter).value();
+    } else {
+        republish.fail("topic", in_key("topic", filter.error()).message);
+    }
+}
+
+Result<mqtt::Message> OutputMaker::make_one(Fields& fields, std::size_t bytes_max) const {
+    const Message& message = fields.message();
+    const mqtt::Message& input = message.content;
+    Result<std::string> topic = topic_.expand_topic(fields);
+    if (!topic.ok()) return in_key("topic", topic.error());
+    mqtt::Message out;
+    out.topic = std::move(topic).value();
+    const Status expanded =
+        payload_.expand(fields, out.payload, [bytes_max](std::string& to, const Value& value) {
+            if (to.size() <= bytes_max) to += value.text;
+        });
+    if (!expanded.ok()) return in_key("payload", expanded.error());
+    const bool unchanged = out.payload == input.payload;
+    out.forward = unchanged ? input.forward : without_payload_description(input.forward);
+    out.message_expiry_s = input.message_expiry_s;
+    out.qos = input.qos == mqtt::QoS::AtMostOnce ? mqtt::QoS::AtMostOnce : qos_;
+    out.retain = retain_ == Retain::Yes || (retain_ == Retain::Keep && input.retain);
+    mqtt::Origin origin{message.received_us, message.client_id, message.user};
+    // The names of its Sparkplug metrics describe the payload too.
+    if (const auto stored = unchanged ? mqtt::decode_origin(input.origin) : std::nullopt)
+        origin.birth = stored->birth;
+    mqtt::encode_origin(out.origin, origin);
+    return out;
+}
+
+Rendering OutputMaker::make(const Message& message, std::string_view stream,
+                            std::size_t max_packet_size) const {
+    constexpr Rendering::Kind kRejected = Rendering::Kind::Rejected;
+    const std::size_t records = message.records();
+    if (records > Session::kForwardOutputsMax) {
+        return {kRejected, fmt::format("it has {} outputs; the limit is {}", records,
+                                       Session::kForwardOutputsMax)};
+    }
+    const std::size_t bytes_max = records == 1 ? std::max(kBytesMax, max_packet_size) : kBytesMax;
+    Rendering out;
+    out.outputs.reserve(records);
+    std::size_t bytes = 0;
+    for (std::size_t record = 0; record < records; ++record) {
+        Fields fields(message, stream, record);
+        Result<mqtt::Message> output = make_one(fields, bytes_max);
+        if (!output.ok()) return {kRejected, output.error().message};
+        bytes += records == 1 ? output->payload.size() : rule_bytes(*output);
+        if (bytes > bytes_max)
+            return {kRejected, fmt::format("its outputs have more than {} bytes", bytes_max)};
+        out.outputs.push_back(std::move(output).value());
+    }
+    return out;
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,46 @@
+// Makes a rule's outputs from the records of a message, by the keys of `republish`.
+//
+// Pure. Thread: any. Errors: as Rendering::Kind::Rejected.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "broker/connector/definition/section.h"
+#include "broker/connector/republish/rendering.h"
+
+namespace quorate::broker::connector {
+
+class OutputMaker {
+  public:
+    // For all outputs of one message, unless mqtt.max_packet_size allows a larger single one.
+    static constexpr std::size_t kBytesMax = std::size_t{8} << 20U;
+
+    // Reads the keys. The object is useless after a mistake.
+    explicit OutputMaker(Section& republish);
+
+    [[nodiscard]] const std::string& topic_text() const { return topic_text_; }
+    // Matches the topic of every output.
+    [[nodiscard]] const std::string& topic_filter() const { return topic_filter_; }
+    // One output for each record, or none at all. Only the broker checks a single output against
+    // `max_packet_size`.
+    [[nodiscard]] Rendering make(const Message& message, std::string_view stream,
+                                 std::size_t max_packet_size) const;
+
+  private:
+    enum class Retain : uint8_t { No, Yes, Keep };
+
+    // Its payload is cut once it is larger than `bytes_max`.
+    [[nodiscard]] Result<mqtt::Message> make_one(Fields& fields, std::size_t bytes_max) const;
+
+    std::string topic_text_;
+    Template topic_;
+    std::string topic_filter_;
+    Template payload_;
+    mqtt::QoS qos_;
+    Retain retain_;
+};
+
+}  // namespace quorate::broker::connector

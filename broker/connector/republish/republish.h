@@ -1,0 +1,13 @@
+// Rules: connectors that publish what they make of their messages.
+#pragma once
+
+#include <memory>
+
+#include "broker/connector/definition/driver.h"
+
+namespace quorate::broker::connector {
+
+// See Kind::read.
+[[nodiscard]] std::unique_ptr<Driver> read_republish(Section& connector, const Settings& settings);
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,88 @@
+#include "broker/connector/runtime/output_gate.h"
+
+#include <fmt/format.h>
+
+#include "broker/content/content_rules.h"
+#include "proto/mqtt/dead_letter.h"
+#include "proto/mqtt/encoder.h"
+#include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+// Null: it keeps all of them.
+const char* broken_option(const LoopContext& loop, const mqtt::MessageView& output) {
+    const ChannelLimits& limits = loop.channels.limits;
+    if (!mqtt::valid_topic_name(output.topic) || output.topic.starts_with('$'))
+        return "its topic is invalid";
+    if (!mqtt::within_limits(output.topic, limits.decode.topics))
+        return "its topic exceeds mqtt.max_topic_bytes or mqtt.max_topic_levels";
+    if (!limits.decode.allow_control_characters && mqtt::has_control_character(output.topic))
+        return "its topic has a control character; see mqtt.allow_control_characters";
+    if (output.qos > limits.max_qos) return "its QoS is above mqtt.max_qos";
+    if (output.retain && !limits.retain_available) return "retained messages are disabled";
+    if (output.retain && output.payload.size() > loop.options.retained_bytes_max)
+        return "it is larger than mqtt.retained_max_bytes";
+    if (!fits_packet(output, limits.max_packet_size))
+        return "it is larger than mqtt.max_packet_size";
+    return nullptr;
+}
+
+void show_output(FrontEnd& front_end, Client& client, mqtt::Message& output) {
+    LoopContext& loop = front_end.context();
+    InboundPublish publish;
+    publish.message = output.view();
+    if (loop.tracing()) {
+        const MessageTracer::Traced traced{publish};
+        front_end.outcomes().begin_publish(client, publish.message, traced.began_ns());
+        front_end.outcomes().end_publish(client, publish, {PublishVerdict::Kind::Done, {}});
+        output.stamp = publish.message.stamp;
+    }
+    if (front_end.tracer().watched(output.topic)) loop.status.traces.note_message(publish.message);
+    client.channel().count_received(publish.message, output.topic.size() + output.payload.size());
+}
+
+}  // namespace
+
+bool fits_packet(const mqtt::MessageView& message, uint32_t packet_size_max) {
+    mqtt::PublishFields fields;
+    fields.topic = message.topic;
+    fields.payload = message.payload;
+    fields.forward = message.forward;
+    fields.qos = message.qos;
+    fields.message_expiry_s = message.message_expiry_s;
+    const uint32_t size = mqtt::publish_size(mqtt::ProtocolVersion::V5, fields).total;
+    return size != 0 && size <= packet_size_max;
+}
+
+std::string output_refusal(FrontEnd& front_end, Client& client, const mqtt::Message& output) {
+    const LoopContext& loop = front_end.context();
+    mqtt::MessageView view = output.view();
+    if (const char* const cause = broken_option(loop, view)) return cause;
+    std::string quarantine;
+    if (front_end.access().judge_content(client, view, quarantine).goes_on && quarantine.empty())
+        return {};
+    const ContentFault fault = loop.options.content->fault(output.view()).value();
+    return fmt::format("it violates the content rule at line {}: {}", fault.rule->line, fault.why);
+}
+
+bool admit_output(FrontEnd& front_end, Client& client, mqtt::Message& output) {
+    SparkplugDesk& sparkplug = front_end.sparkplug();
+    if (sparkplug.active() && (!sparkplug.before_publish(client, output.topic) ||
+                               sparkplug.awaits_birth(client, output.view())))
+        return false;
+    if (!output.forward.empty() && front_end.reads_as_dead_letter(output.topic, output.forward))
+        output.forward = mqtt::without_dead_letter_properties(output.forward);
+    output.publisher = client.publisher();
+    mqtt::MessageView view = output.view();
+    front_end.stamp_origin(client, view);
+    front_end.admission().limit_expiry(view);
+    output.origin = view.origin;
+    output.message_expiry_s = view.message_expiry_s;
+    show_output(front_end, client, output);
+    if (sparkplug.active()) sparkplug.after_publish(client, output.view());
+    return true;
+}
+
+}  // namespace quorate::broker::connector
