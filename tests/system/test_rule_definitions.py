@@ -27,8 +27,8 @@ def hook(source, **keys):
 
 
 def gateway(topic):
-    return {"to": topic, "modbus": {"host": "127.0.0.1", "port": free_port(), "points": [
-        {"name": "p", "address": 0, "table": "coil", "write": True}]}}
+    return {"to": topic, "modbus": {"address": f"127.0.0.1:{free_port()}", "points": [
+        {"name": "p", "holding": 0, "write": {"max_age": "5s"}}]}}
 
 
 class Definitions(ConnectorCase):

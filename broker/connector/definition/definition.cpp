@@ -146,7 +146,8 @@ Settings read_settings(Section& connector, const Element& element, const Kind& k
     out.nodes = read_nodes(connector);
     out.partitions = static_cast<uint32_t>(connector.number("partitions", {1, kPartitionsMax}, 1));
     const bool logs = queues == Queues::Log;
-    out.queue = logs ? read_log_limits(connector.section(kind.key)) : read_queue(connector, forwards);
+    out.queue =
+        logs ? read_log_limits(connector.section(kind.key)) : read_queue(connector, forwards);
     out.persist_qos0 = connector.choice("qos0", {"live", "persist"}, logs ? 1 : 0) == 1;
     if (!logs) out.dead_letter = read_dead_letter(connector, out.name);
     out.dead_letter_queue = read_dead_letter_queue(connector);
@@ -191,9 +192,10 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
         out.kind = kind->key;
         (void)connector.section(kind->key);  // a kind need not have keys of its own
         if (kind->queues != Queues::Data) {
-            connector.refuse("sql", fmt::format("sql is for rules and sinks, not for {}; put a rule "
-                                                "(republish) before or behind this connector",
-                                                kind->key));
+            connector.refuse("sql",
+                             fmt::format("sql is for rules and sinks, not for {}; put a rule "
+                                         "(republish) before or behind this connector",
+                                         kind->key));
         }
         out.settings = read_settings(connector, element, *kind);
         out.driver = kind->read(connector, out.settings);

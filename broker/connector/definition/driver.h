@@ -52,6 +52,7 @@ struct SessionPlan {
     bool needs_origin = false;
     bool decodes_sparkplug = false;
     std::optional<mqtt::Message> will;  // published whenever an attachment ends
+    bool forwards = false;              // a rule: it uses Session::forward()
 };
 
 // A Session whose other end is on an event loop.

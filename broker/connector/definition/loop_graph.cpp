@@ -245,8 +245,8 @@ std::string LoopGraph::describe_loop(const Path& path) const {
     constexpr std::size_t kOutputShownBytesMax = 64;
     std::vector<std::string> topics;
     for (std::size_t i = 1; i < path.size(); ++i) {
-        topics.push_back(printable(*feeding_output(flows_[path[i - 1]], flows_[path[i]]),
-                                   kOutputShownBytesMax));
+        topics.push_back(
+            printable(*feeding_output(flows_[path[i - 1]], flows_[path[i]]), kOutputShownBytesMax));
     }
     return fmt::format("loop: {}, through {}; change a topic or narrow a filter", names_of(path),
                        fmt::join(topics, " and "));

@@ -59,7 +59,8 @@ constexpr auto kLevel14Keys = std::to_array<KeyPattern>({
     {"history"},
     {"republish"},
     {"sql"},
-    {"where", "with ${topic[N..]}", [](const Element& value) { return has_topic_tail(value.text); }},
+    {"where", "with ${topic[N..]}",
+     [](const Element& value) { return has_topic_tail(value.text); }},
     {"*", "with ${topic[N..]}", expands_topic_tail},
 });
 

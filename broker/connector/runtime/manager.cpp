@@ -286,7 +286,8 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
     const std::string cycle = looping != cycles_.end() ? looping->second : std::string();
     if (PartitionRunner* runner = slot.runner.get()) {
         runner->set_preferred(preferred);
-        const bool outdated = claim == Claim::None || runner->record() != stored.record || runner->cycle() != cycle;
+        const bool outdated =
+            claim == Claim::None || runner->record() != stored.record || runner->cycle() != cycle;
         if (outdated && !runner->stopping()) {
             runner->stop();
             slot.stop_deadline = SteadyClock::now() + kStopPatience;

@@ -67,12 +67,11 @@ class Store {
 
     [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
                                             const std::string& source, bool dry_run);
-    [[nodiscard]] Status check_levels(const std::vector<Definition>& definitions,
-                                      bool waits) const;
+    [[nodiscard]] Status check_levels(const std::vector<Definition>& definitions, bool waits) const;
     [[nodiscard]] Result<PutResult::Entry> update(const std::string& name, const Edit& edit,
                                                   bool dry_run = false);
-    [[nodiscard]] std::vector<std::string> warnings_of(
-        const std::vector<Definition>& definitions, const StoredConnectors& stored) const;
+    [[nodiscard]] std::vector<std::string> warnings_of(const std::vector<Definition>& definitions,
+                                                       const StoredConnectors& stored) const;
 
     cluster::Cluster& cluster_;
 };

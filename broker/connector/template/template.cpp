@@ -149,9 +149,10 @@ Result<Template::Part> Template::parse_placeholder(std::string_view name) {
             return Part{tail ? Source::TopicTail : Source::TopicLevel, {}, level};
         return bad_placeholder(name, "expected the number of a topic level; the first is 1");
     }
-    return bad_placeholder(name,
-                           "unknown placeholder; expected topic, topic[N], topic[N..], payload, "
-                           "json:/POINTER, client_id, user, received_at, qos, retain, id or property:NAME");
+    return bad_placeholder(
+        name,
+        "unknown placeholder; expected topic, topic[N], topic[N..], payload, "
+        "json:/POINTER, client_id, user, received_at, qos, retain, id or property:NAME");
 }
 
 Result<Template> Template::parse(std::string_view text) {

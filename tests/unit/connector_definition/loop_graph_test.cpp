@@ -45,7 +45,7 @@ std::vector<std::string> all_paths(const std::vector<std::string>& levels, int d
 TEST_CASE("A connector feeds another exactly if a topic matches both filters") {
     std::vector<std::string> filters = all_paths({"a", "$a", "", "+", "#"}, 3);
     std::erase_if(filters, [](const std::string& each) { return !mqtt::valid_topic_filter(each); });
-    // The graph may also count the empty topic, which + and /# share.
+    // With the empty topic, which makes + and /# overlap and errs on the safe side.
     const std::vector<std::string> topics = all_paths({"a", "$a", ""}, 3);
     std::string wrong;
     for (const std::string& output : filters) {

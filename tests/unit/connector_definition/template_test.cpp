@@ -176,11 +176,16 @@ TEST_CASE("The rest of a topic begins at a level, and is null behind the last") 
 
 TEST_CASE("A topic template has a filter that matches all its results, or is refused") {
     const std::vector<std::pair<std::string, std::string>> cases{
-        {"a//b/", "a//b/"},           {"a/x${user}y${qos}/z", "a/+/z"},
-        {"${json:/a}/${id}", "+/+"},  {"a/${user}-${topic[2..]}", "a/#"},
-        {"${topic}", "#"},            {"a/$${topic}", "a/${topic}"},
-        {"${topic}/a", "${topic}: "}, {"", "a topic cannot be empty"},
-        {"a/+", "a topic cannot"},    {"$SYS/${user}", "the topic cannot"}};
+        {"a//b/", "a//b/"},
+        {"a/x${user}y${qos}/z", "a/+/z"},
+        {"${json:/a}/${id}", "+/+"},
+        {"a/${user}-${topic[2..]}", "a/#"},
+        {"${topic}", "#"},
+        {"a/$${topic}", "a/${topic}"},
+        {"${topic}/a", "${topic}: "},
+        {"", "a topic cannot be empty"},
+        {"a/+", "a topic cannot"},
+        {"$SYS/${user}", "the topic cannot"}};
     for (const auto& [text, expected] : cases) {
         const Result<std::string> filter = Template::parse(text)->topic_filter();
         CHECK((filter.ok() ? *filter : filter.error().message.substr(0, expected.size())) ==

@@ -120,9 +120,8 @@ std::vector<std::string> echo_filters(const Options& options) {
         // A shared subscription cannot have No Local. [MQTT-3.8.3-4]
         const std::string_view plain = plain_filter(in.filter);
         if ((v5 || options.needs_bridge_flag) && plain.size() == in.filter.size()) continue;
-        if (std::ranges::any_of(sent, [plain](const std::string& each) {
-                return filters_intersect(each, plain);
-            }))
+        if (std::ranges::any_of(
+                sent, [plain](const std::string& each) { return filters_intersect(each, plain); }))
             filters.push_back(local_filter(in));
         if (filters.size() > kEchoFiltersMax) return {"#"};
     }
