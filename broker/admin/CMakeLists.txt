@@ -19,8 +19,10 @@ quorate_library(quorate_admin
             overview/certificate_problems.cpp overview/top_lists.cpp
             overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
             overview/node_problems.cpp overview/problems.cpp services/overview_service.cpp
+            histories/history_source.cpp histories/recorded_message.cpp histories/replay_step.cpp
+            services/connector_trial.cpp services/history_service.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_metrics quorate_runtime quorate_link quorate_auth quorate_base
     PRIVATE_DEPS fmt::fmt prometheus-cpp::core nlohmann_json::nlohmann_json
                  quorate_pem quorate_mqtt quorate_sparkplug_payload quorate_wire OpenSSL::Crypto
-                 quorate_tracing)
+                 quorate_tracing quorate_history)

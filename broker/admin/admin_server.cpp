@@ -20,6 +20,7 @@
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/client_service.h"
 #include "broker/admin/services/connector_service.h"
+#include "broker/admin/services/history_service.h"
 #include "broker/admin/services/message_service.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/overview_service.h"
@@ -382,7 +383,10 @@ class AdminServer::Impl final : public v1::Admin::Service {
         builder.RegisterService(node_service_.get());
         builder.RegisterService(overview_service_.get());
         builder.RegisterService(upkeep_service_.get());
-        if (target_.connectors != nullptr) builder.RegisterService(connector_service_.get());
+        if (target_.connectors != nullptr) {
+            builder.RegisterService(connector_service_.get());
+            builder.RegisterService(history_service_.get());
+        }
         builder.RegisterService(health_service_.get());
         if (target_.metrics != nullptr) meter_calls(builder, target_.metrics->make_shard());
     }
@@ -516,6 +520,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
     const std::unique_ptr<grpc::Service> connector_service_ =
         make_connector_service(target_, gate_);
+    const std::unique_ptr<grpc::Service> history_service_ = make_history_service(target_, gate_);
     const std::unique_ptr<grpc::Service> health_service_ = make_health_service(target_.health);
 };
 

@@ -86,6 +86,9 @@ struct AdminTarget {
     // Without a hash it is revoked.
     std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;
     std::unique_ptr<ConnectorTarget> connectors;  // null: their service is not offered
+    // As NodeLook::read_history.
+    std::function<cluster::HistoryPage(const cluster::HistoryQuery&, std::chrono::milliseconds)>
+        read_history;
     OverviewTarget overview;
     HealthProbes health;
     Metrics* metrics = nullptr;  // null: calls are not counted

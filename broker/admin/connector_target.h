@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proto/base/result.h"
+#include "proto/mqtt/message.h"
 
 namespace quorate::broker {
 
@@ -18,6 +19,12 @@ namespace quorate::broker {
 struct ConnectorVersion {
     uint64_t revision = 0;
     bool removing = false;
+};
+
+struct HistoryDefinition {
+    std::vector<std::string> from;
+    uint32_t age_s = 0;
+    uint64_t bytes_max = 0;
 };
 
 struct ConnectorEntry {
@@ -34,6 +41,8 @@ struct ConnectorEntry {
     std::string affinity;  // for its placement
     std::vector<std::string> allowed_nodes;
     std::string error;
+    bool makes_records = false;  // it is a sink or a rule
+    std::optional<HistoryDefinition> history{};
 };
 
 struct ConnectorsPut {
@@ -43,6 +52,18 @@ struct ConnectorsPut {
         uint64_t revision = 0;
     };
     std::vector<Entry> entries;
+    std::vector<std::string> warnings;
+};
+
+// What a sink or a rule would make of a message. Its texts are UTF-8, but for the payloads.
+struct ConnectorTrial {
+    struct Output {
+        std::string topic;
+        std::string payload;
+    };
+    std::string outcome;  // output, filtered or dead_letter
+    std::vector<Output> outputs;
+    std::string error;
     std::vector<std::string> warnings;
 };
 
@@ -57,6 +78,8 @@ class ConnectorTarget {
         const std::string& name) const = 0;
     // The name of the stored connector whose queue this session is; empty: none.
     [[nodiscard]] virtual std::string owner_of(std::string_view client_id) const = 0;
+    // Whether only a connector may have this client ID.
+    [[nodiscard]] virtual bool is_reserved(std::string_view client_id) const = 0;
     // The client ID of a partition's session.
     [[nodiscard]] virtual std::string queue_of(const std::string& name,
                                                uint32_t partition) const = 0;
@@ -65,6 +88,9 @@ class ConnectorTarget {
     // Stores nothing. `file` is for errors.
     [[nodiscard]] virtual Result<std::vector<ConnectorEntry>> parse(
         std::string_view text, std::string_view file) const = 0;
+    // With the connector `name` of the definitions in `text`. Publishes and stores nothing.
+    [[nodiscard]] virtual Result<ConnectorTrial> try_message(
+        std::string_view text, const std::string& name, const mqtt::Message& sample) const = 0;
 
     [[nodiscard]] virtual Result<ConnectorsPut> put(std::string_view text, std::string_view file,
                                                     bool dry_run) = 0;

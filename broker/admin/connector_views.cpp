@@ -5,11 +5,13 @@
 #include <tuple>
 
 #include <quorate/v1/connectors.pb.h>
+#include <quorate/v1/histories.pb.h>
 #include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/services/gathering.h"
+#include "broker/history/history_position.h"
 #include "proto/base/environment.h"
 
 namespace quorate::broker {
@@ -49,6 +51,7 @@ void add_counters(const ConnectorRun& run, v1::ConnectorPartition& partition, v1
     partition.set_sent(partition.sent() + run.sent());
     partition.set_received(partition.received() + run.received());
     sum.set_sent(sum.sent() + run.sent());
+    sum.set_outputs(sum.outputs() + run.outputs());
     sum.set_received(sum.received() + run.received());
     sum.set_filtered(sum.filtered() + run.filtered());
     sum.set_dead_letters(sum.dead_letters() + run.dead_letters());
@@ -66,6 +69,11 @@ void add_queue_of(const v1::ConnectorStatusPart& status, v1::ConnectorPartition&
     });
     if (queue == status.queues().end()) return sum.set_lag_known(false);
     partition.set_lag_known(true);
+    if (queue->has_history()) {
+        sum.set_recorded(queue->history().messages());
+        sum.set_recorded_bytes(queue->history().bytes());
+        return;
+    }
     partition.set_lag(queue->messages());
     partition.set_lag_bytes(queue->bytes());
     partition.set_age_seconds(queue->oldest_seconds());
@@ -133,6 +141,28 @@ void describe_connector(const ConnectorEntry& entry, const v1::ConnectorStatusPa
     if (entry.paused) sum.set_state("paused");
     if (entry.withdrawn) sum.set_state("withdrawn");
     if (entry.version.removing) sum.set_state("removing");
+}
+
+void describe_history(const ConnectorEntry& entry, const v1::ConnectorStatusPart& status,
+                      v1::HistoryInfo& out) {
+    out.set_name(entry.name);
+    out.mutable_from()->Add(entry.history->from.begin(), entry.history->from.end());
+    out.set_age_seconds(entry.history->age_s);
+    out.set_bytes_max(entry.history->bytes_max);
+    // A deposed leader may report it too.
+    const v1::ConnectorStatusPart::History* newest = nullptr;
+    for (const v1::ConnectorStatusPart::Queue& queue : status.queues()) {
+        if (queue.name() != entry.name || !queue.has_history()) continue;
+        if (newest == nullptr || queue.history().next() > newest->next()) newest = &queue.history();
+    }
+    if (newest == nullptr) return;
+    out.set_known(true);
+    out.set_messages(newest->messages());
+    out.set_bytes(newest->bytes());
+    out.set_dropped_early(newest->dropped_early());
+    if (newest->messages() == 0) return;
+    out.set_oldest(format_history_time(newest->oldest_ms()));
+    out.set_newest(format_history_time(newest->newest_ms()));
 }
 
 std::string why_not_in_force(const ConnectorEntry& entry, uint64_t revision,

@@ -11,6 +11,7 @@
 namespace quorate::v1 {
 class ConnectorShowReply;
 class ConnectorStatusPart;
+class HistoryInfo;
 }  // namespace quorate::v1
 
 namespace quorate::broker {
@@ -18,6 +19,10 @@ namespace quorate::broker {
 // Fills `connector` and `partitions`. `complete`: every running node has answered.
 void describe_connector(const ConnectorEntry& entry, const v1::ConnectorStatusPart& status,
                         bool complete, v1::ConnectorShowReply& out);
+
+// Requires: `entry.history`.
+void describe_history(const ConnectorEntry& entry, const v1::ConnectorStatusPart& status,
+                      v1::HistoryInfo& out);
 
 // Why some partition is not subscribed with `revision` or a later one; empty: all are.
 [[nodiscard]] std::string why_not_in_force(const ConnectorEntry& entry, uint64_t revision,

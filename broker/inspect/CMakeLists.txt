@@ -5,6 +5,6 @@ quorate_library(quorate_inspect
             loop_visit.cpp node_report.cpp own_facts.cpp rules_trial.cpp shard_reader.cpp
             topic_searcher.cpp tree_reader.cpp
             message_fields.cpp queue_page.cpp queue_reader.cpp
-            node_monitor.cpp offline_queues.cpp top_reader.cpp traffic_fields.cpp
+            node_monitor.cpp offline_queues.cpp top_reader.cpp traffic_fields.cpp history_answers.cpp
     DEPS quorate_connector_runtime quorate_frontend quorate_admin
     PRIVATE_DEPS fmt::fmt quorate_pem quorate_wire OpenSSL::SSL)

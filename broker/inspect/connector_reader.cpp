@@ -22,6 +22,7 @@ void fill_run(const connector::RunStatus& run, v1::ConnectorStatusPart::Run& out
     out.set_last_error(run.last_error);
     out.set_last_error_ms(static_cast<uint64_t>(run.last_error_ms));
     out.set_sent(count(Counter::Sent));
+    out.set_outputs(count(Counter::Outputs));
     out.set_received(count(Counter::Received));
     out.set_filtered(count(Counter::Filtered));
     out.set_dead_letters(count(Counter::DeadLettered));
@@ -43,6 +44,15 @@ void fill_queue(const connector::QueueStatus& queue, v1::ConnectorStatusPart::Qu
     out.set_dead_letters(queue.dead_letters);
     out.set_dead_letter_bytes(queue.dead_letter_bytes);
     out.set_dead_letters_dropped(queue.dead_letters_dropped);
+    if (!queue.history) return;
+    const cluster::HistoryStatus& status = *queue.history;
+    v1::ConnectorStatusPart::History& history = *out.mutable_history();
+    history.set_messages(status.messages);
+    history.set_bytes(status.bytes);
+    history.set_oldest_ms(status.oldest_ms);
+    history.set_newest_ms(status.newest_ms);
+    history.set_dropped_early(status.dropped_bytes + status.dropped_budget + status.dropped_purged);
+    history.set_next(status.next);
 }
 
 }  // namespace

@@ -149,6 +149,7 @@ void read_delivery_session(const Inspector::Parts& parts, const v1::DeliveryExpl
             add_delivery_filter(each.filter, each.qos, each.no_local, *out.mutable_filters());
         const cluster::QueueLimits& limits = session->queue_limits;
         out.set_asleep(session->sleep_until.has_value());
+        out.set_history(session->history.has_value());
         out.set_queues_qos0(queue_qos0 || limits.queue_qos0 || out.asleep());
         out.set_other_partition(limits.partitions > 1 &&
                                 hash64(request.topic()) % limits.partitions != limits.partition);

@@ -11,7 +11,6 @@
 
 #include "broker/metrics/memory_watch.h"
 #include "cluster/runtime/node_look.h"
-#include "proto/mqtt/utf8.h"
 #include "storage/disk_watch.h"
 
 namespace quorate::broker {
@@ -108,13 +107,6 @@ std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
 Error unknown_question() {
     return {ErrorCode::InvalidArgument,
             "this node runs an older version that does not support the request; upgrade it"};
-}
-
-std::string readable(std::string text) {
-    if (mqtt::valid_utf8(text)) return text;
-    std::ranges::replace_if(
-        text, [](char c) { return static_cast<unsigned char>(c) > 0x7F; }, '?');
-    return text;
 }
 
 void fill(const ListenerGroup& listener, v1::Listener& out) {

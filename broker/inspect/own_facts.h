@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/admin/readable.h"
 #include "broker/access/access_rules.h"
 #include "broker/config/held_options.h"
 #include "broker/inspect/certificates.h"
@@ -65,8 +66,6 @@ struct OwnFacts {
 
 // For a question of a later version.
 [[nodiscard]] Error unknown_question();
-// An error may quote any bytes of a file, and no message can be read whose texts are not UTF-8.
-[[nodiscard]] std::string readable(std::string text);
 // All but its node.
 void fill(const ListenerGroup& listener, v1::Listener& out);
 

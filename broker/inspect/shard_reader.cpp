@@ -11,6 +11,7 @@
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/dead_letter_reader.h"
 #include "broker/inspect/flow_fields.h"
+#include "broker/inspect/history_answers.h"
 #include "broker/inspect/loop_visit.h"
 #include "broker/inspect/message_fields.h"
 #include "broker/inspect/own_facts.h"
@@ -389,6 +390,10 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
             return remove_matching(look, question.remove_matching());
         case v1::ShardQuestion::kDeadLetters:
             return answer_of_dead_letters(look, question.dead_letters());
+        case v1::ShardQuestion::kPurgeHistory:  // see answer_of_shard()
+        case v1::ShardQuestion::kHistoryExcess:
+        case v1::ShardQuestion::kPlanRequeue:
+        case v1::ShardQuestion::kRequeue:
         case v1::ShardQuestion::ABOUT_NOT_SET:
             break;
     }
@@ -403,6 +408,9 @@ Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
         return Error{ErrorCode::InvalidArgument,
                      fmt::format("shard {} does not exist", question.shard())};
     }
+    if (question.has_purge_history() || question.has_history_excess() ||
+        question.has_plan_requeue() || question.has_requeue())
+        return answer_of_history(cluster.look(), question);
     return answer_of(cluster.look().shard(ShardId(question.shard())), question);
 }
 

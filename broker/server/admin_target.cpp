@@ -5,6 +5,7 @@
 
 #include "broker/security/cluster_bans.h"
 #include "broker/security/cluster_tokens.h"
+#include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
 namespace {
@@ -44,6 +45,9 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
         return cluster.change_user(order.name, order.text);
     };
     target.metrics = &node.metrics;
+    target.read_history = [&](const cluster::HistoryQuery& query, auto within) {
+        return cluster.look().read_history(query, within);
+    };
     if (node.config.auth.cluster_users) {
         target.change_user = [&](const UserOrder& order) { return credentials.change_user(order); };
         target.put_user = [&](const UserForm& form) { return credentials.put_user(form); };

@@ -7,6 +7,8 @@
 #include "broker/connector/runtime/placement.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/inspect/own_facts.h"
+#include "proto/mqtt/origin.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
@@ -19,6 +21,51 @@ void add_definition(const connector::Definition& definition, ConnectorEntry& out
     out.affinity = definition.driver->affinity();
     for (const std::string& node : definition.settings.nodes)
         out.allowed_nodes.push_back(readable(node));
+    out.makes_records = definition.driver->makes_records();
+    if (definition.driver->history_readers() == nullptr) return;
+    const cluster::QueueLimits& limits = definition.settings.queue;
+    out.history = HistoryDefinition{{}, limits.history_age_s, limits.bytes_max};
+    for (const connector::Subscription& each : definition.driver->plan().subscriptions)
+        out.history->from.push_back(readable(each.filter));
+}
+
+// As the connector's session would deliver it.
+connector::Message delivered_sample(const mqtt::Message& sample) {
+    connector::Message out;
+    out.content = sample;
+    out.number = 1;
+    out.outbound = true;
+    if (const auto origin = mqtt::decode_origin(sample.origin)) {
+        out.received_us = origin->received_us;
+        out.client_id = origin->client_id;
+        out.user = origin->user;
+    }
+    return out;
+}
+
+Result<ConnectorTrial> run_trial(const connector::Definition& definition,
+                                 const mqtt::Message& sample) {
+    // By Trial::Outcome.
+    constexpr std::array kOutcomes{"output", "filtered", "dead_letter"};
+    Result<connector::Trial> trial =
+        definition.driver->try_message(definition.settings, delivered_sample(sample));
+    if (!trial.ok()) return trial.error();
+    ConnectorTrial out;
+    out.outcome = kOutcomes.at(static_cast<std::size_t>(trial->outcome));
+    out.error = readable(trial->error);
+    for (connector::Trial::Output& each : trial->outputs)
+        out.outputs.push_back({readable(std::move(each.topic)), std::move(each.payload)});
+    for (const std::string& warning : definition.warnings)
+        out.warnings.push_back(readable(warning));
+    const auto matches = [&sample](const connector::Subscription& each) {
+        return mqtt::filter_matches(each.filter, sample.topic);
+    };
+    if (std::ranges::none_of(definition.driver->plan().subscriptions, matches)) {
+        out.warnings.push_back("connector " + definition.settings.name +
+                               ": no filter of `from` matches this topic, so it would not get the "
+                               "message");
+    }
+    return out;
 }
 
 ConnectorEntry connector_entry(const std::string& name, const connector::StoredConnector& stored) {
@@ -72,6 +119,10 @@ class ManagedConnectors final : public ConnectorTarget {
         return {};
     }
 
+    bool is_reserved(std::string_view client_id) const override {
+        return client_id.starts_with(kInternalClientPrefix);
+    }
+
     std::string queue_of(const std::string& name, uint32_t partition) const override {
         return connector::client_id_of(name, partition);
     }
@@ -101,6 +152,20 @@ class ManagedConnectors final : public ConnectorTarget {
             add_definition(definition, entry);
         }
         return out;
+    }
+
+    Result<ConnectorTrial> try_message(std::string_view text, const std::string& name,
+                                       const mqtt::Message& sample) const override {
+        const auto all = connector::read_definitions({text, "definition"}, connector::all_kinds());
+        if (!all.ok()) return all.error();
+        const auto found = std::ranges::find(
+            *all, name, [](const connector::Definition& each) { return each.settings.name; });
+        if (found == all->end()) return Error{ErrorCode::NotFound, "no such connector"};
+        Result<ConnectorTrial> trial = run_trial(*found, sample);
+        if (!trial.ok()) return trial;
+        if (const Status loops = manager_.store().check_loops(*all); !loops.ok())
+            trial->warnings.push_back(readable("a put would be refused: " + loops.error().message));
+        return trial;
     }
 
     Result<ConnectorsPut> put(std::string_view text, std::string_view file, bool dry_run) override {

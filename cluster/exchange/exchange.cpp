@@ -140,6 +140,12 @@ std::vector<GroupAnswer>& Outbound::answers(const PortRef& asker) {
     return worker(exchange_.worker_at(asker.port)).answers;
 }
 
+std::vector<HistoryReply>& Outbound::history_replies(const PortRef& asker) {
+    if (!here(asker.node)) return remote_->worker(asker).history_replies;
+    if (exchange_.is_loop(asker.port)) return loop(exchange_.loop_at(asker.port)).history_replies;
+    return worker(exchange_.worker_at(asker.port)).history_replies;
+}
+
 std::vector<RetainedPage>& Outbound::pages(const PortRef& asker) {
     if (!here(asker.node)) return remote_->loop(asker).retained;
     return loop(exchange_.loop_at(asker.port)).retained;

@@ -165,6 +165,7 @@ class Outbound {
     // Answers for whoever asked.
     [[nodiscard]] std::vector<TakenBatch::Taken>& taken(const PortRef& asker);
     [[nodiscard]] std::vector<GroupAnswer>& answers(const PortRef& asker);
+    [[nodiscard]] std::vector<HistoryReply>& history_replies(const PortRef& asker);
     [[nodiscard]] std::vector<RetainedPage>& pages(const PortRef& asker);
     // The same for a page that may be newer than live messages that were added for the loop: it is
     // read after them.

@@ -175,6 +175,9 @@ void Ingress::post_with_markers(const PortRef& from, const WorkerParcel& parcel)
     }
     for (const SurveyQuestion& question : parcel.surveys)
         part(ShardId())->surveys.push_back(question);
+    for (const HistoryRequest& request : parcel.history_requests) {
+        if (WorkerParcel* to = part(request.shard)) to->history_requests.push_back(request);
+    }
     for (const OutboxQuery& query : parcel.outbox_queries) {
         if (query.connection.incarnation != from.node) continue;
         if (WorkerParcel* to = part(query.shard)) to->outbox_queries.push_back(query);
@@ -204,12 +207,14 @@ void Ingress::to_port(const PortRef& from, PortId port, std::unique_ptr<WorkerPa
         answers->answers = std::move(parcel->answers);
         answers->copy_answers = std::move(parcel->copy_answers);
         answers->witnesses = std::move(parcel->witnesses);
+        answers->history_replies = std::move(parcel->history_replies);
         exchange_.post(exchange_.worker_at(port), std::move(answers));
         return;
     }
     auto answers = std::make_unique<LoopParcel>();
     answers->taken = std::move(parcel->taken);
     answers->answers = std::move(parcel->answers);
+    answers->history_replies = std::move(parcel->history_replies);
     to_loop(from, port, std::move(answers));
 }
 

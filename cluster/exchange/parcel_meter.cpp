@@ -116,6 +116,15 @@ std::size_t bytes_of(const OutboxReport& report) {
     return sizeof(report) + report.topics.size() * sizeof(uint64_t);
 }
 
+std::size_t bytes_of(const HistoryRequest& request) {
+    return sizeof(request) + request.query.client_id.size() + request.query.filter.size();
+}
+
+std::size_t bytes_of(const HistoryReply& reply) {
+    return sizeof(reply) + reply.page.messages.size() * sizeof(HistoryMessage) +
+           reply.message_bytes();
+}
+
 }  // namespace
 
 template <typename Parcel>

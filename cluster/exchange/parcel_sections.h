@@ -37,6 +37,8 @@ void for_each_section(WorkerParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.witnesses);
     visit(parcel.payload_numbers);
     visit(parcel.surveys);
+    visit(parcel.history_requests);
+    visit(parcel.history_replies);
 }
 template <typename Parcel, typename Visit>
 void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {

@@ -52,10 +52,19 @@ void GroupBatch::add(const GroupRoute& group, Ticket ticket, const mqtt::Message
     ++count;
 }
 
+uint64_t HistoryReply::message_bytes() const {
+    uint64_t sum = 0;
+    for (const HistoryMessage& message : page.messages)
+        sum += message.flat.size();
+    return sum;
+}
+
 uint64_t LoopParcel::message_bytes() const {
     uint64_t sum = publishes.bytes.size() + deliveries.memory_bytes();
     for (const SharedDelivery& delivery : shared)
         sum += delivery.message.size();
+    for (const HistoryReply& reply : history_replies)
+        sum += reply.message_bytes();
     return sum;
 }
 
@@ -83,6 +92,8 @@ uint64_t WorkerParcel::message_bytes() const {
     }
     for (const NodeCopy& each : copies)
         sum += each.copy.message.size();
+    for (const HistoryReply& reply : history_replies)
+        sum += reply.message_bytes();
     return sum;
 }
 

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/history/history_query.h"
 #include "cluster/routes/directory_table.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/shard/actions.h"
@@ -522,6 +523,19 @@ struct OutboxReport {
     std::vector<uint64_t> topics{};  // hash64 of the unfinished wills' topics; empty: unknown
 };
 
+// Asks the leader of a history for one page. Both need Feature::Histories.
+struct HistoryRequest {
+    ShardId shard;
+    uint64_t token = 0;  // the sender's own
+    HistoryQuery query;
+};
+struct HistoryReply {
+    uint64_t token = 0;
+    HistoryPage page;
+
+    [[nodiscard]] uint64_t message_bytes() const;
+};
+
 // Everything one thread has for a loop at the end of its turn. The loop reads it in the order of
 // the members: messages come before the answers that make senders go on, and what was read of a
 // retained register before what was written to it later.
@@ -542,6 +556,7 @@ struct LoopParcel {
     std::vector<SurveyAnswer> survey_answers;
     std::vector<PayloadNumber> payload_numbers;    // on links only: for deliveries.payloads
     std::vector<TransferNotice> transfer_notices;  // within the node only
+    std::vector<HistoryReply> history_replies;     // the same: links carry them as for a worker
 
     // Bytes of messages in it: what Exchange::unread counts.
     [[nodiscard]] uint64_t message_bytes() const;
@@ -583,6 +598,8 @@ struct WorkerParcel {
     std::vector<TransferAck> transfer_acks;
     std::vector<WitnessQuery> witness_queries;
     std::vector<WitnessReport> witnesses;
+    std::vector<HistoryRequest> history_requests;
+    std::vector<HistoryReply> history_replies;
     std::vector<PayloadNumber> payload_numbers;  // on links only: for live_payloads
     // The rest stays within the node.
     std::vector<SharedBytes> live_payloads;

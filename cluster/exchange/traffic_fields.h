@@ -39,6 +39,8 @@ void write_field(RecordWriter& out, const OutboxQuery& query);
 void write_field(RecordWriter& out, const OutboxReport& report);
 void write_field(RecordWriter& out, const WitnessQuery& query);
 void write_field(RecordWriter& out, const WitnessReport& report);
+void write_field(RecordWriter& out, const HistoryRequest& request);
+void write_field(RecordWriter& out, const HistoryReply& reply);
 
 void read_field(RecordReader& in, CommandParcel& batch);
 void read_field(RecordReader& in, PublishBatch& batch);
@@ -71,5 +73,7 @@ void read_field(RecordReader& in, OutboxQuery& query);
 void read_field(RecordReader& in, OutboxReport& report);
 void read_field(RecordReader& in, WitnessQuery& query);
 void read_field(RecordReader& in, WitnessReport& report);
+void read_field(RecordReader& in, HistoryRequest& request);
+void read_field(RecordReader& in, HistoryReply& reply);
 
 }  // namespace quorate::cluster

@@ -62,6 +62,10 @@ void PortBase::retained(const RetainedQuery& query) {
     queries.back().from = local_port(outbound_.self());
 }
 
+void PortBase::history(ShardId shard, uint64_t token, const HistoryQuery& query) {
+    outbound_.leader(group_of(shard)).history_requests.push_back({shard, token, query});
+}
+
 std::optional<ShardId> PortBase::next_retained(ShardId from) {
     for (std::size_t shard = from.value(); shard < context_.retained_in.size(); ++shard) {
         if (context_.retained_in[shard].load() > 0) return ShardId(static_cast<uint32_t>(shard));
@@ -121,6 +125,8 @@ bool PortBase::give_messages(Waiting& waiting, std::chrono::nanoseconds now) {
     for (const SharedDelivery& delivery : parcel.shared)
         on_shared(delivery);
     context_.exchange.done(outbound_.self(), parcel.message_bytes());
+    for (HistoryReply& reply : parcel.history_replies)
+        sink_.on_history(reply.token, reply.page);
     return true;
 }
 

@@ -55,6 +55,7 @@ class PortBase : public LoopPort {
     void want(const Want& want) final;
     void shared_ack(const SharedAck& ack) override;
     void retained(const RetainedQuery& query) final;
+    void history(ShardId shard, uint64_t token, const HistoryQuery& query) final;
     std::optional<ShardId> next_retained(ShardId from) final;
     void loop_route(std::string_view filter, bool add, uint64_t token) final;
     bool match(std::string_view topic, Destinations& out) final;

@@ -27,6 +27,7 @@
 #include "cluster/runtime/standalone_node.h"
 #include "cluster/runtime/start_survey.h"
 #include "cluster/worker/budget_enforcer.h"
+#include "cluster/worker/history/history_thread.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/worker_router.h"
@@ -73,6 +74,7 @@ class Cluster::Impl {
     std::unique_ptr<WildcardsRunnerBase> wildcards;
     std::vector<std::unique_ptr<ShardRunner>> shards;
     std::unique_ptr<StateCuts> cuts;
+    HistoryThread history_thread;
     std::unique_ptr<NodeLook> look;
     BrokerAnswer brokers;
     Incarnation incarnation;
@@ -205,6 +207,7 @@ void Cluster::Impl::group_here(GroupId id, Group* group) {
 void Cluster::Impl::hook_turns() {
     for (uint16_t w = 0; w < exchange->workers(); ++w) {
         Worker& worker = host->worker(WorkerId(w));
+        routers[w]->strategy().serve_histories(worker, history_thread);
         worker.on_turn_end([this, w, router = routers[w].get(), &worker] {
             if (enforcers[w]->has_work() && router->incarnation() != Incarnation()) {
                 enforcers[w]->enforce(
@@ -323,6 +326,7 @@ void Cluster::Impl::stop() {
     nodes->stop();
     if (!std::exchange(running, false)) return;
     cuts->stop();
+    history_thread.stop();
     host->stop();
     directory->stop();
 }

@@ -1,7 +1,9 @@
 #include "cluster/runtime/node_look.h"
 
 #include <algorithm>
+#include <future>
 #include <latch>
+#include <thread>
 #include <utility>
 
 #include "cluster/shard/queue_ages.h"
@@ -13,11 +15,14 @@ namespace quorate::cluster {
 SessionLook look_at_session(const ShardRunner& shard, const SessionView& session) {
     const uint32_t now_s = QueueAges::second_of(shard.time());
     const uint32_t queued_at_s = std::min(now_s, session.oldest_queued_at_s.value_or(now_s));
-    return {session,
+    SessionLook look{session,
             {},
             time_away(session, shard.time()),
             shard.supervisor().hold_ms(session.id),
             std::chrono::seconds(now_s - queued_at_s)};
+    // An idle shard's last entry may be older than the history's age.
+    if (session.history) look.session.history = shard.state().history(session.client_id, shard.time());
+    return look;
 }
 
 void NodeLook::on_workers(const std::function<void(WorkerId)>& read) const {
@@ -48,6 +53,44 @@ std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& clie
         }
     });
     return out;
+}
+
+HistoryPage NodeLook::read_history(const HistoryQuery& query,
+                                   std::chrono::milliseconds within) const {
+    constexpr std::chrono::milliseconds kPause{100};
+    const auto until = std::chrono::steady_clock::now() + within;
+    for (;;) {
+        HistoryPage page = ask_history(query, until);
+        if (page.code != HistoryCode::Unavailable ||
+            std::chrono::steady_clock::now() + kPause >= until)
+            return page;
+        std::this_thread::sleep_for(kPause);
+    }
+}
+
+HistoryPage NodeLook::ask_history(const HistoryQuery& query,
+                                  std::chrono::steady_clock::time_point until) const {
+    constexpr std::chrono::milliseconds kLeaderPoll{50};
+    const ShardId shard = shard_of(query.client_id, layout_.shards);
+    WorkerServices& services = shards_[shard.value()]->services();
+    const auto leader = [others = services.context().others, shard] {
+        return others != nullptr ? others->leaders.at(group_of(shard)) : Leaders::Place();
+    };
+    const Leaders::Place asked = leader();
+    const uint64_t token = ++history_tokens_;
+    // style-exempt(shared_ptr): the answer may come when nobody waits any more.
+    const auto answered = std::make_shared<std::promise<HistoryPage>>();
+    auto answer = answered->get_future();
+    Worker& worker = host_.worker(services.id());
+    worker.post_reserved([&services, shard, token, query, answered] {
+        services.history_client().ask(
+            shard, token, query, [answered](const HistoryPage& page) { answered->set_value(page); });
+    });
+    while (leader() == asked && std::chrono::steady_clock::now() < until) {
+        if (answer.wait_for(kLeaderPoll) == std::future_status::ready) return answer.get();
+    }
+    worker.post_reserved([&services, token] { services.history_client().forget(token); });
+    return {.code = HistoryCode::Unavailable};
 }
 
 ShardLook NodeLook::shard(ShardId id) const {

@@ -5,6 +5,8 @@
 // Errors: none unless a method says so; of what is not led here nothing is said.
 #pragma once
 
+#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -91,6 +93,10 @@ class NodeLook {
     [[nodiscard]] std::vector<SessionLook> sessions(const std::vector<std::string>& client_ids,
                                                     bool with_subscriptions) const;
     [[nodiscard]] TopicLook topic(const std::string& name) const;
+    // One page, wherever the history is led. It asks again until `within` has passed, and then
+    // answers Unavailable. Requires: Feature::Histories.
+    [[nodiscard]] HistoryPage read_history(const HistoryQuery& query,
+                                           std::chrono::milliseconds within) const;
     // Requires: the layout has it.
     [[nodiscard]] ShardLook shard(ShardId id) const;
     // Led here or not.
@@ -108,6 +114,9 @@ class NodeLook {
                                      std::function<void(const ShardRunner&)> read) const;
 
   private:
+    // One attempt, which ends early if the shard's leader changes.
+    [[nodiscard]] HistoryPage ask_history(const HistoryQuery& query,
+                                          std::chrono::steady_clock::time_point until) const;
     // Those that are open. Thread: that worker's.
     [[nodiscard]] std::vector<Group*> groups_of(WorkerId worker) const;
     // On each worker, one after the other.
@@ -119,6 +128,7 @@ class NodeLook {
     GroupHost& host_;
     const std::vector<std::unique_ptr<ShardRunner>>& shards_;
     const ShardLayout& layout_;
+    mutable std::atomic<uint64_t> history_tokens_{0};
 };
 
 }  // namespace quorate::cluster

@@ -12,5 +12,6 @@ quorate_library(quorate_worker
             services/body_cache.cpp services/lane_pacer.cpp survey_responder.cpp
             services/worker_lanes.cpp standalone_worker.cpp worker_mode.cpp worker_nodes.cpp
             worker_router.cpp leader/client_announcer.cpp
+            history/history_desk.cpp history/history_followers.cpp history/history_thread.cpp
     DEPS quorate_exchange quorate_meta quorate_steward
     PRIVATE_DEPS fmt::fmt)

@@ -40,6 +40,10 @@ void WorkerMode::report_copy(const mqtt::MessageView& message, uint64_t loops) {
             .destinations = static_cast<uint32_t>(std::popcount(loops))});
 }
 
+void WorkerMode::follow(GroupId group) {
+    if (const auto shard = shard_of_group(group); shard && histories_) histories_->follow(*shard);
+}
+
 void WorkerMode::give(const Unconfirmed& what) {
     if (const auto* done = std::get_if<HandOverDone>(&what)) return answer(*done);
     const auto& [asker, taken] = std::get<0>(what);

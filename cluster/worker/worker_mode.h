@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "cluster/worker/history/history_desk.h"
 #include "cluster/worker/publish/owner.h"
 #include "cluster/worker/retained_replayer.h"
 #include "cluster/worker/runner_table.h"
@@ -36,11 +37,17 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     // After the turn's parcels were posted. True when it has added to the parcels.
     [[nodiscard]] virtual bool after_flush() = 0;
 
+    void follow(GroupId group) override;
     void give(const Unconfirmed& what) final;
     // See CopyDesk::refused, pass_to_leader.
     [[nodiscard]] virtual uint64_t refused() const { return 0; }
     [[nodiscard]] Owner& owner() { return owner_; }
     [[nodiscard]] RetainedReplayer& replayer() { return replayer_; }
+    // Before traffic begins; without it, reads of histories get no answer. Both outlive their use.
+    void serve_histories(Worker& worker, HistoryExecutor& executor) {
+        histories_.emplace(services_, runners_, worker, executor);
+    }
+    [[nodiscard]] std::optional<HistoryDesk>& histories() { return histories_; }
 
   protected:
     static constexpr uint64_t kWaitingBytesMax = uint64_t{256} << 20U;
@@ -63,6 +70,7 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     Outbound& outbound_;
     Owner owner_;
     RetainedReplayer replayer_;
+    std::optional<HistoryDesk> histories_;
 
   private:
     bool match(std::string_view topic, Destinations& out, bool whole) final {

@@ -49,6 +49,7 @@ void WorkerNodes::lead(GroupId group, Term term) {
 }
 
 void WorkerNodes::follow(GroupId group) {
+    WorkerMode::follow(group);
     led_.erase(group);
     others_.leaders.resigned(group, others_.self);
     if (const auto shard = shard_of_group(group)) {

@@ -69,6 +69,7 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
         hand_to(presence.shard, [&](ShardRunner& to) { to.presence(presence); });
     for (const RetainedQuery& query : parcel.retained)
         strategy_->replayer().receive(query);
+    receive_histories(parcel);
     for (const PassingPage& each : parcel.pages)
         outbound().later_pages(each.loop).push_back(each.page);
     for (const HandOverDone& done : parcel.done)
@@ -85,6 +86,14 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
     exchange().done(outbound().self(), parcel.message_bytes());
 }
 
+void WorkerRouter::receive_histories(const WorkerParcel& parcel) {
+    for (const HistoryRequest& request : parcel.history_requests) {
+        if (auto& desk = strategy_->histories()) desk->receive(parcel.from, request);
+    }
+    for (const HistoryReply& reply : parcel.history_replies)
+        history_client().on_reply(reply);
+}
+
 bool WorkerRouter::end_turn() {
     strategy_->look();  // before new commands: those follow what is sent again
     bool proposed = false;
@@ -93,6 +102,7 @@ bool WorkerRouter::end_turn() {
     if (feed_budget().end_turn() && !in_order_.empty())
         std::ranges::rotate(in_order_, in_order_.begin() + 1);
     proposed = strategy_->end_turn() || proposed;
+    if (auto& desk = strategy_->histories()) proposed = desk->end_turn() || proposed;
     lanes().end_turn();
     if (!bodies().empty() && clock() != nullptr) bodies().expire(clock()->now());
     outbound().flush();

@@ -38,6 +38,7 @@ class WorkerRouter final : public WorkerServices {
     [[nodiscard]] WorkerMode& strategy() { return *strategy_; }
 
   private:
+    void receive_histories(const WorkerParcel& parcel);
     void on_answer(const GroupAnswer& routed);
 
     RunnerTable runners_;

@@ -16,6 +16,7 @@
 #include "cluster/exchange/parcel_codec.h"
 #include "cluster/stream/retained_survey.h"
 #include "proto/base/assert.h"
+#include "proto/mqtt/topic.h"
 
 namespace {
 
@@ -44,8 +45,20 @@ void check_message(const SharedBytes& flat) {
     ASSERT(mqtt::decode_message(flat.text()).has_value(), "a thread can read each message");
 }
 
+void check_pages(const std::vector<HistoryReply>& replies) {
+    for (const HistoryReply& reply : replies) {
+        for (const HistoryMessage& message : reply.page.messages)
+            ASSERT(mqtt::decode_message(message.flat).has_value(), "a reader can read each message");
+    }
+}
+
 void check_arrived(const WorkerParcel& parcel) {
     ASSERT(parcel.owned.count == 0 && parcel.group_batch.count == 0, "publishes pass the gate");
+    check_pages(parcel.history_replies);
+    for (const HistoryRequest& request : parcel.history_requests) {
+        const std::string& filter = request.query.filter;
+        ASSERT(filter.empty() || mqtt::valid_topic_filter(filter), "a scan can match the filter");
+    }
     parcel.for_each_live([](Ticket, const mqtt::MessageView&, const SharedBytes*) {});
     for (const GroupPublish& each : parcel.groups) {
         check_message(each.message);
@@ -69,6 +82,7 @@ void check_arrived(const WorkerParcel& parcel) {
 
 void check_arrived(const LoopParcel& parcel) {
     ASSERT(parcel.publishes.count == 0, "copies pass the term fence");
+    check_pages(parcel.history_replies);
     parcel.deliveries.for_each([](const DeliveryView&) {});
     for (const SharedDelivery& each : parcel.shared)
         check_message(each.message);

@@ -33,7 +33,9 @@ class DeliveryJudge {
     }
 
     void run() {
-        if (check_session()) {
+        if (facts_.session().history()) {
+            check_history();
+        } else if (check_session()) {
             check_subscriptions();
             check_acl();
             if (subscribed_) check_queue();
@@ -58,6 +60,14 @@ class DeliveryJudge {
         if (outcome < outcome_) return;
         outcome_ = outcome;
         summary_ = std::move(summary);
+    }
+
+    void check_history() {
+        add("session", "pass", "It is a history, which records also while no node runs it.");
+        conclude(Delivered, "The history records this topic.");
+        check_subscriptions();
+        if (subscribed_ && !facts_.session().queues_qos0())
+            add("queue", "warn", "Only messages published at QoS 1 or 2 are recorded.");
     }
 
     // False: there is nothing more to check.
@@ -129,7 +139,7 @@ class DeliveryJudge {
             check_match(each);
         }
         if (!subscribed_) return report_no_match(filters);
-        if (others_only)
+        if (others_only && !facts_.session().history())
             conclude(Delivered, "The client receives this topic, except its own messages.");
         if (!every_message_) {
             conclude(Unknown,

@@ -344,6 +344,8 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
     // Between two attempts a failing connector is `retrying`, during one `connecting`.
     const bool retries =
         sum.state() == "retrying" || (sum.state() == "connecting" && !sum.last_error().empty());
+    // A history that has a session records without a node that runs it.
+    if (sum.kind() == "history" && sum.lag_known()) return;
     if (sum.state() == "stopped") {
         add(ProblemKind::ConnectorStopped, sum.nodes().empty()
                                                ? "is not running on any node"

@@ -10,9 +10,12 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
+#include "broker/admin/histories/history_source.h"
 #include "broker/admin/services/change_wait.h"
+#include "broker/admin/services/connector_trial.h"
 #include "broker/admin/services/dead_letter_calls.h"
 #include "broker/admin/services/gathering.h"
+#include "broker/admin/services/shard_leaders.h"
 
 namespace quorate::broker {
 namespace {
@@ -126,6 +129,19 @@ class ConnectorService final : public v1::Connectors::Service {
         return gate_.perform(
             *context, AdminRole::Admin, "connector test", audited.on,
             [&] { return test(*context, *request, *reply, audited); }, audited.change);
+    }
+    // The audit log gets the definition, and nothing of the message.
+    grpc::Status ConnectorTry(grpc::ServerContext* context, const v1::ConnectorTryRequest* request,
+                              v1::ConnectorTryReply* reply) override {
+        Audited audited{request->name()};
+        const auto act = [&] {
+            ConnectorEntry tried;
+            const Status status = try_connector(store(), *request, *reply, tried);
+            if (!tried.name.empty()) audited.note({tried});
+            return status.ok() ? grpc::Status::OK : connector_refusal(status.error());
+        };
+        return gate_.perform(*context, AdminRole::Admin, "connector try", audited.on, act,
+                             audited.change);
     }
     grpc::Status ConnectorPause(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                 v1::ConnectorChangeReply* reply) override {
@@ -318,8 +334,35 @@ class ConnectorService final : public v1::Connectors::Service {
             const auto entry = std::ranges::find(*entries, each.name, &ConnectorEntry::name);
             if (entry != entries->end()) awaited.push_back({*entry, each.revision});
         }
-        if (request.dry_run()) return grpc::Status::OK;
-        return await_in_force(wait, std::move(awaited), reply);
+        if (!request.dry_run()) return await_in_force(wait, std::move(awaited), reply);
+        for (const ConnectorEntry& entry : *entries)
+            warn_of_excess(entry, reply);
+        return grpc::Status::OK;
+    }
+
+    void warn_of_excess(const ConnectorEntry& wanted, v1::ConnectorChangeReply& reply) const {
+        const auto stored = wanted.history ? store().find(wanted.name) : std::nullopt;
+        if (!stored || !stored->history ||
+            (wanted.history->age_s >= stored->history->age_s &&
+             wanted.history->bytes_max >= stored->history->bytes_max))
+            return;
+        const std::string client_id = store().queue_of(wanted.name, 0);
+        v1::NodeQuestion question = session_question(target_, client_id);
+        v1::HistoryExcessQuestion& limits = *question.mutable_shard()->mutable_history_excess();
+        limits.set_client_id(client_id);
+        limits.set_age_seconds(wanted.history->age_s);
+        limits.set_bytes_max(wanted.history->bytes_max);
+        const Result<std::string> answer = Leaders(target_).ask(question, true);
+        v1::RemoveReply excess;
+        if (!answer.ok() || !excess.ParseFromString(*answer)) {
+            reply.add_warnings(fmt::format("connector {}: its shard did not say how many recorded "
+                                           "messages the lower limit would delete",
+                                           wanted.name));
+        } else if (excess.removed() > 0) {
+            reply.add_warnings(
+                fmt::format("connector {}: the lower limit would delete about {} recorded messages",
+                            wanted.name, excess.removed()));
+        }
     }
 
     grpc::Status set_paused(const grpc::ServerContext& context, const v1::ConnectorRequest& request,
@@ -328,6 +371,10 @@ class ConnectorService final : public v1::Connectors::Service {
         const ChangeWait wait(context);
         const std::optional<ConnectorEntry> entry = store().find(request.name());
         if (!entry || entry->version.removing) return not_found("connector", request.name());
+        if (entry->history && paused) {
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    fmt::format("connector {} is a history, which cannot be paused", entry->name)};
+        }
         if (entry->withdrawn && !paused) {
             return {grpc::StatusCode::FAILED_PRECONDITION,
                     fmt::format("connector {} is not in the configuration file of node {} any "
@@ -356,7 +403,7 @@ class ConnectorService final : public v1::Connectors::Service {
         describe_connector(*entry, gather(entry->name).status, true, view);
         reply.set_dry_run(request.dry_run());
         v1::ConnectorChangeReply::Entry& removed = add_change(reply, entry->name, "removed", 0);
-        removed.set_discarded(view.connector().lag());
+        removed.set_discarded(view.connector().lag() + view.connector().recorded());
         removed.set_dead_letters_discarded(view.connector().dead_letters_kept());
         if (removed.dead_letters_discarded() > 0) {
             reply.add_warnings(fmt::format("the removal also deletes the dead letters of {} ({})",

@@ -39,6 +39,12 @@ class LetterQueues {
     [[nodiscard]] grpc::Status open(const std::string& name) {
         std::optional<ConnectorEntry> entry = target_.connectors->find(name);
         if (!entry || entry->version.removing) return not_found("connector", name);
+        if (entry->history) {
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    fmt::format("connector {0} is a history, which has no queue and no dead "
+                                "letters; see `quoratectl history read {0}`",
+                                name)};
+        }
         entry_ = std::move(*entry);
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());

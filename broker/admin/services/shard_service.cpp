@@ -347,8 +347,19 @@ class ShardService final : public v1::Shards::Service {
         const std::string name =
             target_.connectors != nullptr ? target_.connectors->owner_of(client_id) : "";
         if (name.empty()) return grpc::Status::OK;
+        if (grpc::Status refused = spare_history(client_id, code); !refused.ok()) return refused;
         return {code, fmt::format("this session is the queue of connector {0}; use `quoratectl "
                                   "connector remove {0}`, or `quoratectl queue purge`",
+                                  name)};
+    }
+    [[nodiscard]] grpc::Status spare_history(const std::string& client_id,
+                                             grpc::StatusCode code) const {
+        const std::string name =
+            target_.connectors != nullptr ? target_.connectors->owner_of(client_id) : "";
+        const auto entry = name.empty() ? std::nullopt : target_.connectors->find(name);
+        if (!entry || !entry->history) return grpc::Status::OK;
+        return {code, fmt::format("this session holds history {0}; use `quoratectl history purge "
+                                  "{0}`, or `quoratectl connector remove {0}`",
                                   name)};
     }
     // For what a node from before flow control would ignore or refuse.
@@ -385,6 +396,8 @@ class ShardService final : public v1::Shards::Service {
             grpc::Status status;
             if (question.shard().has_end_session())
                 status = spare_connector(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
+            if (question.shard().has_purge_queue())
+                status = spare_history(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
             if (status.ok()) status = read(leaders.ask(question, true), reply);
             if (status.ok() && question.shard().has_purge_queue())
                 status = all_know(cluster::Feature::PurgeQueue, "purging a queue");

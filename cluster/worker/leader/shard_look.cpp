@@ -110,11 +110,14 @@ Result<uint64_t> ShardLook::commit(std::span<const CommandBody> bodies) const {
         }
         // Orders go one at a time, so what the counter gains is this one's.
         const uint64_t before = taken_by_orders(shard_);
-        const auto done = [applied, before, &shard = shard_](std::optional<AnswerCode> code) {
+        const bool requeues = std::holds_alternative<Requeue>(bodies.back());
+        const auto done = [applied, before, requeues, &shard = shard_](std::optional<AnswerCode> code) {
             if (code == AnswerCode::Applied) {
                 applied->set_value(taken_by_orders(shard) - before);
             } else if (code == AnswerCode::NotFound) {
                 applied->set_value(Error{ErrorCode::NotFound, "the session has just ended"});
+            } else if (code == AnswerCode::LimitExceeded && requeues) {
+                applied->set_value(Error{ErrorCode::LimitExceeded, "the queue or the disk has no room"});
             } else if (code == AnswerCode::StaleEpoch) {
                 applied->set_value(Error{ErrorCode::NotFound, "the client has just connected"});
             } else {
@@ -226,6 +229,31 @@ Result<Removal> ShardLook::take_dead_letters(std::string_view client_id, TakeDea
     const auto taken = commit(command);
     if (!taken.ok()) return taken.error();
     return Removal{*taken, chosen - std::min(chosen, *taken)};
+}
+
+Result<Removal> ShardLook::purge_history(std::string_view client_id, SessionId session,
+                                         uint64_t before, Effect effect) const {
+    Removal out;
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        const auto history = shard.state().history(client_id, shard.time());
+        if (!history || history->session != session)
+            return Error{ErrorCode::NotFound, "the history has just been removed"};
+        before = std::min(before, history->next);
+        out.removed = before - std::min(before, history->first);
+        out.kept = history->next - history->first - out.removed;
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun) return out;
+    // Also if reads show none of them: a longer `age` would bring back what the present one hides.
+    const auto done = commit(TrimHistory{session, before, HistoryTrim::Purge});
+    if (!done.ok()) return done.error();
+    return out;
+}
+
+Status ShardLook::requeue(const Requeue& command) const {
+    const auto done = commit(command);
+    return done.ok() ? Status() : done.error();
 }
 
 Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect) const {

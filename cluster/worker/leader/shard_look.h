@@ -66,6 +66,12 @@ class ShardLook {
     // still take. It ignores `command.session`. Requires: Feature::DeadLetters.
     [[nodiscard]] Result<Removal> take_dead_letters(std::string_view client_id,
                                                     TakeDeadLetters command, Effect effect) const;
+    // The next two require Feature::Histories.
+    // Hides the messages below `before`. NotFound: the client ID has no history of that session.
+    [[nodiscard]] Result<Removal> purge_history(std::string_view client_id, SessionId session,
+                                                uint64_t before, Effect effect) const;
+    // LimitExceeded: nothing was queued, because the queue or the disk has no room.
+    [[nodiscard]] Status requeue(const Requeue& command) const;
     // Subscribers are not told.
     [[nodiscard]] Result<Removal> remove_retained(std::string_view topic, Effect effect) const;
     // The same for the first that match after the cursor. Requires: a valid filter.

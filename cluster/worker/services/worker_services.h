@@ -14,6 +14,7 @@
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/worker/services/body_cache.h"
 #include "cluster/worker/services/feed_budget.h"
+#include "cluster/worker/services/history_client.h"
 #include "cluster/worker/services/leader_mode.h"
 #include "cluster/worker/services/will_judge.h"
 #include "cluster/worker/services/worker_lanes.h"
@@ -119,6 +120,7 @@ class WorkerServices {
     [[nodiscard]] WorkerLanes& lanes() { return lanes_; }
     [[nodiscard]] FeedBudget& feed_budget() { return feed_budget_; }
     [[nodiscard]] BodyCache& bodies() { return bodies_; }
+    [[nodiscard]] HistoryClient& history_client() { return history_client_; }
     // May be null.
     [[nodiscard]] const Clock* clock() const {
         return context_.others != nullptr ? &context_.others->clock : context_.clock;
@@ -145,6 +147,7 @@ class WorkerServices {
     WorkerLanes lanes_{outbound_, incarnation_, clock()};
     FeedBudget feed_budget_{outbound_, clock()};
     BodyCache bodies_{outbound_.payloads()};
+    HistoryClient history_client_{outbound_};
     uint64_t disk_refusals_ = 0;
 };
 

@@ -133,6 +133,7 @@ void Process::make_threads() {
         enforcers_.push_back(std::make_unique<cluster::BudgetEnforcer>(*routers_.back(), budgets_,
                                                                        log_.as("shard")));
         cluster::Worker& worker = workers_[w]->worker();
+        routers_.back()->strategy().serve_histories(worker, scans_);
         worker.on_turn_end([this, w, router = routers_.back().get(), &worker] {
             if (world_.stage.budgets_enforced && router->incarnation() != Incarnation())
                 enforcers_[w]->enforce(

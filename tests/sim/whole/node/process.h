@@ -43,6 +43,7 @@
 #include "tests/sim/whole/edge/disk.h"
 #include "tests/sim/whole/edge/links.h"
 #include "tests/sim/whole/edge/node_clock.h"
+#include "tests/sim/whole/node/inline_scans.h"
 #include "tests/sim/whole/node/loops.h"
 #include "tests/sim/whole/node/part_watch.h"
 #include "tests/sim/whole/node/questions.h"
@@ -204,6 +205,7 @@ class Process final : public LinkEnds,
     std::atomic<int64_t> retained_{0};
     std::atomic<int64_t> sessions_{0};
     std::vector<std::atomic<uint64_t>> retained_in_;
+    InlineScans scans_;
     std::vector<std::unique_ptr<cluster::WorkerRouter>> routers_;
     std::vector<std::unique_ptr<cluster::BudgetEnforcer>> enforcers_;
     Questions questions_;

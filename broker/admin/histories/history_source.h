@@ -1,0 +1,53 @@
+// One history for one call of the service Histories: its name, positions and pages in the terms of
+// the API.
+//
+// Thread: the call's, which waits for the history's leader. Errors: gRPC's; see histories.proto.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "broker/admin/admin_server.h"
+#include "cluster/history/history_query.h"
+
+namespace quorate::v1 {
+class HistoryRange;
+class NodeQuestion;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+// Ok with the cluster's ID as positions have it, if the feature level has histories.
+[[nodiscard]] grpc::Status check_history_level(const AdminTarget& target, std::string& cluster);
+// For the leader of the client's shard.
+[[nodiscard]] v1::NodeQuestion session_question(const AdminTarget& target,
+                                                const std::string& client_id);
+
+class HistorySource {
+  public:
+    explicit HistorySource(const AdminTarget& target) : target_(target) {}
+
+    // Before any other method.
+    [[nodiscard]] grpc::Status open(const std::string& name);
+    [[nodiscard]] grpc::Status select(const v1::HistoryRange& range,
+                                      cluster::HistoryQuery& query) const;
+    [[nodiscard]] grpc::Status read(const cluster::HistoryQuery& query,
+                                    cluster::HistoryPage& page) const;
+    [[nodiscard]] std::string position(SessionId session, uint64_t number) const;
+    [[nodiscard]] const std::string& client_id() const { return client_id_; }
+
+  private:
+    // Also sets the query's session.
+    [[nodiscard]] grpc::Status locate(const std::string& text, cluster::HistoryQuery& query,
+                                      uint64_t& number) const;
+    [[nodiscard]] grpc::Status foreign_position() const;
+
+    const AdminTarget& target_;
+    std::string name_;
+    std::string client_id_;
+    std::string cluster_;
+    ShardId shard_;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,128 @@
+#include "broker/inspect/history_answers.h"
+
+#include <quorate/v1/inspect.pb.h>
+
+#include "broker/admin/histories/recorded_message.h"
+#include "broker/inspect/own_facts.h"
+
+namespace quorate::broker {
+namespace {
+
+Result<std::string> purge_recorded(const cluster::ShardLook& look,
+                                   const v1::HistoryPurgeQuestion& question) {
+    const auto done =
+        look.purge_history(question.client_id(), SessionId(question.session()), question.before(),
+                           question.dry_run() ? cluster::Effect::DryRun : cluster::Effect::Real);
+    if (!done.ok()) return done.error();
+    v1::RemoveReply reply;
+    reply.set_removed(done->removed);
+    reply.set_kept(done->kept);
+    return reply.SerializeAsString();
+}
+
+Result<std::string> count_excess(const cluster::ShardLook& look,
+                                 const v1::HistoryExcessQuestion& question) {
+    cluster::QueueLimits limits;
+    limits.history_age_s = question.age_seconds();
+    limits.bytes_max = question.bytes_max();
+    v1::RemoveReply reply;
+    const Status read = look.read([&](const cluster::ShardRunner& shard) {
+        reply.set_removed(shard.state().history_excess(question.client_id(), limits, shard.time()));
+        return Status();
+    });
+    if (!read.ok()) return read.error();
+    return reply.SerializeAsString();
+}
+
+void fill_plan(const cluster::ShardState& state, const v1::RequeuePlanQuestion& question,
+               v1::RequeuePlan& out) {
+    const auto session = state.session(question.client_id());
+    if (!session || !session->durable) return;
+    out.set_durable(true);
+    out.set_session(session->id.value());
+    out.set_bytes_max(session->queue_limits.bytes_max);
+    cluster::ShardState::RequeueRoom room = state.requeue_room(session->id);
+    bool empty = session->queued == 0;
+    bool fits = true;
+    for (const v1::RequeuePlanQuestion::Entry& message : question.messages()) {
+        const bool matches = state.requeues(session->id, message.topic());
+        out.add_matches(matches);
+        if (matches && room.messages > 0 && message.bytes() <= room.bytes) {
+            room = {room.messages - 1, room.bytes - message.bytes()};
+        } else if (matches) {
+            fits = fits && empty && message.bytes() <= out.bytes_max();
+            room = {};
+        }
+        empty = empty && !matches;
+        if (fits) out.set_fitting(out.fitting() + 1);
+    }
+}
+
+Result<std::string> plan_requeue(const cluster::ShardLook& look,
+                                 const v1::RequeuePlanQuestion& question) {
+    v1::RequeuePlan plan;
+    const Status read = look.read([&](const cluster::ShardRunner& shard) {
+        fill_plan(shard.state(), question, plan);
+        return Status();
+    });
+    if (!read.ok()) return read.error();
+    return plan.SerializeAsString();
+}
+
+Result<std::string> fetch_recorded(const cluster::NodeLook& node,
+                                   const v1::RequeueQuestion::Recorded& recorded) {
+    constexpr std::chrono::seconds kFetchWithin{3};
+    cluster::HistoryQuery query{recorded.client_id(), SessionId(recorded.session())};
+    query.after = recorded.number() - 1;
+    query.through = recorded.number();
+    const cluster::HistoryPage page = node.read_history(query, kFetchWithin);
+    const auto message =
+        page.messages.empty() ? std::nullopt : mqtt::decode_message(page.messages.front().flat);
+    auto flat = message ? replayed_message(*message, recorded.dead_letter()) : std::nullopt;
+    if (flat) return std::move(*flat);
+    return Error{ErrorCode::Unavailable, "the target's leader could not read a large message"};
+}
+
+Result<std::string> requeue_recorded(const cluster::NodeLook& node, ShardId shard,
+                                     const v1::RequeueQuestion& question) {
+    const Result<std::string> large =
+        question.has_recorded() ? fetch_recorded(node, question.recorded()) : std::string();
+    if (!large.ok()) return large.error();
+    cluster::Requeue command{SessionId(question.session()), {}};
+    command.messages.assign(question.messages().begin(), question.messages().end());
+    if (question.has_recorded()) command.messages.emplace_back(*large);
+    // Once it is in the log, no replica could go past a command that it cannot read.
+    const auto is_valid = [](std::string_view flat) { return mqtt::decode_message(flat).has_value(); };
+    if (command.messages.empty() || command.messages.size() > cluster::HistoryQuery::kMessagesMax ||
+        !std::ranges::all_of(command.messages, is_valid))
+        return Error{ErrorCode::InvalidArgument, "malformed admin request"};
+    const cluster::ShardLook look = node.shard(shard);
+    const Status queued = look.requeue(command);
+    if (queued.ok()) return std::string();
+    if (queued.error().code != ErrorCode::LimitExceeded) return queued.error();
+    // A queue makes room by itself, and a disk does not.
+    const Status disk = look.read([](const cluster::ShardRunner& leader) -> Status {
+        if (!leader.disk_full()) return {};
+        return Error{ErrorCode::LimitExceeded, "the disk of the target's shard is full"};
+    });
+    if (!disk.ok()) return disk.error();
+    v1::RequeuePart part;
+    part.set_refused(queued.error().message);
+    return part.SerializeAsString();
+}
+
+}  // namespace
+
+Result<std::string> answer_of_history(const cluster::NodeLook& node,
+                                      const v1::ShardQuestion& question) {
+    const ShardId shard(question.shard());
+    if (question.has_purge_history())
+        return purge_recorded(node.shard(shard), question.purge_history());
+    if (question.has_history_excess())
+        return count_excess(node.shard(shard), question.history_excess());
+    if (question.has_plan_requeue()) return plan_requeue(node.shard(shard), question.plan_requeue());
+    if (question.has_requeue()) return requeue_recorded(node, shard, question.requeue());
+    return unknown_question();
+}
+
+}  // namespace quorate::broker

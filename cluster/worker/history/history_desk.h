@@ -1,0 +1,81 @@
+// Answers the reads of the histories whose shards one worker leads.
+//
+//   request ─► (waits among the followers) ─► leadership round ─► its turn ─► scan ─► reply
+//
+// The round begins after the request has arrived, so a page has everything that was recorded
+// before, and a deposed leader gives none.
+//
+// Thread: the worker's. Owner: the WorkerMode. Errors: every request is answered within kWithin,
+// with Unavailable if it cannot be served. Bounded: kRequestsMax and kRequestBytesMax wait, and
+// kScansMax pages are being read. Spec: G13.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "cluster/worker/history/history_executor.h"
+#include "cluster/worker/history/history_followers.h"
+#include "cluster/worker/runner_table.h"
+#include "cluster/worker/services/worker_services.h"
+#include "proto/base/fair_queue.h"
+
+namespace quorate::cluster {
+
+class HistoryDesk {
+  public:
+    static constexpr std::chrono::seconds kWithin{4};
+    static constexpr std::size_t kRequestsMax = 8192;
+    static constexpr std::size_t kRequestBytesMax = std::size_t{16} << 20U;
+    static constexpr std::size_t kScansMax = 8;
+
+    // All outlive it.
+    HistoryDesk(WorkerServices& services, const RunnerTable& runners, Worker& worker,
+                HistoryExecutor& executor)
+        : services_(services), runners_(runners), worker_(worker), executor_(executor) {}
+
+    void receive(const PortRef& asker, const HistoryRequest& request);
+    // The shard's leadership has ended. Afterwards its store may be replaced or dropped.
+    void follow(ShardId shard);
+    // True when a round has begun, for which the groups need another turn.
+    [[nodiscard]] bool end_turn() { return (!requests_.empty() || !followers_.empty()) && work(); }
+
+  private:
+    using Time = std::chrono::nanoseconds;
+    struct Pending {
+        PortRef asker;
+        HistoryRequest request;
+        Time deadline{0};
+    };
+
+    [[nodiscard]] bool work();
+    [[nodiscard]] ShardRunner* serving(ShardId shard) const;
+    // True when it has begun.
+    [[nodiscard]] bool begin_round(ShardId shard, const std::vector<uint64_t>& ids);
+    void on_round(ShardId shard, const std::vector<uint64_t>& ids, bool confirmed);
+    void begin_scan(uint64_t id);
+    void answer(uint64_t id, HistoryPage page);
+    void refuse(uint64_t id) { answer(id, {.code = HistoryCode::Unavailable}); }
+    [[nodiscard]] bool is_congested(const PortRef& asker) const;
+    void wake_at(Time time, Time now);
+
+    WorkerServices& services_;
+    const RunnerTable& runners_;
+    Worker& worker_;
+    HistoryExecutor& executor_;
+    // By ID, which is the order of their deadlines. The lists below may still name answered ones.
+    std::map<uint64_t, Pending> requests_;
+    uint64_t next_id_ = 1;
+    std::size_t request_bytes_ = 0;
+    HistoryFollowers followers_;
+    std::map<ShardId, std::vector<uint64_t>> unconfirmed_;  // no round has begun for them
+    FairQueue<uint64_t> confirmed_;
+    std::size_t scans_ = 0;
+    std::optional<Time> timer_at_;
+    TimerId timer_;
+};
+
+}  // namespace quorate::cluster
