@@ -80,6 +80,10 @@ bool Outbox::exceeds(uint64_t bytes, uint64_t parts) const {
            (used > 0 && (used + bytes) * parts > limits_.bytes_max);
 }
 
+bool Outbox::takes_outputs() const {
+    return all_.entries == 0 || !exceeds(0, mutated(RuleMutant::ForwardFillsOutbox) ? 1 : 4);
+}
+
 uint64_t Outbox::size(const OutboxTarget& name) const {
     const auto found = targets_.find(name);
     return found == targets_.end() ? 0 : found->second.entries.size();

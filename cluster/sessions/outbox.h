@@ -74,6 +74,9 @@ class Outbox {
         if (!reserves_) return !full(bytes);
         return member.kind == DestinationKind::Connection || !exceeds(bytes, 2);
     }
+    // Rules stop at a quarter. The size of their outputs does not count, or small ones would keep
+    // the room from a large one for ever.
+    [[nodiscard]] bool takes_outputs() const;
     // Wills alone reach the limits. For the leader only: see OutboxEntry::awaited.
     [[nodiscard]] bool full_of_wills() const {
         return wills_.entries >= limits_.entries_max || wills_.bytes >= limits_.bytes_max;

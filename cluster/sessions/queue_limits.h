@@ -30,11 +30,12 @@ struct QueueLimits {
     // A QoS 0 message that matches a subscription of QoS 1 or 2 is promoted: queued at QoS 1.
     bool queue_qos0 = false;
     // Above 0, the session is a history: it keeps its messages in a log for so many seconds, within
-    // `bytes_max`, and queues nothing. Needs Feature::Histories.
+    // `bytes_max`, and queues nothing. It stays one until it ends. Needs Feature::Histories.
     uint32_t history_age_s = 0;
 
     // Set in the stored policy when those three follow, which they do unless all are defaults.
     static constexpr uint8_t kSelectionFollows = 0x80;
+    static constexpr uint8_t kHistoryFollows = 0x40;  // the age, before those three
 
     [[nodiscard]] bool has_selection() const { return partitions != 1 || queue_qos0; }
 
@@ -44,7 +45,9 @@ struct QueueLimits {
         out.u32(messages_max);
         out.u64(bytes_max);
         out.u8(static_cast<uint8_t>(static_cast<uint8_t>(policy) |
-                                    (has_selection() ? kSelectionFollows : 0)));
+                                    (has_selection() ? kSelectionFollows : 0) |
+                                    (history_age_s != 0 ? kHistoryFollows : 0)));
+        if (history_age_s != 0) out.u32(history_age_s);
         if (!has_selection()) return;
         out.u16(partition);
         out.u16(partitions);
@@ -56,9 +59,13 @@ struct QueueLimits {
         limits.messages_max = in.u32();
         limits.bytes_max = in.u64();
         const uint8_t byte = in.u8();
-        const auto stored = static_cast<uint8_t>(byte & ~kSelectionFollows);
+        const auto stored = static_cast<uint8_t>(byte & ~(kSelectionFollows | kHistoryFollows));
         if (stored > static_cast<uint8_t>(QueuePolicy::Pace) || limits.messages_max == 0) in.fail();
         if (!in.failed()) limits.policy = static_cast<QueuePolicy>(stored);
+        if ((byte & kHistoryFollows) != 0) {
+            limits.history_age_s = in.u32();
+            if (limits.history_age_s == 0) in.fail();
+        }
         if ((byte & kSelectionFollows) == 0) return limits;
         limits.partition = in.u16();
         limits.partitions = in.u16();

@@ -129,6 +129,8 @@ struct SessionFlow {
     [[nodiscard]] bool promotes(mqtt::QoS subscribed) const {
         return limits && limits->queue_qos0 && subscribed != mqtt::QoS::AtMostOnce;
     }
+    // See QueueLimits::history_age_s.
+    [[nodiscard]] bool is_history() const { return limits && limits->history_age_s != 0; }
     // Requires: limits.
     [[nodiscard]] bool in_partition(std::string_view topic) const;
 };

@@ -232,12 +232,21 @@ enum class QueueLimit : uint8_t {
     Qos0,
     Promotion,
     ReplayStall,
-    DeadLetters
+    DeadLetters,
+    HistoryBudget
 };
 
 // What a limit did to a session or a shared group, for the log.
 struct LimitAction {
-    enum class Kind : uint8_t { Dropped, Refused, Evicted, Capped, Reordered, LettersDropped };
+    enum class Kind : uint8_t {
+        Dropped,
+        Refused,
+        Evicted,
+        Capped,
+        Reordered,
+        LettersDropped,
+        HistoryTrimmed
+    };
     Kind kind = Kind::Dropped;
     QueueLimit limit = QueueLimit::Messages;
     SessionId session;

@@ -47,6 +47,9 @@ enum class Kind : uint8_t {
     SetPart = 32,
     ReturnBacklog = 33,
     AnnounceClients = 34,
+    Forward = 35,
+    TrimHistory = 36,
+    Requeue = 37,
 };
 
 template <typename Enum>
@@ -307,6 +310,7 @@ void write(RecordWriter& out, const KeepDeadLetter& body) {
     out.u64(body.at_ms);
     out.text(body.cause);
     out.text(body.message);
+    if (!body.notice.empty()) out.text(body.notice);
 }
 
 void write(RecordWriter& out, const TakeDeadLetters& body) {
@@ -348,6 +352,32 @@ void write(RecordWriter& out, const AnnounceClients& body) {
         out.id(session);
 }
 
+void write_messages(RecordWriter& out, const std::vector<std::string_view>& messages) {
+    out.u32(static_cast<uint32_t>(messages.size()));
+    for (const std::string_view message : messages)
+        out.text(message);
+}
+
+void write(RecordWriter& out, const Forward& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.u32(static_cast<uint32_t>(body.inputs.size()));
+    for (const MessageNumber number : body.inputs)
+        out.id(number);
+    write_messages(out, body.outputs);
+}
+
+void write(RecordWriter& out, const TrimHistory& body) {
+    out.id(body.session);
+    out.u64(body.before);
+    out.u8(static_cast<uint8_t>(body.cause));
+}
+
+void write(RecordWriter& out, const Requeue& body) {
+    out.id(body.session);
+    write_messages(out, body.messages);
+}
+
 void write(RecordWriter& out, const Replay& body) {
     out.id(body.session);
     out.text(body.filter);
@@ -355,9 +385,7 @@ void write(RecordWriter& out, const Replay& body) {
     out.id(body.id.number);
     out.id(body.from.shard);
     out.text(body.from.after);
-    out.u32(static_cast<uint32_t>(body.messages.size()));
-    for (const std::string_view message : body.messages)
-        out.text(message);
+    write_messages(out, body.messages);
     out.u8(body.next ? 1 : 0);
     if (!body.next) return;
     out.id(body.next->shard);
@@ -609,6 +637,27 @@ SetPart read_set_part(RecordReader& in) {
     return body;
 }
 
+std::vector<std::string_view> read_messages(RecordReader& in) {
+    std::vector<std::string_view> messages;
+    const uint32_t count = read_count(in, 4);
+    messages.reserve(count);
+    for (uint32_t i = 0; i < count && !in.failed(); ++i)
+        messages.push_back(in.text());
+    return messages;
+}
+
+Forward read_forward(RecordReader& in) {
+    Forward body;
+    body.session = in.id<SessionId>();
+    body.epoch = in.id<Epoch>();
+    const uint32_t count = read_count(in, 8);
+    body.inputs.reserve(count);
+    for (uint32_t i = 0; i < count && !in.failed(); ++i)
+        body.inputs.push_back(in.id<MessageNumber>());
+    body.outputs = read_messages(in);
+    return body;
+}
+
 Replay read_replay(RecordReader& in) {
     Replay body;
     body.session = in.id<SessionId>();
@@ -617,10 +666,7 @@ Replay read_replay(RecordReader& in) {
     body.id.number = in.id<CommandNumber>();
     body.from.shard = in.id<ShardId>();
     body.from.after = in.text();
-    const uint32_t count = read_count(in, 4);
-    body.messages.reserve(count);
-    for (uint32_t i = 0; i < count && !in.failed(); ++i)
-        body.messages.push_back(in.text());
+    body.messages = read_messages(in);
     if (!read_flag(in)) return body;
     const auto shard = in.id<ShardId>();
     body.next = Replay::Position{shard, in.text()};
@@ -638,6 +684,9 @@ KeepDeadLetter read_keep_dead_letter(RecordReader& in) {
     body.at_ms = in.u64();
     body.cause = in.text();
     body.message = in.text();
+    if (in.failed() || in.rest().empty()) return body;
+    body.notice = in.text();
+    if (body.notice.empty()) in.fail();
     return body;
 }
 
@@ -697,6 +746,12 @@ CommandBody read_later_body(RecordReader& in, Kind kind) {
     if (kind == Kind::SetPart) return read_set_part(in);
     if (kind == Kind::ReturnBacklog) return ReturnBacklog{in.text(), in.u32()};
     if (kind == Kind::AnnounceClients) return read_announce_clients(in);
+    if (kind == Kind::Forward) return read_forward(in);
+    if (kind == Kind::TrimHistory) {
+        return TrimHistory{in.id<SessionId>(), in.u64(),
+                           read_enum<HistoryTrim>(in, static_cast<uint8_t>(HistoryTrim::Budget))};
+    }
+    if (kind == Kind::Requeue) return Requeue{in.id<SessionId>(), read_messages(in)};
     in.fail();
     return Void{};
 }
@@ -877,7 +932,10 @@ const char* command_name(const CommandBody& body) {
                                              "spread-group",
                                              "set-part",
                                              "return-backlog",
-                                             "announce-clients"};
+                                             "announce-clients",
+                                             "forward",
+                                             "trim-history",
+                                             "requeue"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

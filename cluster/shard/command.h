@@ -389,6 +389,9 @@ struct KeepDeadLetter {
     uint64_t at_ms = 0;  // since the Unix epoch
     std::string_view cause;
     std::string_view message;  // flat, as the connector got it
+    // Of a rule, with Feature::Rules: flat and without a payload. It enters the outbox with
+    // the payload of `message`, in the same step. LimitExceeded: as for a Forward.
+    std::string_view notice{};
 };
 
 // Stored format. The last two are proposed by a node whose queues exceed that budget.
@@ -433,10 +436,11 @@ struct AnnounceClients {
     std::vector<SessionId> sessions;  // kStep at most
 };
 
-// By the holder of a rule: settles the inputs and puts the outputs into the outbox, or does nothing.
-// StaleEpoch: the holder is superseded. NotFound: an input is not an open entry that the holder was
-// sent, or it has a dead letter. LimitExceeded: the outbox or the disk has no room now. A duplicate
-// is answered as the original was. The result is an OutboxPutResult. Needs Feature::Rules.
+// By the holder of a rule: settles the inputs and puts the outputs into the outbox, or does
+// nothing. StaleEpoch: the holder is superseded. NotFound: an input is not an open entry that the
+// holder was sent, or it has a dead letter. LimitExceeded: the outbox or the disk has no room now.
+// A duplicate of a refused one is refused; so is one that Producers::was_refused() cannot tell from
+// that. The result is an OutboxPutResult. Needs Feature::Rules.
 struct Forward {
     static constexpr uint32_t kOutputsMax = 4096;  // part of the stored format
 
@@ -450,7 +454,8 @@ struct Forward {
 
 enum class HistoryTrim : uint8_t { Purge, Budget };  // stored format
 
-// Hides the messages below `before`, and deletes the segments that hold no others.
+// Hides the messages below `before`, and deletes the segments that hold no others. A budget leaves
+// the open segment.
 struct TrimHistory {
     SessionId session;
     uint64_t before = 0;
@@ -460,6 +465,7 @@ struct TrimHistory {
 // By an administrator: queues recorded messages for one durable session, if a subscription of it
 // that is not shared and has QoS 1 or 2 matches. They get at least QoS 1 and no retain flag. It
 // takes all of them, or none (LimitExceeded) if they do not fit in ShardState::requeue_room().
+// The result is an EnqueueResult.
 struct Requeue {
     SessionId session;
     std::vector<std::string_view> messages;  // flat

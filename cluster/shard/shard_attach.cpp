@@ -321,6 +321,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         release_held(session);
         holds_.erase(session.id, *batch_);
         dead_letters_.erase(session.id, bodies_, *batch_);
+        histories_.erase(session.id, *batch_);
         return_shared(session, 0);
         announce_session_end(session, cause);
         counters_.session_ended += durable.queue.messages();
@@ -482,6 +483,7 @@ void ShardState::Impl::on(const Tick&) {
         run_timer(*timer);
     }
     budget -= retained_.purge(message_now(), budget, *batch_);
+    histories_.expire(now_, *batch_);
     const auto next = next_deadline();
     if (next && *next <= now_) actions_->work_left = true;
     answer(AnswerCode::Applied);

@@ -49,6 +49,15 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     const DeadLetters::Queue* kept = dead_letters_.find(session->id);
     if (queued && kept != nullptr && kept->letter_of(body.number) != 0)
         return answer(AnswerCode::Applied);
+    if (!body.notice.empty()) {
+        auto notice = decode(body.notice);
+        if (!notice) return answer(AnswerCode::Malformed);
+        if (!outbox_.takes_outputs()) return answer(AnswerCode::LimitExceeded);
+        notice->payload = view->payload;
+        std::string flat;
+        mqtt::encode_message(flat, *notice);
+        put_output(*session, flat);
+    }
 
     DeadLetters::Letter letter;
     letter.body = bodies_.add(body.message, *batch_);

@@ -102,6 +102,7 @@ void ShardState::Impl::on(const AnnounceClients& body) {
 
 void ShardState::begin_entry(std::optional<uint64_t> wall_ms) {
     impl_->events_.set_wall_time(wall_ms);
+    impl_->histories_.set_wall_time(wall_ms);
 }
 
 void ShardState::drop_online_messages(storage::StateBatch& batch) {

@@ -214,8 +214,11 @@ void ShardState::Impl::trim_evicted(Session& session, uint64_t steps) {
 void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked) {
     DurableState& durable = *session.durable;
     SessionFlow& flow = durable.flow;
+    if (asked.queue_limits && asked.queue_limits->history_age_s != 0)
+        attach_history(session, *asked.queue_limits);
     if (options_.flow_control) {
-        if (!asked.wakes()) set_queue_limits(session, asked.queue_limits);
+        // A holder with an outdated definition must not turn a history into a queue.
+        if (!asked.wakes() && !flow.is_history()) set_queue_limits(session, asked.queue_limits);
         // The returning client needs the headroom above its limit, or it would be evicted again.
         trim_evicted(session, UINT64_MAX);
         flow.evicted = false;
@@ -377,6 +380,10 @@ QueueUsage ShardState::usage() const {
     // Sessions that share a body each count all of it.
     used.connected_disk = std::min(used.disk, impl.connected_bytes_);
     used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes;
+    for (const auto& [session, log] : impl.histories_.all()) {
+        used.disk += log.bytes();
+        used.history_spare += log.spare_bytes();
+    }
     used.spread_disk = impl.groups_.spread_bytes();
     used.spread_index = impl.groups_.spread_messages() *
                         (QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes);

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/history/histories.h"
 #include "cluster/sessions/dead_letters.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox.h"
@@ -76,6 +77,8 @@ class ShardState::Impl {
     ClusterTime flow_control_since_;
     ReplayHolds holds_;
     DeadLetters dead_letters_;
+    Histories histories_;
+    uint64_t history_messages_cut_ = 0;
     ClientEvents events_;
     MessageClock clock_;
     uint64_t expected_downtime_ms_ = 0;  // for reads only
@@ -112,6 +115,11 @@ class ShardState::Impl {
 
     // In shard_dead_letters.cpp.
     [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
+
+    // In shard_histories.cpp.
+    [[nodiscard]] const HistoryLog* history_of(std::string_view client_id) const;
+    [[nodiscard]] HistoryStatus history_status(const HistoryLog& log, ClusterTime now) const;
+    [[nodiscard]] RequeueRoom requeue_room(const Session& session) const;
 
     // In shard_parts.cpp.
     [[nodiscard]] bool has_part(const SharedGroup& group, ShardId shard) const;
@@ -211,6 +219,9 @@ class ShardState::Impl {
     void on(const SetPart& body);
     void on(const ReturnBacklog& body);
     void on(const AnnounceClients& body);
+    void on(const Forward& body);
+    void on(const TrimHistory& body);
+    void on(const Requeue& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -319,6 +330,8 @@ class ShardState::Impl {
     // The same, handing the body reference to the caller.
     [[nodiscard]] QueuedMessage take_entry(Session& session, MessageNumber number);
     [[nodiscard]] bool acknowledge(Session& session, const AckItem& item);
+    // After its connection has settled entries.
+    void advance_window(Session& session);
     void purge_queue(Session& session, std::size_t max);
     void arm_purge(Session& session, ClusterTime expires_at);
     // Entries that came by shared subscriptions go back (share 0: all of them), of QoS 2 those that
@@ -352,6 +365,19 @@ class ShardState::Impl {
     // When a connection has ended: takes the messages that have a dead letter out of the queue.
     void settle_dead_letters(Session& session);
     void duplicate_keep(const KeepDeadLetter& body);
+
+    // In shard_forward.cpp.
+    // Null after answering.
+    [[nodiscard]] Session* forwarding_session(const Forward& body);
+    [[nodiscard]] bool may_settle(const Session& session, const Forward& body) const;
+    void put_output(const Session& session, std::string_view flat);
+    void duplicate_forward(const Forward& body);
+
+    // In shard_histories.cpp.
+    void attach_history(Session& session, const QueueLimits& limits);
+    void record(const Incoming& incoming, const Session& session, EnqueueResult& result);
+    // After the sessions.
+    [[nodiscard]] Status load_histories(const storage::StateStore& store);
 
     // In shard_outbox.cpp.
     void put_outbox(const OutboxTarget& target, OutboxEntry entry);

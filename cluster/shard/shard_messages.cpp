@@ -174,6 +174,16 @@ void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& 
 void ShardState::Impl::deliver(const Incoming& incoming, EnqueueResult& result) {
     std::size_t queued = 0;
     bool shared = false;
+    if (!histories_.all().empty()) [[unlikely]] {
+        std::erase_if(deliveries_, [&](const Delivery& delivery) {
+            if (!delivery.session->durable->flow.is_history()) return false;
+            if (!delivery.queued()) return true;
+            record(incoming, *delivery.session, result);
+            if (incoming.sighting != nullptr)
+                incoming.sighting->add(delivery.session->client_id, mqtt::Fate::Queued);
+            return true;
+        });
+    }
     for (const Delivery& delivery : deliveries_) {
         const bool kept = delivery.queued();
         queued += kept ? 1 : 0;
@@ -332,18 +342,22 @@ void ShardState::Impl::on(const Ack& body) {
     for (const AckItem& item : body.items) {
         if (!acknowledge(*session, item)) ++result.ignored;
     }
-    SessionQueue& queue = session->durable->queue;
+    advance_window(*session);
+    result.first_unacked = session->durable->queue.first_unacked();
+    result.next = session->durable->queue.next();
+    answer(AnswerCode::Applied, result);
+}
+
+void ShardState::Impl::advance_window(Session& session) {
+    SessionQueue& queue = session.durable->queue;
     queue.advance();
     tail_.trim(sessions_);
     // The replay may be waiting for room in the queue.
-    if (const auto* hold = holds_.find(session->id); hold != nullptr && !hold->held.empty()) {
-        const QueueLimits share = replay_share(*session);
+    if (const auto* hold = holds_.find(session.id); hold != nullptr && !hold->held.empty()) {
+        const QueueLimits share = replay_share(session);
         if (queue.messages() >= share.messages_max / 2 || queue.bytes() >= share.bytes_max / 2)
-            holds_.note_progress(session->id, now_, *batch_);
+            holds_.note_progress(session.id, now_, *batch_);
     }
-    result.first_unacked = queue.first_unacked();
-    result.next = queue.next();
-    answer(AnswerCode::Applied, result);
 }
 
 bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {

@@ -108,6 +108,8 @@ SessionView view_of(const Session& session, const State& state) {
         view.queue_limits = state.limits_of(session);
         view.dropped = session.durable->flow.dropped;
         view.dead_letters = state.dead_letter_counts(session.id);
+        if (const HistoryLog* log = state.histories_.find(session.id))
+            view.history = state.history_status(*log, state.now_);
         view.evicted = session.durable->flow.evicted;
         view.offline_since = state.offline_since(session);
         queue.for_each(MessageNumber(), [&view](MessageNumber, const QueuedMessage& entry) {
@@ -223,6 +225,8 @@ bool ShardState::may_refuse(const Command& command) const {
         return own ? enqueue->promoted
                    : is_new(enqueue->source, RepeatFilters::kSessions) && !enqueue->only;
     }
+    if (std::holds_alternative<Requeue>(body)) return true;
+    if (const auto* forward = std::get_if<Forward>(&body)) return !forward->outputs.empty();
     if (own && !std::holds_alternative<EnqueueGroup>(body)) return false;
     if (const auto* enqueue = std::get_if<EnqueueGroup>(&body))
         return is_new(enqueue->source, RepeatFilters::place_of(enqueue->group));
@@ -345,7 +349,7 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
             if (subscription.id != 0) ids.push_back(subscription.id);
         }
         const SessionFlow& flow = session->durable->flow;
-        if (!flow.takes(topic)) continue;
+        if (!flow.takes(topic) || (flow.is_history() && !flow.promotes(match.qos))) continue;
         if (!any) {
             if (skipped != nullptr) skipped->add(session->client_id.view(), mqtt::Fate::NoLocal);
             continue;

@@ -149,12 +149,13 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
         return;
     }
     if (const auto* keep = std::get_if<KeepDeadLetter>(&body)) return duplicate_keep(*keep);
+    if (const auto* forward = std::get_if<Forward>(&body)) return duplicate_forward(*forward);
     // A refusal in the place of what was applied meanwhile: what that was, and so what it is
     // answered, only the command itself can say, when it is sent again.
     if (const auto* empty = std::get_if<Void>(&body); empty != nullptr && empty->refused) return;
     const bool owed = std::holds_alternative<Enqueue>(body) ||
                       std::holds_alternative<EnqueueGroup>(body) ||
-                      std::holds_alternative<Retain>(body);
+                      std::holds_alternative<Retain>(body) || std::holds_alternative<Requeue>(body);
     if (owed && producers_.was_refused(*header_)) {
         answer(AnswerCode::LimitExceeded);
         return;
@@ -363,6 +364,7 @@ void ShardState::Impl::end_entry(storage::StateBatch& batch) {
     groups_.end_entry(batch);
     producers_.end_entry(batch);
     bodies_.end_entry(batch);
+    histories_.end_entry(batch);
     batch.put_with(StateKey(Family::Shard).view(), [this](RecordWriter& out) {
         out.u8(kVersion);
         out.id(now_);
@@ -377,12 +379,13 @@ void ShardState::Impl::end_entry(storage::StateBatch& batch) {
 }
 
 std::optional<ClusterTime> ShardState::Impl::next_deadline() const {
-    const auto timer = timers_.next();
     auto retained = retained_.next_expiry();
     if (retained) retained = deadline_of(*retained);
-    if (!timer) return retained;
-    if (!retained) return timer;
-    return *timer < *retained ? timer : retained;
+    std::optional<ClusterTime> earliest = timers_.next();
+    for (const auto& at : {retained, histories_.next_expiry()}) {
+        if (at && (!earliest || *at < *earliest)) earliest = at;
+    }
+    return earliest;
 }
 
 // Start.
@@ -467,6 +470,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = outbox_.load(store, bodies_);
     if (status.ok()) status = holds_.load(store, bodies_);
     if (status.ok()) status = dead_letters_.load(store, bodies_);
+    if (status.ok()) status = load_histories(store);
     if (status.ok()) status = repeats_.load(store);
     if (status.ok()) status = groups_.load(store, bodies_, timers_);
     if (status.ok()) status = load_routes(store, routes_);
@@ -494,6 +498,7 @@ uint64_t ShardState::Impl::digest() const {
     out.u64(retained_.digest());
     if (!holds_.empty()) out.u64(holds_.digest());
     if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
+    if (!histories_.all().empty()) out.u64(histories_.digest());
     if (clock_.term != Term()) clock_.write(out);
     events_.write(out);
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {

@@ -40,6 +40,7 @@ class StateStore;
 
 namespace quorate::cluster {
 
+class Histories;
 class Outbox;
 
 // The limits are those that hold until a SetLimits is applied. All replicas must begin with equal
@@ -141,8 +142,9 @@ struct QueueUsage {
     uint64_t connected_index = 0;
     uint64_t spread_disk = 0;  // the part of spread groups
     uint64_t spread_index = 0;
-    uint64_t cache = 0;     // messages that are kept in memory as well
-    uint64_t retained = 0;  // bytes of retained messages, which are in no budget
+    uint64_t history_spare = 0;  // of `disk`, what histories would give up: all but open segments
+    uint64_t cache = 0;          // messages that are kept in memory as well
+    uint64_t retained = 0;       // bytes of retained messages, which are in no budget
     bool operator==(const QueueUsage&) const = default;
 };
 
@@ -460,19 +462,24 @@ class ShardState {
     // Histories. `leader_now` hides what is older than the history's age.
     [[nodiscard]] std::optional<HistoryStatus> history(std::string_view client_id,
                                                        ClusterTime leader_now) const;
-    // Its cost does not grow with the history. It ignores `query.waits`.
+    // It reads no disk, and copies a bounded number of segments. It ignores `query.waits`.
     [[nodiscard]] HistoryScan plan_history_read(const HistoryQuery& query,
                                                 ClusterTime leader_now) const;
     // About how many messages these limits would delete at once.
     [[nodiscard]] uint64_t history_excess(std::string_view client_id, const QueueLimits& limits,
                                           ClusterTime leader_now) const;
+    [[nodiscard]] const Histories& histories() const;
+    // Since the load: the bytes of deleted segments, and the messages that purges and budgets took.
+    [[nodiscard]] uint64_t history_bytes_deleted() const;
+    [[nodiscard]] uint64_t history_messages_cut() const;
     // Whether a Requeue would queue a message of this topic for the session.
     [[nodiscard]] bool requeues(SessionId session, std::string_view topic) const;
     // What the session's queue lacks to half of its limits. An empty queue takes one message of any
     // size within its limit.
     struct RequeueRoom {
         uint32_t messages = 0;
-        uint64_t bytes = 0;
+        uint64_t bytes = 0;         // as mqtt::counted_size()
+        uint64_t single_bytes = 0;  // of that one message; 0: the queue is not empty
     };
     [[nodiscard]] RequeueRoom requeue_room(SessionId session) const;
 

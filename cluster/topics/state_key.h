@@ -15,31 +15,34 @@
 namespace quorate::cluster {
 
 enum class Family : uint8_t {
-    Shard = 1,           // -> time and counters
-    Lane = 2,            // lane -> last number
-    MinIncarnation = 3,  // node -> lowest incarnation not down
-    Heard = 4,           // source shard -> highest term
-    Limits = 5,          // -> ShardLimits, once they were set
-    Clock = 6,           // -> MessageClock, once it was set
-    Session = 16,        // session
-    Subscription = 17,   // session, filter
-    Cursor = 18,         // session -> first, next, mark of its queue
-    Entry = 19,          // session, number
-    Received = 20,       // session -> QoS 2 packet ids not yet released
-    Replay = 28,         // session, filter -> retained messages that are not in the queue yet
-    TopicId = 29,        // session, MQTT-SN topic ID -> topic name
-    ReplayHold = 30,     // session, part, body or topic -> see replay_holds.h
-    DeadLetter = 31,     // session, number; with number 0 -> the next one, and those dropped
-    OwedRoute = 21,      // filter, member (0 but for "$share") -> wanted, made
-    Body = 22,           // body -> message
-    OutboxEntry = 23,    // target, number
-    OutboxTarget = 24,   // target -> next, high
-    Repeats = 25,        // stream -> high, seen
-    Group = 26,          // "name/filter"
-    GroupEntry = 27,     // group number, number
-    Route = 32,          // filter, destination
-    Retained = 33,       // topic
-    Meta = 40,           // -> the cluster; 1, node; 2, group; 3, user
+    Shard = 1,            // -> time and counters
+    Lane = 2,             // lane -> last number
+    MinIncarnation = 3,   // node -> lowest incarnation not down
+    Heard = 4,            // source shard -> highest term
+    Limits = 5,           // -> ShardLimits, once they were set
+    Clock = 6,            // -> MessageClock, once it was set
+    Session = 16,         // session
+    Subscription = 17,    // session, filter
+    Cursor = 18,          // session -> first, next, mark of its queue
+    Entry = 19,           // session, number
+    Received = 20,        // session -> QoS 2 packet ids not yet released
+    Replay = 28,          // session, filter -> retained messages that are not in the queue yet
+    TopicId = 29,         // session, MQTT-SN topic ID -> topic name
+    ReplayHold = 30,      // session, part, body or topic -> see replay_holds.h
+    DeadLetter = 31,      // session, number; with number 0 -> the next one, and those dropped
+    OwedRoute = 21,       // filter, member (0 but for "$share") -> wanted, made
+    Body = 22,            // body -> message
+    OutboxEntry = 23,     // target, number
+    OutboxTarget = 24,    // target -> next, high
+    Repeats = 25,         // stream -> high, seen
+    Group = 26,           // "name/filter"
+    GroupEntry = 27,      // group number, number
+    Route = 32,           // filter, destination
+    Retained = 33,        // topic
+    HistorySegment = 34,  // session, first number; with number 0 -> the history's head
+    HistoryMessage = 35,  // session, number
+    HistoryIndex = 36,    // session, segment, topic, 0, number -> wall time
+    Meta = 40,            // -> the cluster; 1, node; 2, group; 3, user
 };
 
 // Builds a key in place; one with a topic of usual length needs no allocation.

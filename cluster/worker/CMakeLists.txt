@@ -1,5 +1,5 @@
 quorate_library(quorate_worker
-    SOURCES budget_enforcer.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
+    SOURCES budget_enforcer.cpp flow/history_budget.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
             flow/queue_supervisor.cpp flow/trim_plan.cpp leader/count_sums.cpp
             leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
             leader/outbox_watch.cpp leader/route_driver.cpp leader/session_feed.cpp

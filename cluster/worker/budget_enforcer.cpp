@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "cluster/history/histories.h"
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/services/worker_services.h"
@@ -14,6 +15,8 @@ namespace {
 constexpr std::chrono::milliseconds kRoundEvery{250};
 constexpr uint64_t kRoundCommandsMax = 1024;  // to one shard
 constexpr uint64_t kTrimStepsMax = 64;        // of one queue in a round
+// A TrimHistory that is sent twice deletes once, so it need not wait for an idle lane.
+constexpr uint64_t kHistoryCommandsMax = 256;  // unanswered
 // Caps are lifted when this part of both budgets has been free for so long.
 constexpr uint64_t kRoomParts = 10;
 constexpr std::chrono::milliseconds kLiftAfter{3'000};
@@ -51,8 +54,9 @@ void BudgetEnforcer::for_each_queue(const ShardState& state, QueueBudget budget,
 }
 
 void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
-    if (now < next_round_) return;
     now_ = now;
+    if (now >= next_history_round_ && budgets_.history_spare() > 0) trim_histories();
+    if (now < next_round_) return;
     const auto budget = budgets_.exceeded();
     if (!budget) return lift_caps();
     next_round_ = now + kRoundEvery;
@@ -83,12 +87,43 @@ void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
     }
 }
 
+void BudgetEnforcer::trim_histories() {
+    next_history_round_ = now_ + kRoundEvery;
+    HistoryBudget::Report report{.worker = services_.id().value(), .histories = {}, .at = now_};
+    for (const ShardRunner* shard : shards_) {
+        if (!shard->loaded() || shard->state().histories().all().empty()) continue;
+        for (const auto& [session, log] : shard->state().histories().all())
+            report.histories.push_back(log.spare_bytes());
+        const Group* replica = shard->replica();
+        if (const storage::DiskWatch* disk = replica != nullptr ? replica->disk_watch() : nullptr) {
+            report.disk_headroom = disk->headroom();
+            report.disk_unit = disk->plan().unit;
+        }
+    }
+    if (report.histories.empty()) return;
+    const uint64_t level = budgets_.history_level(report);
+    if (level == UINT64_MAX) return;
+    for (const ShardRunner* shard : shards_) {
+        if (!shard->loaded() ||
+            services_.lanes().lane(shard->group_id(), LaneClass::Control).unanswered() >
+                kHistoryCommandsMax)
+            continue;
+        for (const auto& [session, log] : shard->state().histories().all()) {
+            if (log.spare_bytes() <= level) continue;
+            services_.lanes().submit(
+                shard->group_id(), LaneClass::Control, lane_token(LaneUser::Unwatched, 0),
+                std::nullopt, TrimHistory{session, log.trim_point(level), HistoryTrim::Budget});
+        }
+    }
+}
+
 // Once for each time that the budgets have recovered. If another node is still above its own, that
 // node caps the queue again.
 void BudgetEnforcer::lift_caps() {
     const QueueBudgetLimits& limits = budgets_.limits();
-    const bool room = budgets_.used(QueueBudget::Disk) <= limits.disk - limits.disk / kRoomParts &&
-                      budgets_.used(QueueBudget::Index) <= limits.index - limits.index / kRoomParts;
+    const bool room =
+        budgets_.needed(QueueBudget::Disk) <= limits.disk - limits.disk / kRoomParts &&
+        budgets_.used(QueueBudget::Index) <= limits.index - limits.index / kRoomParts;
     if (!room) return relaxed_since_.reset();
     if (!relaxed_since_) relaxed_since_ = now_;
     if (now_ - *relaxed_since_ < kLiftAfter || !std::exchange(may_have_caps_, false)) return;

@@ -1,11 +1,11 @@
-// Brings the queues of one worker's replicas back within the node's budgets (G11).
+// Brings the queues and histories of one worker's replicas back within the node's budgets (G11).
 //
-// It changes nothing itself: it proposes TrimQueue, Evict and CapQueue to each shard's leader,
-// wherever that is, so the node with the smallest budget decides and all replicas stay equal. Below
-// Feature::FlowControl it only logs what it would do.
+// It changes nothing itself: it proposes TrimHistory, TrimQueue, Evict and CapQueue to each shard's
+// leader, wherever that is, so the node with the smallest budget decides and all replicas stay
+// equal. Below Feature::FlowControl it only logs what it would do.
 //
-// Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: a shard is sent nothing while
-// earlier commands are unanswered.
+// Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: no queue is cut while earlier
+// commands to its shard are unanswered, and no history while 256 are.
 #pragma once
 
 #include <chrono>
@@ -32,7 +32,7 @@ class BudgetEnforcer {
     void add_shard(const ShardRunner& shard) { shards_.push_back(&shard); }
     // False: enforce() would do nothing. Cheap.
     [[nodiscard]] bool has_work() const {
-        return may_have_caps_ || budgets_.exceeded().has_value();
+        return may_have_caps_ || budgets_.exceeded().has_value() || budgets_.history_spare() > 0;
     }
     // Before WorkerRouter::end_turn().
     void enforce(std::chrono::milliseconds now);
@@ -50,6 +50,7 @@ class BudgetEnforcer {
 
     static void for_each_queue(const ShardState& state, QueueBudget budget,
                                const std::function<void(const Queue&)>& visit);
+    void trim_histories();
     void lift_caps();
     // Answers how many commands it has sent.
     uint64_t cut(const ShardRunner& shard, const Queue& queue, uint64_t keep, QueueBudget budget);
@@ -60,6 +61,7 @@ class BudgetEnforcer {
     std::vector<const ShardRunner*> shards_;
     std::chrono::milliseconds now_{0};
     std::chrono::milliseconds next_round_{0};
+    std::chrono::milliseconds next_history_round_{0};
     std::optional<std::chrono::milliseconds> relaxed_since_;  // the budgets have room again
     bool may_have_caps_ = true;  // also from before this start, whose budgets may be larger
 };

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cluster/shard/shard_state.h"
+#include "cluster/worker/flow/history_budget.h"
 #include "cluster/worker/flow/trim_plan.h"
 
 namespace quorate::cluster {
@@ -25,13 +26,17 @@ struct QueueBudgetLimits {
 class QueueBudgets {
   public:
     QueueBudgets(const QueueBudgetLimits& limits, std::size_t workers)
-        : limits_(limits), reports_(workers) {}
+        : limits_(limits), reports_(workers), histories_(workers) {}
 
     // One shard used `before` and uses `now`.
     void change(const QueueUsage& before, const QueueUsage& now);
 
     [[nodiscard]] const QueueBudgetLimits& limits() const { return limits_; }
     [[nodiscard]] uint64_t used(QueueBudget budget) const;
+    // The same without what histories would give up. Queues are trimmed only for this.
+    [[nodiscard]] uint64_t needed(QueueBudget budget) const;
+    [[nodiscard]] uint64_t history_spare() const { return history_spare_.load(kRelaxed); }
+    // By needed().
     [[nodiscard]] std::optional<QueueBudget> exceeded() const;
     // The budget of which connected queues use half or more: they pace then.
     [[nodiscard]] std::optional<QueueBudget> pressure() const;
@@ -50,6 +55,8 @@ class QueueBudgets {
     [[nodiscard]] std::optional<TrimPlan> plan(std::size_t worker, QueueBudget budget,
                                                const QueueCensus& census,
                                                std::chrono::milliseconds now);
+    // The spare bytes that each history may keep; UINT64_MAX: all.
+    [[nodiscard]] uint64_t history_level(const HistoryBudget::Report& report);
 
   private:
     static constexpr std::memory_order kRelaxed = std::memory_order_relaxed;
@@ -61,16 +68,18 @@ class QueueBudgets {
     };
 
     const QueueBudgetLimits limits_;
-    std::atomic<uint64_t> disk_{0};
+    std::atomic<uint64_t> disk_{0};  // without history_spare_
     std::atomic<uint64_t> index_{0};
     std::atomic<uint64_t> connected_disk_{0};
     std::atomic<uint64_t> connected_index_{0};
     std::atomic<uint64_t> spread_disk_{0};
     std::atomic<uint64_t> spread_index_{0};
+    std::atomic<uint64_t> history_spare_{0};
     std::atomic<uint64_t> cache_{0};
     std::atomic<uint64_t> group_memory_{0};
     std::mutex mutex_;
     std::vector<Report> reports_;  // by worker; guarded by mutex_
+    HistoryBudget histories_;      // guarded by mutex_
 };
 
 }  // namespace quorate::cluster

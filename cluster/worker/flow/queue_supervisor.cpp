@@ -30,6 +30,8 @@ LogMessage text_of(LimitAction::Kind kind) {
                     "live messages sent before retained messages: a limit was reached"};
         case LimitAction::Kind::LettersDropped:
             return {"dead_letters_dropped", "oldest dead letters dropped: a limit was reached"};
+        case LimitAction::Kind::HistoryTrimmed:
+            return {"history_trimmed", "oldest messages of a history deleted: disk space is short"};
         case LimitAction::Kind::Capped:
             break;
     }
@@ -58,6 +60,8 @@ std::string_view option_of(QueueLimit limit) {
             return "10 s without a retained message (not configurable)";
         case QueueLimit::DeadLetters:
             return "dead_letter_queue of the connector";
+        case QueueLimit::HistoryBudget:
+            return "limits.queue_disk_bytes or storage.disk_high_water";
         case QueueLimit::Qos0:
             break;
     }

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/group/follower_space.h"
 #include "cluster/group/group_ids.h"
+#include "cluster/history/histories.h"
 #include "cluster/mutants.h"
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/leader/count_sums.h"
@@ -101,6 +103,7 @@ Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
     ShardOptions alike = options_;
     static_cast<ShardLimits&>(alike) = {};
     state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, services_.layout()}, alike);
+    store_ = &store;
     const Status status = state_->load(store);
     report_usage(state_->usage());
     return status;
@@ -110,14 +113,16 @@ void ShardRunner::unloaded() {
     set_group(nullptr);
     stop_counting(counted_, before_term_, state_.get());
     state_.reset();
+    store_ = nullptr;
     report_usage({});
     services_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
     services_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
 }
 
-// A shard with events proves the level to a leader that has not yet heard of it.
+// A shard with events or a history proves the level to a leader that has not yet heard of it.
 bool ShardRunner::wants_wall_time() const {
-    return limits_.client_events || services_.mode().has(Feature::ClientEvents);
+    return limits_.client_events || services_.mode().has(Feature::ClientEvents) ||
+           (loaded() && !state_->histories().all().empty());
 }
 
 Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch) {
@@ -185,6 +190,8 @@ void ShardRunner::applied(LogIndex) {
         if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
             supervisor_.applied(*state_, actions_, group_->time());
         gate_.acknowledged(actions_.acknowledged);
+        if (actions_.acknowledged > 0) feed_.windows_moved();  // also by a Forward
+        if (forwards_.in_use() && !disk_full() && !majority_lacks_space(*group_)) forwards_.reset();
         announcer_.log_skipped(*state_);
         for (const mqtt::Sighting& sighting : actions_.sightings)
             services_.report(sighting);
@@ -449,6 +456,7 @@ void ShardRunner::end_leading() {
     for (const std::string& command : gate_.take_all()) {
         if (!policy().lanes_resend) propose_now(command);
     }
+    forwards_.reset();
     outbox_watch_.clear();
     shared_.end();
     outbox_.stop();
@@ -748,6 +756,13 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
     }
 }
 
+bool ShardRunner::may_refuse(const Command& command) const {
+    if (!state_->may_refuse(command)) return false;
+    if (!std::holds_alternative<Forward>(command.body) || services_.budgets() == nullptr)
+        return true;
+    return !forwards_.admits(services_.budgets()->used(QueueBudget::Disk));
+}
+
 bool ShardRunner::defers(std::string_view command) {
     if (is_attach(command) && loaded()) {
         if (refuse_will(command)) return true;
@@ -858,7 +873,8 @@ void ShardRunner::set_clock() {
 }
 
 void ShardRunner::report_usage(const QueueUsage& now) {
-    if (state_) set_purged(state_->counters().purged);
+    if (state_) set_purged(state_->counters().purged + state_->history_messages_cut());
+    if (state_) set_trimmed_bytes(state_->history_bytes_deleted());
     set_stored_bytes(now.disk + now.retained);
     if (services_.budgets() == nullptr || now == usage_) return;
     services_.budgets()->change(std::exchange(usage_, now), now);

@@ -22,6 +22,7 @@
 #include "cluster/group/worker.h"
 #include "cluster/shard/session_claims.h"
 #include "cluster/shard/shard_state.h"
+#include "cluster/worker/flow/forward_allowance.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "cluster/worker/leader/client_announcer.h"
@@ -111,6 +112,8 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] ShardCounters counted() const;
     // For metrics and administration; the worker's thread. Requires: loaded.
     [[nodiscard]] const ShardState& state() const { return *state_; }
+    // What the state was loaded from. Requires: serving().
+    [[nodiscard]] const storage::StateStore& store() const { return *store_; }
     [[nodiscard]] bool loaded() const { return state_ != nullptr; }
     [[nodiscard]] const QueueSupervisor& supervisor() const { return supervisor_; }
     // Cluster time is stored only with entries. Without one now and then, a restart would take
@@ -125,7 +128,7 @@ class ShardRunner final : public GroupRunnerBase {
     void end_leading() override;
     void work() override;
     bool has_work() const override;
-    bool may_refuse(const Command& command) const override { return state_->may_refuse(command); }
+    bool may_refuse(const Command& command) const override;
     bool defers(std::string_view command) override;
     // True when the command is an Ack that may wait, and was proposed so.
     [[nodiscard]] bool defer_ack(std::string_view command);
@@ -175,6 +178,7 @@ class ShardRunner final : public GroupRunnerBase {
     ShardOptions options_;
     Worker* worker_ = nullptr;
     std::unique_ptr<ShardState> state_;
+    const storage::StateStore* store_ = nullptr;
     Actions actions_;
 
     RouteDriver routes_;
@@ -191,6 +195,7 @@ class ShardRunner final : public GroupRunnerBase {
     PromotionBudget promotions_{options_.promoted_bytes_max};
     QueueSupervisor supervisor_;
     PublishGate gate_;
+    mutable ForwardAllowance forwards_;  // may_refuse() begins its use
     SessionClaims claims_;
     QueueUsage usage_;    // as last told to the node's budgets
     ShardLimits limits_;  // as this leader has found or proposed them

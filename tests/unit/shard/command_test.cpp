@@ -82,7 +82,10 @@ std::vector<CommandBody> examples() {
                     {{Destination::to_connection(connection), mqtt::QoS::AtLeastOnce,
                       RouteSerial(3), 20}}},
             ReturnBacklog{"g/t", 256},
-            AnnounceClients{{SessionId(1), SessionId(2)}}};
+            AnnounceClients{{SessionId(1), SessionId(2)}},
+            Forward{SessionId(1), Epoch(2), {MessageNumber(3), MessageNumber(5)}, {"one", "two"}},
+            TrimHistory{SessionId(1), 7, HistoryTrim::Budget},
+            Requeue{SessionId(1), {"one", "two"}}};
 }
 
 TEST_CASE("A replay's last page names no next one") {
