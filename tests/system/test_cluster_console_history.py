@@ -15,7 +15,8 @@ from lib.wait import wait_until
 
 POINTS = """const chart = Chart.getChart(document.querySelector(".history canvas") ?? "");
 return chart?.data.datasets[0].data.map((point) => point.y)"""
-OVERLAP = """const { filtersOverlap } = await import(new URL("pages/history_pages.js", location.href));
+OVERLAP = """
+const { filtersOverlap } = await import(new URL("pages/history_pages.js", location.href));
 return arguments[0].map(([left, right]) => filtersOverlap(left, right))"""
 LEVEL, LEVEL_SHOWN = HOSTILE.partition("\n")[0], HOSTILE_SHOWN.partition("U+000A")[0]
 RULE = """connectors:
@@ -101,7 +102,8 @@ class History(ConsoleCase):
         browser.await_text("1 to 5 of 5")
         self.assertEqual([row[1] for row in self.rows()[:2]], ["odd/raw", f"odd/{LEVEL_SHOWN}"])
         self.assert_presentable("history-connector")
-        browser.script("document.querySelectorAll('.history-messages td:first-child button')[1].click()")
+        browser.script(
+            "document.querySelectorAll('.history-messages td:first-child button')[1].click()")
         browser.await_text("<img src=x", "dialog .block")
         self.assertIn(r"\x1b[31m", self.run_command(self.shown_command()))
         browser.click("Close")

@@ -94,7 +94,8 @@ class Histories(CommandCase):
         self.assertEqual(payloads(whole["messages"]), numbered(range(2200)))
         position = [each["position"] for each in whole["messages"]]
         first = self.answer("history", "read", "plant")
-        self.assertEqual((first["messages"], first["next"]), (whole["messages"][:100], position[99]))
+        self.assertEqual((first["messages"], first["next"]),
+                         (whole["messages"][:100], position[99]))
         self.assertIn(f"continue with --after {position[99]}", self.history_ctl("read", "plant")[2])
         for selectors, numbers in (
                 (("--limit", "1001"), range(1001)), (("--last", "1500"), range(700, 2200)),
@@ -167,8 +168,9 @@ class Histories(CommandCase):
         self.record(range(3, 5))
         messages = self.read("plant")
         listed = list_histories(self.nodes[0])["plant"]
-        self.assertEqual([listed[name] for name in ("messages", "oldest", "newest", "dropped_early")],
-                         [5, messages[0]["time"], messages[4]["time"], 0])
+        self.assertEqual(
+            [listed[name] for name in ("messages", "oldest", "newest", "dropped_early")],
+            [5, messages[0]["time"], messages[4]["time"], 0])
         self.assertRegex(self.output("history", "list"),
                          r"NAME +MESSAGES +SIZE +OLDEST +NEWEST +DROPPED EARLY\nplant +5 ")
         self.assertRegex(self.show("plant"), r"messages +5\nsize +\S+ of 64MiB\n")
@@ -275,7 +277,8 @@ class Try(CommandCase):
         self.put_history("seen", "described")
         facts = ("connector", "try", "facts", "--topic", "facts/1", "--qos", "2", "--retain",
                  "--client", "c", "--user", "ann", "--property", "x=", "--property", "site=a=b")
-        for source in (("--payload", "-"), ("--payload-file", "-"), ("--payload-file", "/dev/stdin")):
+        for source in (("--payload", "-"), ("--payload-file", "-"),
+                       ("--payload-file", "/dev/stdin")):
             output, = payloads(self.answer(*facts, *source, given=b"\0\xff\n")["outputs"])
             self.assertEqual(json.loads(output), {"bytes": "00FF0A", "qos": 2, "retain": 1,
                                                   "client_id": "c", "user": "ann", "site": "a=b"})
