@@ -219,9 +219,11 @@ void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
             decoded = decoded || decodes;
         });
     }
-    if (wanted) [[unlikely]] {
+    const bool of_rule = !message.origin.empty() && client.policy().trusted;
+    if (wanted || of_rule) [[unlikely]] {
         const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
-        message.origin = origins_.exact(client, birth);
+        message.origin = of_rule ? origins_.inherited(message.origin, wanted, birth)
+                                 : origins_.exact(client, birth);
         return;
     }
     const bool may_be_stored =

@@ -104,6 +104,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
     [[nodiscard]] HistoryDesk& histories() { return histories_; }
+    [[nodiscard]] SparkplugDesk& sparkplug() { return sparkplug_; }
     [[nodiscard]] SysDesk& sys() { return sys_; }
     [[nodiscard]] EventNotices& notices() { return notices_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }

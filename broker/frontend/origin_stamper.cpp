@@ -43,4 +43,14 @@ std::string_view OriginStamper::exact(const Client& client, std::string_view bir
     return exact_;
 }
 
+std::string_view OriginStamper::inherited(std::string_view of_input, bool exact,
+                                          std::string_view birth) {
+    mqtt::Origin origin = mqtt::decode_origin(of_input).value_or(mqtt::Origin());
+    origin.brief = !exact;
+    if (!exact || !birth.empty()) origin.birth = birth;
+    exact_.clear();
+    mqtt::encode_origin(exact_, origin);
+    return exact_;
+}
+
 }  // namespace quorate::broker

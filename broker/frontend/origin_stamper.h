@@ -17,6 +17,10 @@ class OriginStamper {
     [[nodiscard]] std::string_view brief(const Client& client, LoopTime now);
     // For connectors, which need whole names, and a different time for each message.
     [[nodiscard]] std::string_view exact(const Client& client, std::string_view birth);
+    // For a rule's output, which keeps the time and the sender of its input. An empty `birth` keeps
+    // that of the input too.
+    [[nodiscard]] std::string_view inherited(std::string_view of_input, bool exact,
+                                             std::string_view birth);
 
   private:
     LoopTime read_at_{-1};
