@@ -523,8 +523,8 @@ groups:
       severity: warning
     annotations:
       summary: Connector {{ $labels.connector }} has been failing for 10 minutes
-      description: Its far side is down or refuses it. Messages are queued. quoratectl connector list
-        shows the last error.
+      description: Its far side is down or refuses it, or it is a rule on a loop. Messages are queued.
+        quoratectl connector list shows the last error.
   - alert: QuorateConnectorSaturated
     expr: max by (namespace, job, cluster, connector) (quorate_connector_saturated_seconds) > 60 unless
       sum by (namespace, job, cluster, connector) (increase(quorate_connector_retries_total[5m])) > 0
@@ -596,3 +596,19 @@ groups:
       summary: The remote broker lost the session of bridge {{ $labels.connector }}
       description: Messages that waited there for the bridge are lost, and QoS 2 messages in flight may
         be lost or repeated.
+  - alert: QuorateHistoryFull
+    expr: max by (namespace, job, cluster, connector) (increase(quorate_history_dropped_total{reason="bytes"}[1h]))
+      > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: History {{ $labels.connector }} deleted {{ $value | humanize }} messages before their age
+      description: It has reached history.bytes, so it covers less time than history.age.
+  - alert: QuorateHistoryTrimmed
+    expr: max by (namespace, job, cluster, connector) (increase(quorate_history_dropped_total{reason="budget"}[1h]))
+      > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: History {{ $labels.connector }} gave up {{ $value | humanize }} messages for disk space
+      description: A node is short of disk space or over its queue budget. Queues lose messages next.
