@@ -57,6 +57,8 @@ mqtt::ReasonCode HistoryDesk::check(const Client& client, const SubscribeEntry& 
     }
     if (client.session.durable)
         return refused(mqtt::ReasonCode::ImplementationSpecificError, "the session is durable");
+    if (directory_->cluster.empty())  // positions contain it
+        return refused(mqtt::ReasonCode::ImplementationSpecificError, "the node is still starting");
     if (filter->start == HistoryFilter::Start::Position &&
         (filter->after.cluster != directory_->cluster ||
          filter->after.shard != shard_of(history->client_id, loop_.port->layout().shards))) {
