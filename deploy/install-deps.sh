@@ -29,7 +29,7 @@ build_requirements=(
     nlohmann-json3-dev libcli11-dev libxxhash-dev libjemalloc-dev libwslay-dev libboost-dev
     prometheus-cpp-dev libre2-dev libargon2-dev libcrypt-dev ca-certificates dpkg-dev file
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
-    libpq-dev librdkafka-dev libnghttp2-dev
+    libpq-dev librdkafka-dev libsqlite3-dev libnghttp2-dev
     libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev libjs-chart.js
 )
 quick_requirements=(

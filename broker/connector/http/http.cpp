@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/connector/http/http_sink.h"
+#include "broker/connector/http/request_encoder.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -24,6 +25,15 @@ class HttpSinkDriver final : public SinkDriver {
         return std::make_unique<HttpSink>(http_, context.secrets, context.interrupt, session_);
     }
     [[nodiscard]] bool needs_origin() const override { return http_.needs_origin(); }
+    [[nodiscard]] Status check_records(const Message& message,
+                                       std::string_view stream) const override {
+        BatchProgress progress(1);
+        const EncodedRequest request = encode_request(http_, {&message, 1}, stream, progress);
+        const std::vector<WriteResult::Rejection> rejected =
+            request.members.empty() ? progress.finish().rejected : request.odd_records;
+        if (rejected.empty()) return {};
+        return Error{ErrorCode::InvalidArgument, rejected.front().cause};
+    }
 
     const HttpSinkSettings& http_;
     ResponseLink* session_;
@@ -36,6 +46,11 @@ class HttpDriver final : public Driver {
 
     [[nodiscard]] SessionPlan plan() const override { return idle_.plan(); }
     [[nodiscard]] std::string target() const override { return idle_.target(); }
+    [[nodiscard]] bool makes_records() const override { return true; }
+    [[nodiscard]] Result<Trial> try_message(const Settings& settings,
+                                            const Message& message) const override {
+        return idle_.try_message(settings, message);
+    }
     [[nodiscard]] Result<std::string> test(const Secrets& secrets,
                                            const Interrupt& interrupt) const override {
         return idle_.test(secrets, interrupt);

@@ -46,6 +46,7 @@ void read_http_format(Section& connector, Section& http, HttpSinkSettings& out) 
     if (body && out.format != HttpFormat::Raw)
         http.fail("body", "body takes the place of a format; remove format");
     if (!out.one_message_a_request()) return;
+    out.sink.one_record = true;
     if (out.sink.decode == Decode::SparkplugMetrics)
         connector.fail("decode", "decode: sparkplug_metrics needs the format json or influx");
     // Earlier releases take no batch of 1 with raw either, and must be able to read what is stored.

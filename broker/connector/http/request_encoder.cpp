@@ -93,7 +93,8 @@ class RequestBuilder {
             Status added = take_route(fields, draft);
             if (draft.routes_differ) {
                 request_.body.resize(before);
-                return unroutable("the metrics of one message need the same URL and headers");
+                return unroutable(std::string(settings_.sink.sql ? "the rows" : "the metrics") +
+                                  " of one message need the same URL and headers");
             }
             if (draft.route && !request_.members.empty() && *draft.route != request_.route)
                 return false;
@@ -152,6 +153,7 @@ class RequestBuilder {
 
     [[nodiscard]] std::string cause_of(Fields& fields, const Error& error) const {
         constexpr std::size_t kNameBytesMax = 100;
+        if (settings_.sink.sql) return error.message;
         if (settings_.sink.decode != Decode::SparkplugMetrics) return error.message;
         const Result<Value> name = fields.json("/name");
         if (!name || name->text.empty()) return error.message;

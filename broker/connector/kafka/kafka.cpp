@@ -25,6 +25,13 @@ class KafkaDriver final : public SinkDriver {
         return std::make_unique<KafkaSink>(kafka_, context);
     }
     [[nodiscard]] bool needs_origin() const override { return kafka_.format.needs_origin(); }
+    [[nodiscard]] Status check_records(const Message& message,
+                                       std::string_view stream) const override {
+        Fields fields(message, stream);
+        const Result<KafkaRecord> record = kafka_.format.encode(fields);
+        if (!record.ok()) return record.error();
+        return {};
+    }
 
     const KafkaSettings kafka_;
 };
@@ -34,6 +41,7 @@ class KafkaDriver final : public SinkDriver {
 std::unique_ptr<Driver> read_kafka(Section& connector, const Settings& settings) {
     SinkSettings sink = read_sink_settings(connector);
     // Kafka could store some records of a message and reject others.
+    sink.one_record = true;
     if (sink.decode == Decode::SparkplugMetrics)
         connector.fail("decode", "decode: Kafka takes one record per message; use sparkplug");
     return std::make_unique<KafkaDriver>(

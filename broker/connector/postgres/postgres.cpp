@@ -35,6 +35,18 @@ class PostgresDriver final : public SinkDriver {
         return std::ranges::any_of(postgres_.columns,
                                    [](const Column& each) { return each.value.needs_origin(); });
     }
+    Status check_records(const Message& message, std::string_view stream) const override {
+        for (std::size_t record = 0; record < message.records(); ++record) {
+            Fields fields(message, stream, record);
+            for (const Column& column : postgres_.columns) {
+                const Result<Value> value = column.value.evaluate(fields);
+                if (value.ok()) continue;
+                return Error{ErrorCode::InvalidArgument,
+                             fmt::format("column {}: {}", column.name, value.error().message)};
+            }
+        }
+        return {};
+    }
 
     const PostgresSettings postgres_;
 };

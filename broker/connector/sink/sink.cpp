@@ -5,6 +5,7 @@
 
 #include <poll.h>
 
+#include "broker/connector/sink/record_maker.h"
 #include "broker/connector/sink/sink_pump.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
@@ -28,6 +29,14 @@ SinkSettings read_sink_settings(Section& connector) {
     out.retained = connector.flag("retained", false);
     out.decode = static_cast<Decode>(
         connector.choice("decode", {"none", "sparkplug", "sparkplug_metrics"}, 0));
+    if (connector.has("sql")) {
+        Result<SqlStatement> statement = SqlStatement::compile(connector.text("sql"));
+        if (statement.ok()) {
+            out.sql = std::move(statement).value();
+        } else {
+            connector.fail("sql", "sql: " + statement.error().message);
+        }
+    }
     Section batch = connector.section("batch");
     out.batch.messages = batch.number("messages", {1, 30'000}, out.batch.messages);
     out.batch.bytes = batch.size("bytes", {1024, uint64_t{8} << 20U}, out.batch.bytes);
@@ -46,9 +55,25 @@ SessionPlan SinkDriver::plan() const {
     }
     plan.window = static_cast<uint16_t>(
         std::clamp<std::size_t>(kBatches * settings_.batch.messages, 256, 60'000));
-    plan.needs_origin = needs_origin();
+    plan.needs_origin = needs_origin() || (settings_.sql && settings_.sql->needs_origin());
     plan.decodes_sparkplug = settings_.decode != Decode::None;
     return plan;
+}
+
+Result<Trial> SinkDriver::try_message(const Settings& settings, const Message& message) const {
+    using enum RecordMaker::Result::Kind;
+    Message sample = message;
+    RecordMaker::Result made =
+        RecordMaker(settings, settings_, settings.name, nullptr).make(sample);
+    if (made.kind == Retry) return Error{ErrorCode::Unavailable, std::move(made.cause)};
+    if (made.kind == Filtered) return Trial{Trial::Outcome::Filtered};
+    if (made.kind == Rejected) return Trial{Trial::Outcome::DeadLetter, {}, std::move(made.cause)};
+    if (const Status checked = check_records(sample, settings.name); !checked.ok())
+        return Trial{Trial::Outcome::DeadLetter, {}, checked.error().message};
+    Trial trial;
+    for (std::size_t record = 0; record < sample.records(); ++record)
+        trial.outputs.push_back({sample.content.topic, sample.payload(record)});
+    return trial;
 }
 
 void SinkDriver::run(const RunContext& context) const {
@@ -56,7 +81,8 @@ void SinkDriver::run(const RunContext& context) const {
     const auto now = [&] { return std::chrono::duration_cast<SinkPump::Time>(clock.now()); };
     const std::unique_ptr<Sink> sink = make_sink(context);
     SinkPump pump({context.settings.where, context.settings.dead_letter, context.settings.retry,
-                   settings_.batch, system_seed(), settings_.decode, sink->probes_store()},
+                   settings_.batch, system_seed(), settings_.decode, sink->probes_store(),
+                   settings_.sql, settings_.one_record},
                   context.session, context.reporter);
     std::vector<SessionEvent> events;
     while (!context.interrupt.requested()) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "broker/connector/definition/driver.h"
 #include "broker/connector/sink/batch_settings.h"
 #include "broker/connector/sink/write_result.h"
+#include "broker/connector/sql/sql_statement.h"
 #include "broker/connector/template/sparkplug_decoder.h"
 
 namespace quorate::broker::connector {
@@ -35,12 +37,14 @@ class Sink {
     [[nodiscard]] virtual WriteResult probe(std::span<const Message> batch) { return write(batch); }
 };
 
-// The keys `from`, `batch`, `retained` and `decode` of a connector.
+// The keys `from`, `batch`, `retained`, `decode` and `sql` of a connector.
 struct SinkSettings {
     std::vector<std::string> from;
     BatchSettings batch;
     bool retained = false;  // a new subscription begins with the retained messages
     Decode decode = Decode::None;
+    std::optional<SqlStatement> sql{};
+    bool one_record = false;  // the far side takes no second record of a message
 };
 [[nodiscard]] SinkSettings read_sink_settings(Section& connector);
 
@@ -49,12 +53,18 @@ class SinkDriver : public Driver {
     explicit SinkDriver(SinkSettings settings) : settings_(std::move(settings)) {}
 
     [[nodiscard]] SessionPlan plan() const final;
+    [[nodiscard]] bool makes_records() const final { return true; }
+    [[nodiscard]] Result<Trial> try_message(const Settings& settings,
+                                            const Message& message) const final;
     void run(const RunContext& context) const final;
 
   protected:
     // Does no I/O. `context` outlives the sink.
     [[nodiscard]] virtual std::unique_ptr<Sink> make_sink(const RunContext& context) const = 0;
     [[nodiscard]] virtual bool needs_origin() const = 0;
+    // Why the sink's templates would reject some record, as far as that shows without the far side.
+    [[nodiscard]] virtual Status check_records(const Message& message,
+                                               std::string_view stream) const = 0;
 
   private:
     SinkSettings settings_;

@@ -12,6 +12,8 @@ namespace {
 
 constexpr SinkPump::Time kIdleWait = std::chrono::hours(1);
 constexpr SinkPump::Time kRetryAfterMax = std::chrono::minutes(10);
+// A step ends after this much `sql`, so that the driver sees its interrupt and its session.
+constexpr SinkPump::Time kSqlTimeEnough{100};
 constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
 constexpr std::size_t kCauseBytesEnough = 512;
 constexpr const char* kNoWitness =
@@ -59,6 +61,8 @@ SinkPump::SinkPump(Options options, Session& session, Reporter& reporter)
     : options_(std::move(options)),
       session_(session),
       reporter_(reporter),
+      maker_({options_.decode, options_.sql, options_.where, options_.one_record},
+             session.info().stream, &reporter),
       backoff_(options_.retry, options_.seed),
       limit_(options_.batch),
       inquiry_(options_.probes_store),
@@ -78,29 +82,8 @@ void SinkPump::on_event(Time now, SessionEvent event) {
     }
 }
 
-bool SinkPump::select(Message& message, Reporter* reporter) const {
-    const auto wanted = [&](std::size_t record) {
-        if (options_.where.empty()) return true;
-        Fields fields(message, session_.info().stream, record);
-        return options_.where.holds(fields);
-    };
-    if (options_.decode == Decode::None) return wanted(0);
-    auto decoded = decode_sparkplug(message, options_.decode, reporter);
-    if (!decoded.ok()) {
-        message.decode_error = decoded.error().message;
-        return true;
-    }
-    message.documents = std::move(decoded).value();
-    std::vector<std::string> kept;
-    for (std::size_t record = 0; record < message.documents.size(); ++record) {
-        if (wanted(record)) kept.push_back(std::move(message.documents[record]));
-    }
-    message.documents = std::move(kept);
-    return !message.documents.empty();
-}
-
 void SinkPump::take(Time now, Message message) {
-    if (options_.decode == Decode::None && !select(message, &reporter_)) {
+    if (!maker_.reshapes() && maker_.make(message).kind == RecordMaker::Result::Kind::Filtered) {
         reporter_.count(Counter::Filtered, 1);
         if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
         return;
@@ -115,15 +98,38 @@ void SinkPump::take(Time now, Message message) {
     queue_.insert({std::move(message)});
 }
 
-// Decoding waits until a write, because flow control counts the far smaller original.
-bool SinkPump::prepare(Message& message) {
-    if (options_.decode == Decode::None || !message.documents.empty() ||
-        !message.decode_error.empty())
-        return true;
-    if (select(message, &reporter_)) return true;
-    reporter_.count(Counter::Filtered, 1);
-    settle(message, Ack::Done);
+// They are made just before a write, because flow control counts the far smaller original.
+bool SinkPump::lacks_records(const Message& message) const {
+    return maker_.reshapes() && message.documents.empty() && message.decode_error.empty();
+}
+
+bool SinkPump::on_made(Time now, Entry& entry, RecordMaker::Result made) {
+    switch (made.kind) {
+        case RecordMaker::Result::Kind::Records:
+            return true;
+        case RecordMaker::Result::Kind::Rejected:
+            entry.message.decode_error = std::move(made.cause);
+            return true;
+        case RecordMaker::Result::Kind::Filtered:
+            reporter_.count(Counter::Filtered, 1);
+            settle(entry.message, Ack::Done);
+            break;
+        case RecordMaker::Result::Kind::Retry:
+            reporter_.count(Counter::Retries, 1);
+            reporter_.warn(made.cause);
+            make_at_ = now + backoff_.next();
+            queue_.insert(std::move(entry));
+            break;
+    }
     return false;
+}
+
+std::size_t SinkPump::weight_of(const Message& message) const {
+    if (!options_.sql) return message.bytes();
+    // A row can be a single byte, and templates can repeat the topic and properties with each.
+    const mqtt::Message& content = message.content;
+    return message.bytes() +
+           (message.records() - 1) * (content.topic.size() + content.forward.size());
 }
 
 bool SinkPump::is_stored(const Message& message) const {
@@ -146,6 +152,7 @@ SinkPump::Step SinkPump::next(Time now) {
     if (!dead_letters_.empty() && !mutated(SinkMutant::WritePastDeadLetter))
         return {Step::Kind::Wait, resend};
     if (queue_.empty()) return {Step::Kind::Wait, kIdleWait};
+    if (now < make_at_) return {Step::Kind::Wait, make_at_ - now};
     write_began_ = now;
     lone_head_ = false;
     if (is_stored(queue_.message(0))) witness_behind_.reset();  // only its confirmation was lost
@@ -156,12 +163,16 @@ SinkPump::Step SinkPump::next_batch(Time now) {
     const bool full = queue_.size() >= limit_.messages() || queue_.bytes() >= limit_.bytes();
     if (!full && now < batch_due_) return {Step::Kind::Wait, batch_due_ - now};
     std::size_t bytes = 0;
+    const std::chrono::nanoseconds sql_until = maker_.sql_time() + kSqlTimeEnough;
     while (!queue_.empty() && batch_.size() < limit_.messages()) {
+        if (now < make_at_ || maker_.sql_time() >= sql_until) break;
         if (!batch_.empty() &&
             (histories_.back().ends_batch || inquiry_.is_witnessed(batch_.back().ordinal)))
             break;
         Entry entry = queue_.take(0);
-        if (!prepare(entry.message) || add_to_batch(entry, bytes)) continue;
+        if (lacks_records(entry.message) && !on_made(now, entry, maker_.make(entry.message)))
+            continue;
+        if (add_to_batch(entry, bytes)) continue;
         queue_.insert(std::move(entry));
         break;
     }
@@ -197,8 +208,8 @@ bool SinkPump::add_to_batch(Entry& entry, std::size_t& bytes) {
     }
     // A dead letter is committed before anything behind it is written.
     if (!dead_letters_.empty() && !mutated(SinkMutant::WritePastDeadLetter)) return false;
-    if (!batch_.empty() && bytes + message.bytes() > limit_.bytes()) return false;
-    bytes += message.bytes();
+    if (!batch_.empty() && bytes + weight_of(message) > limit_.bytes()) return false;
+    bytes += weight_of(message);
     batch_.push_back(std::move(message));
     histories_.push_back(std::move(history));
     return true;
@@ -217,15 +228,20 @@ SinkPump::Step SinkPump::next_probe(Time now) {
     } else if (queue_.history(at).stored) {
         inquiry_.on_witness_failed(now, witness.ordinal, Inquiry::Failure::None);
         seek_witness(now);
-    } else if (options_.decode == Decode::None || !witness.documents.empty() ||
-               (witness.decode_error.empty() && select(witness, nullptr) &&
-                witness.decode_error.empty())) {
-        batch_.push_back(std::move(witness));
-        return {Step::Kind::Probe, Time(0), batch_};
-    } else if (Entry useless = queue_.take(at); prepare(useless.message)) {
+    } else {
+        using enum RecordMaker::Result::Kind;
+        RecordMaker::Result made;
+        if (lacks_records(witness)) made = maker_.preview(witness);
+        if (!witness.decode_error.empty()) made = {Rejected, witness.decode_error};
+        if (made.kind == Records) {
+            batch_.push_back(std::move(witness));
+            return {Step::Kind::Probe, Time(0), batch_};
+        }
         // It leaves out of turn, or such messages could fill the window.
-        std::string cause = useless.message.decode_error;
-        dead_letters_.send(std::move(useless.message), std::move(cause));
+        if (Entry useless = queue_.take(at); on_made(now, useless, std::move(made))) {
+            std::string cause = useless.message.decode_error;
+            dead_letters_.send(std::move(useless.message), std::move(cause));
+        }
     }
     return {Step::Kind::Wait, Time(0)};
 }
@@ -291,7 +307,7 @@ SinkPump::Suspects SinkPump::close_batch(const WriteResult& result) {
         }
         if (suspected[i] && failure_of(result.kind) != Inquiry::Failure::None) {
             suspects.positions.push_back(kept);
-            suspects.bytes += message.bytes();
+            suspects.bytes += weight_of(message);
             if (answered && i < last_stored) histories_[i].passed = true;
         }
         if (kept != i) {
@@ -313,7 +329,8 @@ bool SinkPump::survives(Message& message, WriteResult::Kind kind,
     if (mutated(SinkMutant::RejectionRetried)) return true;
     std::string cause;
     std::set<std::size_t> records;
-    bool whole = kind != WriteResult::Kind::Rejected;
+    // No payload stands for some rows of `sql`, so a redrive would repeat the others.
+    bool whole = kind != WriteResult::Kind::Rejected || options_.sql.has_value();
     for (const WriteResult::Rejection& each : rejections) {
         if (cause.size() < kCauseBytesEnough) cause += (cause.empty() ? "" : "; ") + each.cause;
         whole = whole || !each.record;

@@ -10,7 +10,7 @@
 // A batch that fails for an ambiguous cause is halved until the head of the queue fails alone.
 // Inquiry then decides whether that message is at fault.
 //
-// Pure. Thread: the connector's.
+// Pure, but for the limits of `sql`. Thread: the connector's.
 #pragma once
 
 #include <chrono>
@@ -28,6 +28,7 @@
 #include "broker/connector/sink/batch_limit.h"
 #include "broker/connector/sink/inquiry.h"
 #include "broker/connector/sink/pending_letters.h"
+#include "broker/connector/sink/record_maker.h"
 #include "broker/connector/sink/sink_queue.h"
 #include "broker/connector/sink/write_result.h"
 #include "broker/connector/template/condition.h"
@@ -47,6 +48,8 @@ class SinkPump {
         uint64_t seed = 0;
         Decode decode = Decode::None;
         bool probes_store = true;  // see Sink
+        std::optional<SqlStatement> sql{};
+        bool one_record = false;  // see SinkSettings
     };
     struct Step {
         enum class Kind : uint8_t {
@@ -80,10 +83,12 @@ class SinkPump {
     };
 
     void take(Time now, Message message);
-    // Decodes the message and applies `where`. False: nothing of it is left.
-    [[nodiscard]] bool select(Message& message, Reporter* reporter) const;
-    // Decodes it if that is due. False: it was filtered, and is settled.
-    [[nodiscard]] bool prepare(Message& message);
+    [[nodiscard]] bool lacks_records(const Message& message) const;
+    // Acts on what RecordMaker made of a message that has left the queue. False: it was filtered
+    // and is settled, or it is back in the queue for a later attempt.
+    [[nodiscard]] bool on_made(Time now, Entry& entry, RecordMaker::Result made);
+    // What it adds to a batch.
+    [[nodiscard]] std::size_t weight_of(const Message& message) const;
     [[nodiscard]] bool is_stored(const Message& message) const;
 
     [[nodiscard]] Step next_batch(Time now);
@@ -113,6 +118,7 @@ class SinkPump {
     const Options options_;
     Session& session_;
     Reporter& reporter_;
+    RecordMaker maker_;
     Backoff backoff_;
     BatchLimit limit_;
     Inquiry inquiry_;
@@ -128,6 +134,7 @@ class SinkPump {
     uint64_t taken_ = 0;
     std::size_t live_bytes_ = 0;  // of QoS 0, in the queue or the batch
     Time batch_due_{0};
+    Time make_at_{0};  // after the node was short of memory
     std::vector<Message> batch_;
     std::vector<WriteHistory> histories_;  // of the batch, unless that is a probe
     Time write_began_{0};

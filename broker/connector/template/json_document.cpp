@@ -137,6 +137,22 @@ std::optional<uint32_t> JsonDocument::child(uint32_t parent, std::string_view to
     return found;
 }
 
+std::vector<uint32_t> JsonDocument::children(uint32_t parent) const {
+    std::vector<uint32_t> found;
+    for (uint32_t at = parent + 1; at < nodes_[parent].next; at = nodes_[at].next)
+        found.push_back(at);
+    if (!nodes_[parent].object) return found;
+    // Sorted, not hashed: the publisher chooses the keys.
+    std::sort(found.begin(), found.end(), [this](uint32_t a, uint32_t b) {
+        const int order = key(a).compare(key(b));
+        return order != 0 ? order < 0 : a > b;
+    });
+    const auto same_key = [this](uint32_t a, uint32_t b) { return key(a) == key(b); };
+    found.erase(std::unique(found.begin(), found.end(), same_key), found.end());
+    std::sort(found.begin(), found.end());
+    return found;
+}
+
 Value JsonDocument::find(std::string_view pointer) const {
     uint32_t index = 0;
     while (!pointer.empty()) {

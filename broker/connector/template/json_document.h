@@ -24,6 +24,22 @@ class JsonDocument {
     // Null if there is no such value. Of equal keys, the last one counts.
     [[nodiscard]] Value find(std::string_view pointer) const;
 
+    // The values by their index, for other forms of path.
+    static constexpr uint32_t kRoot = 0;
+    [[nodiscard]] Value::Kind kind(uint32_t index) const { return nodes_[index].kind; }
+    [[nodiscard]] bool is_object(uint32_t index) const { return nodes_[index].object; }
+    // Of a member of an object.
+    [[nodiscard]] std::string_view key(uint32_t index) const { return view(nodes_[index].key); }
+    // As Value::text, but empty for an array or object.
+    [[nodiscard]] std::string_view text(uint32_t index) const { return view(nodes_[index].text); }
+    // By a key, or by the digits of a position in an array.
+    [[nodiscard]] std::optional<uint32_t> child(uint32_t parent, std::string_view token) const;
+    // In the order of the text. Of equal keys, only the last one.
+    [[nodiscard]] std::vector<uint32_t> children(uint32_t parent) const;
+    [[nodiscard]] std::size_t heap_bytes() const {
+        return nodes_.capacity() * sizeof(Node) + strings_.capacity();
+    }
+
   private:
     class Builder;
     struct Span {
@@ -42,7 +58,6 @@ class JsonDocument {
     [[nodiscard]] std::string_view view(Span span) const {
         return std::string_view(strings_).substr(span.at, span.size);
     }
-    [[nodiscard]] std::optional<uint32_t> child(uint32_t parent, std::string_view token) const;
     void serialize(uint32_t index, std::string& out) const;
 
     std::vector<Node> nodes_;

@@ -1,0 +1,65 @@
+// A call of one of Quorate's SQL functions, and the lists of them.
+//
+// Thread: the connection's.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+#include "broker/connector/api/message.h"
+#include "broker/connector/sql/budget.h"
+#include "broker/connector/sql/json_input.h"
+#include "broker/connector/sql/patterns.h"
+#include "broker/connector/sql/values.h"
+
+struct sqlite3;
+
+namespace quorate::broker::connector::sqlite {
+
+// What the functions and tables of one connection share.
+struct Environment {
+    explicit Environment(Budget::NodeLimit node_limit) : budget(node_limit), json(budget) {}
+
+    Budget budget;
+    JsonInput json;
+    Patterns patterns;
+    // These two are set while a message runs.
+    const Message* message = nullptr;
+    const std::string* payload = nullptr;
+};
+
+// The result is NULL unless the function sets one in `context`.
+struct Call {
+    sqlite3_context* context;
+    std::span<sqlite3_value*> arguments;
+    Environment& environment;
+
+    [[nodiscard]] int type(std::size_t at) const;  // such as SQLITE_TEXT
+    [[nodiscard]] std::string_view bytes(std::size_t at) const { return bytes_of(arguments[at]); }
+};
+
+struct Function {
+    enum class Nulls : bool { GiveNull, AreValues };
+
+    const char* name = nullptr;
+    int arguments = 0;  // -1: any number
+    // An error ends the message. Of an aggregate, this takes each row.
+    Status (*run)(const Call& call) = nullptr;
+    Nulls nulls = Nulls::GiveNull;
+    Status (*finish)(const Call& call) = nullptr;  // of an aggregate
+};
+
+[[nodiscard]] std::span<const Function> json_functions();
+[[nodiscard]] std::span<const Function> number_functions();
+[[nodiscard]] std::span<const Function> text_functions();
+
+// The last argument of unpack().
+[[nodiscard]] Status check_packed_type(std::string_view name);
+
+// `environment` outlives the connection. False: no memory.
+[[nodiscard]] bool add_functions(sqlite3* connection, Environment& environment);
+// One of Quorate's, or one of SQLite's that is fast on any input and the same in every version.
+[[nodiscard]] bool is_allowed_function(std::string_view name);
+
+}  // namespace quorate::broker::connector::sqlite

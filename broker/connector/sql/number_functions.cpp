@@ -1,0 +1,190 @@
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cmath>
+
+#include <sqlite3.h>
+
+#include <fmt/format.h>
+
+#include "broker/connector/sql/call.h"
+#include "proto/base/number.h"
+
+namespace quorate::broker::connector::sqlite {
+namespace {
+
+Status to_number(const Call& call) {
+    if (call.type(0) == SQLITE_INTEGER || call.type(0) == SQLITE_FLOAT) {
+        sqlite3_result_value(call.context, call.arguments[0]);
+        return {};
+    }
+    const std::string_view text = call.bytes(0);
+    if (call.type(0) != SQLITE_TEXT || text.find_first_of("[{\"") != text.npos) return {};
+    const Result<JsonDocument> parsed = JsonDocument::parse(text);
+    if (!parsed.ok()) return {};
+    const Value::Kind kind = parsed->kind(JsonDocument::kRoot);
+    if (kind == Value::Kind::Integer || kind == Value::Kind::Real)
+        return_node(call.context, *parsed, JsonDocument::kRoot);
+    return {};
+}
+
+// Moves the point in the digits that the number prints with. A multiplication would make
+// 100.49999999999999 of 1.005.
+double with_point_moved(double number, int64_t places) {
+    const std::string digits = fmt::format("{}", number);
+    const std::size_t e = std::min(digits.find('e'), digits.size());
+    int64_t exponent = 0;
+    if (e != digits.size()) {
+        const std::size_t first = digits[e + 1] == '+' ? e + 2 : e + 1;
+        exponent = parse_number<int64_t>(std::string_view(digits).substr(first)).value_or(0);
+    }
+    return parse_number<double>(fmt::format("{}e{}", digits.substr(0, e), exponent + places))
+        .value_or(number);
+}
+
+Status round_number(const Call& call) {
+    constexpr int64_t kPlacesMax = 30;
+    constexpr double kAllWhole = 0x1p52;
+    const int64_t asked = call.arguments.size() > 1 ? sqlite3_value_int64(call.arguments[1]) : 0;
+    const int64_t places = std::clamp<int64_t>(asked, 0, kPlacesMax);
+    double number = sqlite3_value_double(call.arguments[0]);
+    if (std::abs(number) < kAllWhole) {
+        const double moved = with_point_moved(number, places);
+        if (std::abs(moved) < kAllWhole) number = with_point_moved(std::round(moved), -places);
+    }
+    sqlite3_result_double(call.context, number + 0.0);  // the sum has no negative zero
+    return {};
+}
+
+// log(X) has the base 10, and log(B, X) the base B.
+template <int kBase>
+Status logarithm(const Call& call) {
+    for (sqlite3_value* const each : call.arguments) {
+        const int type = sqlite3_value_numeric_type(each);
+        if ((type != SQLITE_INTEGER && type != SQLITE_FLOAT) || sqlite3_value_double(each) <= 0)
+            return {};
+    }
+    const double number = sqlite3_value_double(call.arguments.back());
+    const double base = call.arguments.size() > 1 ? sqlite3_value_double(call.arguments[0]) : kBase;
+    if (base == 1) return {};
+    sqlite3_result_double(call.context,
+                          base == 10 ? std::log10(number) : std::log2(number) / std::log2(base));
+    return {};
+}
+
+// SQLite fills it with zeros at first.
+struct RunningSum {
+    int64_t count;
+    int64_t whole;
+    double real;
+    bool has_real;
+    bool overflowed;
+};
+
+Status add_to_sum(const Call& call) {
+    auto* const sum =
+        static_cast<RunningSum*>(sqlite3_aggregate_context(call.context, sizeof(RunningSum)));
+    if (sum == nullptr) return invalid("out of memory");
+    sqlite3_value* const value = call.arguments[0];
+    if (sqlite3_value_numeric_type(value) != SQLITE_INTEGER) {
+        sum->has_real = true;
+    } else if (__builtin_add_overflow(sum->whole, sqlite3_value_int64(value), &sum->whole)) {
+        sum->overflowed = true;
+    }
+    sum->real += sqlite3_value_double(value);
+    ++sum->count;
+    return {};
+}
+
+template <bool kAverage>
+Status finish_sum(const Call& call) {
+    const auto* const sum = static_cast<RunningSum*>(sqlite3_aggregate_context(call.context, 0));
+    if (sum == nullptr) return {};
+    if (kAverage || sum->has_real) {
+        sqlite3_result_double(call.context,
+                              sum->real / static_cast<double>(kAverage ? sum->count : 1));
+    } else if (sum->overflowed) {
+        return invalid("integer overflow");
+    } else {
+        sqlite3_result_int64(call.context, sum->whole);
+    }
+    return {};
+}
+
+struct PackedType {
+    bool real = false;
+    bool is_signed = false;
+    bool big_endian = false;
+    std::size_t bytes = 0;
+};
+
+std::optional<PackedType> packed_type(std::string_view name) {
+    PackedType type{name.starts_with("float"), name.starts_with("int"), name.ends_with("be")};
+    if (!type.real && !type.is_signed && !name.starts_with("uint")) return std::nullopt;
+    name.remove_prefix(name.find('t') + 1);
+    const bool ordered = type.big_endian || name.ends_with("le");
+    if (ordered) name.remove_suffix(2);
+    const std::size_t bits = parse_number<std::size_t>(name).value_or(0);
+    type.bytes = bits / 8;
+    const bool whole_only = bits == 8 || bits == 16 || bits == 24;
+    if (bits != 32 && bits != 64 && (type.real || !whole_only)) return std::nullopt;
+    if (ordered == (bits == 8)) return std::nullopt;
+    return type;
+}
+
+Status unpack_number(const Call& call) {
+    const std::optional<PackedType> type = packed_type(call.bytes(2));
+    if (!type) return check_packed_type(call.bytes(2));
+    if (call.type(1) != SQLITE_INTEGER) return invalid("the offset must be an integer");
+    const std::string_view bytes = call.bytes(0);
+    // A negative one becomes too large.
+    const auto offset = static_cast<uint64_t>(sqlite3_value_int64(call.arguments[1]));
+    if (offset > bytes.size() || bytes.size() - offset < type->bytes) return {};
+    uint64_t bits = 0;
+    for (std::size_t i = 0; i < type->bytes; ++i) {
+        const std::size_t at = offset + (type->big_endian ? i : type->bytes - 1 - i);
+        bits = (bits << 8U) | static_cast<unsigned char>(bytes[at]);
+    }
+    if (type->real && type->bytes == 4) {
+        // By way of its digits, so that the device's 21.3 is not 21.299999237060547.
+        const auto single = std::bit_cast<float>(static_cast<uint32_t>(bits));
+        sqlite3_result_double(call.context,
+                              parse_number<double>(fmt::format("{}", single)).value_or(single));
+    } else if (type->real) {
+        sqlite3_result_double(call.context, std::bit_cast<double>(bits));
+    } else if (type->is_signed) {
+        const std::size_t unused = 64 - 8 * type->bytes;
+        sqlite3_result_int64(call.context, static_cast<int64_t>(bits << unused) >> unused);
+    } else if (static_cast<int64_t>(bits) < 0) {
+        sqlite3_result_double(call.context, static_cast<double>(bits));
+    } else {
+        sqlite3_result_int64(call.context, static_cast<int64_t>(bits));
+    }
+    return {};
+}
+
+}  // namespace
+
+Status check_packed_type(std::string_view name) {
+    if (packed_type(name)) return {};
+    return invalid("expected a type such as 'uint8', 'int16be', 'uint32le' or 'float32le'");
+}
+
+std::span<const Function> number_functions() {
+    using enum Function::Nulls;
+    static constexpr auto kFunctions = std::to_array<Function>({
+        {"avg", 1, add_to_sum, GiveNull, finish_sum<true>},
+        {"log", 1, logarithm<10>},
+        {"log", 2, logarithm<10>},
+        {"log10", 1, logarithm<10>},
+        {"log2", 1, logarithm<2>},
+        {"number", 1, to_number},
+        {"round", 1, round_number},
+        {"round", 2, round_number},
+        {"sum", 1, add_to_sum, GiveNull, finish_sum<false>},
+        {"unpack", 3, unpack_number},
+    });
+    return kFunctions;
+}
+
+}  // namespace quorate::broker::connector::sqlite
