@@ -292,6 +292,8 @@ class Try(CommandCase):
                 (USAGE, "load_extension", "hot", "-f", wrong), (NOT_FOUND, "use --file", "hot"),
                 (USAGE, "both come from standard input", "--payload", "-"),
                 (USAGE, "not both", "hot", "--payload", "a", "--payload-file", "b"),
+                (USAGE, "limit of 320KiB", "hot", "-f", self.rules, "--payload-file",
+                 self.file("large", "x" * 320 * 1024)),
                 (USAGE, "NAME=VALUE", "hot", "--property", "a")):
             self.assert_refused(code, cause, "connector", "try", "--topic", "plant/a/state",
                                 *arguments)

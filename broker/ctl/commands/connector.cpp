@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t kDefinitionsBytesMax = 256U << 10;
 constexpr std::size_t kListedErrorBytesMax = 100;
-constexpr std::size_t kSampleBytesMax = 3U << 20;
+constexpr std::size_t kSampleBytesMax = 320U << 10;  // the server's limit for a request
 
 bool is_rule(const v1::Connector& connector) {
     return connector.kind() == "republish";
@@ -76,9 +76,10 @@ Answer<ExitCode> list_connectors(AdminClient& client, const Request& request) {
 Rows connector_fields(const v1::Connector& connector, const Output& form) {
     Rows rows = fields_of(connector, form);
     if (!form.for_people()) return rows;
-    std::erase_if(rows.rows, [](const auto& row) { return row.front() == "lag known"; });
-    if (!is_rule(connector))
-        std::erase_if(rows.rows, [](const auto& row) { return row.front() == "outputs"; });
+    std::erase_if(rows.rows, [&connector](const std::vector<std::string>& row) {
+        return row.front() == "lag known" || row.front().starts_with("recorded") ||
+               (row.front() == "outputs" && !is_rule(connector));
+    });
     for (std::vector<std::string>& row : rows.rows) {
         const std::string& label = row.front();
         const bool of_queue =
@@ -226,7 +227,9 @@ std::optional<Refusal> read_sample_into(const Request& request, v1::ConnectorTry
         property.set_name(pair.substr(0, pair.find('=')));
         property.set_value(pair.substr(pair.find('=') + 1));
     }
-    return std::nullopt;
+    if (asked.ByteSizeLong() <= kSampleBytesMax) return std::nullopt;
+    return Refusal{ExitCode::Usage, "the message and the definitions exceed the limit of " +
+                                        human_bytes(kSampleBytesMax)};
 }
 
 Answer<ExitCode> try_connector(AdminClient& client, const Request& request) {

@@ -262,10 +262,7 @@ Answer<ExitCode> replay_history(AdminClient& client, const Request& request) {
     if (refusal && !interrupted && !replay.started()) return *refusal;
     const ExitCode code = replay.report();
     if (interrupted && !request.dry_run) {
-        refusal->text +=
-            ". Some messages may be queued twice if you continue; to do so, select "
-            "the range with" +
-            replay.rest();
+        refusal->text += ". To continue, select the range with" + replay.rest();
     }
     if (refusal) return *refusal;
     if (!replay.complete() && !request.output.whole())
