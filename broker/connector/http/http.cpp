@@ -46,6 +46,10 @@ class HttpDriver final : public Driver {
 
     [[nodiscard]] SessionPlan plan() const override { return idle_.plan(); }
     [[nodiscard]] std::string target() const override { return idle_.target(); }
+    [[nodiscard]] std::vector<std::string> output_filters() const override {
+        if (http_.response_topic.empty()) return {};
+        return {http_.response_topic.covering_filter()};
+    }
     [[nodiscard]] bool makes_records() const override { return true; }
     [[nodiscard]] Result<Trial> try_message(const Settings& settings,
                                             const Message& message) const override {

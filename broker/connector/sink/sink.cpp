@@ -44,19 +44,25 @@ SinkSettings read_sink_settings(Section& connector) {
     return out;
 }
 
-SessionPlan SinkDriver::plan() const {
+SessionPlan plan_of(const SinkSettings& settings) {
     // The next batch arrives while one is written and another's acknowledgement is committed.
     constexpr std::size_t kBatches = 4;
     SessionPlan plan;
-    for (const std::string& filter : settings_.from) {
+    for (const std::string& filter : settings.from) {
         plan.subscriptions.push_back({filter, mqtt::QoS::AtLeastOnce,
-                                      settings_.retained ? mqtt::RetainHandling::SendIfNew
-                                                         : mqtt::RetainHandling::DoNotSend});
+                                      settings.retained ? mqtt::RetainHandling::SendIfNew
+                                                        : mqtt::RetainHandling::DoNotSend});
     }
     plan.window = static_cast<uint16_t>(
-        std::clamp<std::size_t>(kBatches * settings_.batch.messages, 256, 60'000));
-    plan.needs_origin = needs_origin() || (settings_.sql && settings_.sql->needs_origin());
-    plan.decodes_sparkplug = settings_.decode != Decode::None;
+        std::clamp<std::size_t>(kBatches * settings.batch.messages, 256, 60'000));
+    plan.needs_origin = settings.sql && settings.sql->needs_origin();
+    plan.decodes_sparkplug = settings.decode != Decode::None;
+    return plan;
+}
+
+SessionPlan SinkDriver::plan() const {
+    SessionPlan plan = plan_of(settings_);
+    plan.needs_origin = plan.needs_origin || needs_origin();
     return plan;
 }
 

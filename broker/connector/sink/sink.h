@@ -47,6 +47,8 @@ struct SinkSettings {
     bool one_record = false;  // the far side takes no second record of a message
 };
 [[nodiscard]] SinkSettings read_sink_settings(Section& connector);
+// What these keys need of the session.
+[[nodiscard]] SessionPlan plan_of(const SinkSettings& settings);
 
 class SinkDriver : public Driver {
   public:
