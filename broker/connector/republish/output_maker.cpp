@@ -51,8 +51,10 @@ Result<mqtt::Message> OutputMaker::make_one(Fields& fields, std::size_t bytes_ma
     if (!topic.ok()) return in_key("topic", topic.error());
     mqtt::Message out;
     out.topic = std::move(topic).value();
+    bool lacks_value = false;
     const Status expanded =
-        payload_.expand(fields, out.payload, [bytes_max](std::string& to, const Value& value) {
+        payload_.expand(fields, out.payload, [&](std::string& to, const Value& value) {
+            lacks_value = lacks_value || value.kind == Value::Kind::Null;
             if (to.size() <= bytes_max) to += value.text;
         });
     if (!expanded.ok()) return in_key("payload", expanded.error());
@@ -61,6 +63,11 @@ Result<mqtt::Message> OutputMaker::make_one(Fields& fields, std::size_t bytes_ma
     out.message_expiry_s = input.message_expiry_s;
     out.qos = input.qos == mqtt::QoS::AtMostOnce ? mqtt::QoS::AtMostOnce : qos_;
     out.retain = retain_ == Retain::Yes || (retain_ == Retain::Keep && input.retain);
+    if (out.retain && lacks_value && out.payload.empty()) {
+        return Error{ErrorCode::InvalidArgument,
+                     "republish.payload: the value is missing, and an empty payload would delete "
+                     "the retained message"};
+    }
     mqtt::Origin origin{message.received_us, message.client_id, message.user};
     // The names of its Sparkplug metrics describe the payload too.
     if (const auto stored = unchanged ? mqtt::decode_origin(input.origin) : std::nullopt)

@@ -92,6 +92,7 @@ TEST_CASE("one bad record, or too many or too large ones, leave a message withou
     };
     input.documents = {R"({"n":"a"})", R"({"n":"../set"})"};
     CHECK(cause("topic: 'o/${json:/n}'").starts_with("republish.topic: ${json:/n}"));
+    CHECK(cause("topic: t, payload: '${json:/v}', retain: true").starts_with("republish.payload"));
     input.documents.assign(Session::kForwardOutputsMax + 1, "1");
     CHECK(cause("topic: t") == "it has 4097 outputs; the limit is 4096");
     input.documents.assign(9, std::string(1U << 20U, 'x'));
