@@ -89,8 +89,9 @@ class ConnectorTarget {
     [[nodiscard]] virtual Result<std::vector<ConnectorEntry>> parse(
         std::string_view text, std::string_view file) const = 0;
     // With the connector `name` of the definitions in `text`. Publishes and stores nothing.
-    [[nodiscard]] virtual Result<ConnectorTrial> try_message(
-        std::string_view text, const std::string& name, const mqtt::Message& sample) const = 0;
+    [[nodiscard]] virtual Result<ConnectorTrial> try_message(std::string_view text,
+                                                             const std::string& name,
+                                                             const mqtt::Message& sample) const = 0;
 
     [[nodiscard]] virtual Result<ConnectorsPut> put(std::string_view text, std::string_view file,
                                                     bool dry_run) = 0;

@@ -42,18 +42,17 @@ void fill_plan(const cluster::ShardState& state, const v1::RequeuePlanQuestion& 
     out.set_session(session->id.value());
     out.set_bytes_max(session->queue_limits.bytes_max);
     cluster::ShardState::RequeueRoom room = state.requeue_room(session->id);
-    bool empty = session->queued == 0;
+    if (room.single_bytes != 0) out.set_bytes_max(room.single_bytes);
     bool fits = true;
     for (const v1::RequeuePlanQuestion::Entry& message : question.messages()) {
         const bool matches = state.requeues(session->id, message.topic());
         out.add_matches(matches);
         if (matches && room.messages > 0 && message.bytes() <= room.bytes) {
-            room = {room.messages - 1, room.bytes - message.bytes()};
+            room = {room.messages - 1, room.bytes - message.bytes(), 0};
         } else if (matches) {
-            fits = fits && empty && message.bytes() <= out.bytes_max();
+            fits = fits && message.bytes() <= room.single_bytes;
             room = {};
         }
-        empty = empty && !matches;
         if (fits) out.set_fitting(out.fitting() + 1);
     }
 }
@@ -92,7 +91,9 @@ Result<std::string> requeue_recorded(const cluster::NodeLook& node, ShardId shar
     command.messages.assign(question.messages().begin(), question.messages().end());
     if (question.has_recorded()) command.messages.emplace_back(*large);
     // Once it is in the log, no replica could go past a command that it cannot read.
-    const auto is_valid = [](std::string_view flat) { return mqtt::decode_message(flat).has_value(); };
+    const auto is_valid = [](std::string_view flat) {
+        return mqtt::decode_message(flat).has_value();
+    };
     if (command.messages.empty() || command.messages.size() > cluster::HistoryQuery::kMessagesMax ||
         !std::ranges::all_of(command.messages, is_valid))
         return Error{ErrorCode::InvalidArgument, "malformed admin request"};
@@ -120,7 +121,8 @@ Result<std::string> answer_of_history(const cluster::NodeLook& node,
         return purge_recorded(node.shard(shard), question.purge_history());
     if (question.has_history_excess())
         return count_excess(node.shard(shard), question.history_excess());
-    if (question.has_plan_requeue()) return plan_requeue(node.shard(shard), question.plan_requeue());
+    if (question.has_plan_requeue())
+        return plan_requeue(node.shard(shard), question.plan_requeue());
     if (question.has_requeue()) return requeue_recorded(node, shard, question.requeue());
     return unknown_question();
 }

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/admin/readable.h"
 #include "broker/access/access_rules.h"
+#include "broker/admin/readable.h"
 #include "broker/config/held_options.h"
 #include "broker/inspect/certificates.h"
 #include "broker/net/listener.h"

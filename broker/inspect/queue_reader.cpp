@@ -26,8 +26,9 @@ Status read_session_queue(const cluster::ShardRunner& shard, const v1::QueueQues
     const auto session = cluster::find_session(state, question.client_id());
     if (!session.ok()) return session.error();
     if (session->history) {
-        return Error{ErrorCode::InvalidArgument,
-                     "this session holds a history and has no queue; use `quoratectl history read`"};
+        return Error{
+            ErrorCode::InvalidArgument,
+            "this session holds a history and has no queue; use `quoratectl history read`"};
     }
     if (!session->durable && session->connection) {
         out.set_node(node_of(session->connection->incarnation).value());

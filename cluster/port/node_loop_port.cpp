@@ -233,7 +233,8 @@ void NodeLoopPort::hold(LoopParcel& parcel) {
     kept.shared = std::move(parcel.shared);
     kept.history_replies = std::move(parcel.history_replies);
     const bool any = !kept.retained.empty() || kept.publishes.count > 0 ||
-                     kept.deliveries.count > 0 || !kept.shared.empty() || !kept.history_replies.empty();
+                     kept.deliveries.count > 0 || !kept.shared.empty() ||
+                     !kept.history_replies.empty();
     exchange.done(outbound_.self(), bytes - kept.message_bytes());
     if (any) held_.push_back({std::make_unique<LoopParcel>(std::move(kept))});
 }

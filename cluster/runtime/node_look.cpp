@@ -16,12 +16,13 @@ SessionLook look_at_session(const ShardRunner& shard, const SessionView& session
     const uint32_t now_s = QueueAges::second_of(shard.time());
     const uint32_t queued_at_s = std::min(now_s, session.oldest_queued_at_s.value_or(now_s));
     SessionLook look{session,
-            {},
-            time_away(session, shard.time()),
-            shard.supervisor().hold_ms(session.id),
-            std::chrono::seconds(now_s - queued_at_s)};
+                     {},
+                     time_away(session, shard.time()),
+                     shard.supervisor().hold_ms(session.id),
+                     std::chrono::seconds(now_s - queued_at_s)};
     // An idle shard's last entry may be older than the history's age.
-    if (session.history) look.session.history = shard.state().history(session.client_id, shard.time());
+    if (session.history)
+        look.session.history = shard.state().history(session.client_id, shard.time());
     return look;
 }
 
@@ -83,8 +84,9 @@ HistoryPage NodeLook::ask_history(const HistoryQuery& query,
     auto answer = answered->get_future();
     Worker& worker = host_.worker(services.id());
     worker.post_reserved([&services, shard, token, query, answered] {
-        services.history_client().ask(
-            shard, token, query, [answered](const HistoryPage& page) { answered->set_value(page); });
+        services.history_client().ask(shard, token, query, [answered](const HistoryPage& page) {
+            answered->set_value(page);
+        });
     });
     while (leader() == asked && std::chrono::steady_clock::now() < until) {
         if (answer.wait_for(kLeaderPoll) == std::future_status::ready) return answer.get();

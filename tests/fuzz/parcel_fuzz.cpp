@@ -48,7 +48,8 @@ void check_message(const SharedBytes& flat) {
 void check_pages(const std::vector<HistoryReply>& replies) {
     for (const HistoryReply& reply : replies) {
         for (const HistoryMessage& message : reply.page.messages)
-            ASSERT(mqtt::decode_message(message.flat).has_value(), "a reader can read each message");
+            ASSERT(mqtt::decode_message(message.flat).has_value(),
+                   "a reader can read each message");
     }
 }
 

@@ -23,6 +23,8 @@ NEEDED = {"NODE": "node-1", "NAME": "somebody", "TOPIC": "a/b", "CLIENT": "c",
 MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("--yes",),
         "acl test": ("a/b",), "top": ("--once",), "connector remove": ("--yes",),
         "connector dead-letters purge": ("--yes",),
+        "connector try": ("somebody", "--topic", "a"), "history purge": ("--yes",),
+        "history replay": ("--to", "c", "--yes"),
         "session delete": ("--yes",), "queue purge": ("--yes",), "retained delete": ("--yes",)}
 # The least role of a verb that does more than look.
 ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", "client unban",
@@ -38,8 +40,10 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "limits set", "audit tail", "token issue", "token revoke", "token list",
                    "connector put", "connector test", "connector remove",
                    "topic publish", "user set-groups", "user set-password",
-                   "connector dead-letters purge"),
-         "inspect": ("retained get", "queue peek", "topic tree", "connector dead-letters show")}
+                   "connector dead-letters purge", "connector try", "history replay",
+                   "history purge"),
+         "inspect": ("retained get", "queue peek", "topic tree", "connector dead-letters show",
+                     "history read")}
 LESSER_ROLES = ("read", "inspect", "operate")
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",

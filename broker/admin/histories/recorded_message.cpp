@@ -46,7 +46,6 @@ std::optional<std::string> replayed_message(mqtt::MessageView message, bool dead
         forward = mqtt::without_dead_letter_properties(message.forward);
         message.forward = forward;
     }
-    message.stamp = 0;  // its delivery is neither timed nor traced
     std::string flat;
     mqtt::encode_message(flat, message);
     return flat;

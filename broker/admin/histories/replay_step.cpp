@@ -221,7 +221,7 @@ class ReplayStep {
             for (const std::size_t at : places) {
                 v1::RequeuePlanQuestion::Entry& entry = *about.add_messages();
                 entry.set_topic(batch[at].topic);
-                entry.set_bytes(batch[at].flat.size());
+                entry.set_bytes(mqtt::counted_size(batch[at].flat));
             }
             v1::RequeuePlan answer;
             if (grpc::Status failed = ask_plan(queues_[partition], std::move(about), answer);
@@ -232,7 +232,7 @@ class ReplayStep {
             }
             if (request_.dry_run() || answer.fitting() >= places.size()) continue;
             fitting = std::min(fitting, places[answer.fitting()]);
-            if (fitting == 0 && batch.front().flat.size() > answer.bytes_max())
+            if (fitting == 0 && mqtt::counted_size(batch.front().flat) > answer.bytes_max())
                 return too_large(batch.front());
         }
         batch = batch.first(fitting);

@@ -355,9 +355,10 @@ class ConnectorService final : public v1::Connectors::Service {
         const Result<std::string> answer = Leaders(target_).ask(question, true);
         v1::RemoveReply excess;
         if (!answer.ok() || !excess.ParseFromString(*answer)) {
-            reply.add_warnings(fmt::format("connector {}: its shard did not say how many recorded "
-                                           "messages the lower limit would delete",
-                                           wanted.name));
+            reply.add_warnings(
+                fmt::format("connector {}: its shard did not say how many recorded "
+                            "messages the lower limit would delete",
+                            wanted.name));
         } else if (excess.removed() > 0) {
             reply.add_warnings(
                 fmt::format("connector {}: the lower limit would delete about {} recorded messages",

@@ -33,8 +33,9 @@ Result<mqtt::Message> trial_sample(const v1::ConnectorTryRequest& request) {
     out.retain = request.retain();
     for (const v1::ConnectorTryRequest::Property& each : request.user_properties()) {
         if (!is_mqtt_string(each.name()) || !is_mqtt_string(each.value()))
-            return invalid("a property's name or value has at most 65535 bytes, and no null "
-                           "character");
+            return invalid(
+                "a property's name or value has at most 65535 bytes, and no null "
+                "character");
         mqtt::PropertyWriter(out.forward).user(each.name(), each.value());
     }
     const auto now_us = static_cast<uint64_t>(SystemClock().wall() / std::chrono::microseconds(1));

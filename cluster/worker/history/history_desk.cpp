@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/history/histories.h"
 #include "cluster/mutants.h"
 
 namespace quorate::cluster {
@@ -10,6 +11,11 @@ namespace {
 
 std::size_t query_bytes(const HistoryQuery& query) {
     return query.client_id.size() + query.filter.size();
+}
+
+std::optional<uint64_t> newest_recorded(const ShardRunner* runner, SessionId session) {
+    const HistoryLog* log = runner != nullptr ? runner->state().histories().find(session) : nullptr;
+    return log != nullptr ? std::optional(log->next() - 1) : std::nullopt;
 }
 
 // Threads that ask take turns. Their readers at the end of a history have a turn of their own, so
@@ -61,10 +67,8 @@ void HistoryDesk::follow(ShardId shard) {
 
 bool HistoryDesk::work() {
     const Time now = worker_.clock().now();
-    const auto lookup = [this](ShardId shard, const std::string& client_id) {
-        const ShardRunner* runner = serving(shard);
-        return runner != nullptr ? runner->state().history(client_id, runner->time())
-                                 : std::nullopt;
+    const auto lookup = [this](ShardId shard, SessionId session) {
+        return newest_recorded(serving(shard), session);
     };
     for (const uint64_t id : followers_.release(lookup, now)) {
         if (const auto found = requests_.find(id); found != requests_.end())
@@ -103,8 +107,8 @@ void HistoryDesk::on_round(ShardId shard, const std::vector<uint64_t>& ids, bool
             continue;
         }
         const HistoryQuery& query = found->second.request.query;
-        const auto status = runner->state().history(query.client_id, runner->time());
-        confirmed_.push(turn_of(found->second.asker, query, status ? status->next - 1 : 0), id);
+        const uint64_t newest = newest_recorded(runner, query.session).value_or(UINT64_MAX);
+        confirmed_.push(turn_of(found->second.asker, query, newest), id);
     }
 }
 

@@ -13,8 +13,8 @@ bool HistoryFollowers::park(uint64_t request, ShardId shard, const HistoryQuery&
                          after > newest || after + 1 < status.first;
     if (refused || query.newest_first || query.through <= newest || query.messages == 0)
         return false;
-    const Followed fresh{status.session, newest, now, now + HistoryQuery::kWaitMax};
-    Followed& history = histories_.try_emplace({shard, query.client_id}, fresh).first->second;
+    const Followed fresh{newest, now, now + HistoryQuery::kWaitMax};
+    Followed& history = histories_.try_emplace({shard, status.session}, fresh).first->second;
     // Under load a follower is never at the very end. One that has what the last release gave is
     // as far as it can be; a full page behind it is not worth delaying.
     if (after < history.released || newest - after >= HistoryQuery::kMessagesMax) return false;
@@ -33,16 +33,16 @@ std::vector<uint64_t> HistoryFollowers::release(const Lookup& lookup, Time now) 
         Followed& history = at->second;
         bool forget = history.parked.empty() && now >= history.wait_until;
         if (!history.parked.empty() && now >= history.quiet_until) {
-            const auto status = lookup(at->first.first, at->first.second);
-            forget = !status || status->session != history.session;
-            const bool grown = !forget && status->next - 1 > history.lowest_after;
+            const auto newest = lookup(at->first.first, at->first.second);
+            forget = !newest;
+            const bool grown = newest && *newest > history.lowest_after;
             if (forget || grown || now >= history.wait_until) {
                 out.insert(out.end(), history.parked.begin(), history.parked.end());
                 history.parked.clear();
                 history.wait_until = now + HistoryQuery::kWaitMax;
             }
             if (grown) {
-                history.released = status->next - 1;
+                history.released = *newest;
                 history.quiet_until = now + kBatch;
             }
         }

@@ -11,7 +11,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -22,8 +21,8 @@ namespace quorate::cluster {
 class HistoryFollowers {
   public:
     using Time = std::chrono::nanoseconds;
-    // Nothing: the history is gone, or its shard is not led here.
-    using Lookup = std::function<std::optional<HistoryStatus>(ShardId, const std::string&)>;
+    // The newest number. Nothing: the history is gone, or its shard is not led here.
+    using Lookup = std::function<std::optional<uint64_t>(ShardId, SessionId)>;
     static constexpr std::chrono::milliseconds kBatch{50};
 
     // False: the query is to be read at once, because it is behind or will be refused.
@@ -37,7 +36,6 @@ class HistoryFollowers {
 
   private:
     struct Followed {
-        SessionId session;
         uint64_t released = 0;  // the newest message at the last release
         Time quiet_until{0};
         Time wait_until{0};  // without followers: when the entry is forgotten
@@ -45,7 +43,7 @@ class HistoryFollowers {
         std::vector<uint64_t> parked{};
     };
 
-    std::map<std::pair<ShardId, std::string>, Followed> histories_;  // by client ID
+    std::map<std::pair<ShardId, SessionId>, Followed> histories_;
 };
 
 }  // namespace quorate::cluster

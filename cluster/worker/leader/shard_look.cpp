@@ -111,13 +111,15 @@ Result<uint64_t> ShardLook::commit(std::span<const CommandBody> bodies) const {
         // Orders go one at a time, so what the counter gains is this one's.
         const uint64_t before = taken_by_orders(shard_);
         const bool requeues = std::holds_alternative<Requeue>(bodies.back());
-        const auto done = [applied, before, requeues, &shard = shard_](std::optional<AnswerCode> code) {
+        const auto done = [applied, before, requeues,
+                           &shard = shard_](std::optional<AnswerCode> code) {
             if (code == AnswerCode::Applied) {
                 applied->set_value(taken_by_orders(shard) - before);
             } else if (code == AnswerCode::NotFound) {
                 applied->set_value(Error{ErrorCode::NotFound, "the session has just ended"});
             } else if (code == AnswerCode::LimitExceeded && requeues) {
-                applied->set_value(Error{ErrorCode::LimitExceeded, "the queue or the disk has no room"});
+                applied->set_value(
+                    Error{ErrorCode::LimitExceeded, "the queue or the disk has no room"});
             } else if (code == AnswerCode::StaleEpoch) {
                 applied->set_value(Error{ErrorCode::NotFound, "the client has just connected"});
             } else {

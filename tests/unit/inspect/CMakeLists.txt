@@ -3,3 +3,4 @@ quorate_test(inspect_test
             queue_page_test.cpp
             trace_join_test.cpp
     DEPS quorate_server quorate_wire)
+quorate_test(history_reads_test SOURCES history_reads_test.cpp DEPS quorate_worker)
