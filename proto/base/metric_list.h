@@ -71,6 +71,7 @@
     VALUE(Subscriptions, "max_subscriptions") \
     VALUE(SharedGroups, "max_shared_groups") VALUE(Sessions, "max_sessions") \
     VALUE(Retained, "retained_max") VALUE(RetainedScans, "retained_scans") \
+    VALUE(HistoryReaders, "history_readers") \
     VALUE(Memory, "memory_high_water") VALUE(Disk, "disk") \
     VALUE(ConnectRateUser, "connect_rate_per_user") \
     VALUE(PublishRateUser, "publish_rate_per_user") \

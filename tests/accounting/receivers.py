@@ -193,7 +193,7 @@ class HistoryReader(ConnectorReader):
         return {"history": {"age": "1h", "bytes": "1GiB", "readers": "anyone"}}
 
     def delivery_of(self, packet):
-        self.resume_at(dict(packet.props["user"])["quorate-position"])
+        self.resume_at(dict(packet.props["user_property"])["quorate-position"])
         return dataclasses.replace(super().delivery_of(packet), answered=True)
 
 

@@ -68,7 +68,8 @@ class Serving(MetricsCase):
 
     def test_what_the_guide_names_is_exported(self):
         text = metrics_with_a_connector(self.nodes, self.nodes[0].home)
-        self.addCleanup(self.nodes[0].ctl, "connector", "remove", "idle", "--yes")
+        for name in ("idle", "kept"):
+            self.addCleanup(self.nodes[0].ctl, "connector", "remove", name, "--yes")
         text += self.nodes[0].http(PAGES[1])[1]
         with open(REFERENCE, encoding="utf-8") as guide:
             named = set(re.findall(r"`([a-z]+_[a-z_]+)[`{]", guide.read())) - {"request_id"}

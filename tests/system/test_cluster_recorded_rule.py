@@ -26,13 +26,15 @@ DEFINITIONS = {
 class RecordedRule(unittest.TestCase):
     def start_devices(self, node, first):
         devices = [subprocess.Popen(
-            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(node.port), "-i", f"press{number}", "-c",
-             "-q", "2", "-t", f"plant/press{number}/state", "-l"], stdin=subprocess.PIPE, text=True)
+            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(node.ports["tcp"]), "-c", "-q", "2",
+             "-i", f"press{number}", "-t", f"plant/press{number}/state", "-l"],
+            stdin=subprocess.PIPE, text=True)
             for number in range(DEVICES)]
         for device in devices:
             self.addCleanup(device.wait)
             self.addCleanup(device.kill)
-            device.stdin.writelines(f'{{"n":{n},"f":212}}\n' for n in range(first, first + READINGS))
+            device.stdin.writelines(f'{{"n":{n},"f":212}}\n'
+                                    for n in range(first, first + READINGS))
             device.stdin.close()
         return devices
 

@@ -36,15 +36,17 @@ def metrics_with_a_connector(nodes, folder):
     with open(path, "w", encoding="utf-8") as out:
         json.dump({"connectors": {"idle": {
             "from": "idle", "queue": {"bytes": "1MiB"},
-            "http": {"url": f"http://127.0.0.1:{free_port()}/", "format": "json"}}}}, out)
+            "http": {"url": f"http://127.0.0.1:{free_port()}/", "format": "json"}},
+            "kept": {"from": "idle", "history": {"age": "1h", "bytes": "1MiB"}}}}, out)
     code, _, errors = nodes[0].ctl("connector", "put", path)
     if code:
         raise AssertionError(f"exit code {code}: {errors}")
 
     def pages():
         text = "".join(node.http("/metrics")[1] for node in nodes)
-        return text if "quorate_connector_queued_bytes{" in text else None
-    return wait_until(pages, "the connector's queue is reported")
+        series = ("quorate_connector_queued_bytes{", "quorate_history_bytes{")
+        return text if all(each in text for each in series) else None
+    return wait_until(pages, "the connector's queue and the history are reported")
 
 
 class Standalone(Node):
