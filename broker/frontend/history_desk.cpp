@@ -79,18 +79,22 @@ mqtt::ReasonCode HistoryDesk::screen(const Client& client, const SubscribeEntry&
 }
 
 bool HistoryDesk::take_place(Client& client) {
-    constexpr LogMessage kRefused{"history_readers_reached",
-                                  "subscription refused: too many subscriptions to histories"};
+    const auto refuse = [&](std::string_view limit) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::HistoryReaders);
+        log_limit_on(loop_, client,
+                     {"history_readers_reached",
+                      "subscription refused: too many subscriptions to histories"},
+                     limit);
+        return false;
+    };
     if (client.replay.reads_history &&
         readers_.at(client.key()).subscriptions.size() >= kPerClientMax) {
-        log_limit_on(loop_, client, kRefused, "4 per connection");
-        return false;
+        return refuse("4 per connection");
     }
     std::atomic<uint32_t>& count = loop_.status.history_readers;
     if (count.fetch_add(1) < loop_.options.subscriptions.history_readers_max) return true;
     count.fetch_sub(1);
-    log_limit_on(loop_, client, kRefused, "limits.history_readers");
-    return false;
+    return refuse("limits.history_readers");
 }
 
 std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const SubscribeEntry& entry,

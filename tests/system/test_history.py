@@ -123,6 +123,8 @@ class Reading(HistoryCase):
         self.assertEqual(first.subscribe(*filters).codes, [0, 0, 0, 0, QUOTA])
         self.assertEqual(self.codes(*filters[:3]), [1, 1, QUOTA])
         self.await_subscriptions(6)
+        self.assertEqual(
+            self.nodes[0].metric("quorate_throttled_total", limit="history_readers"), 2)
         self.assertIn(filters[3], self.nodes[0].ctl("client", "show", "first")[1])
         self.assertEqual(first.unsubscribe(*filters[3:]).codes, [0, 0x11])
         self.assertEqual(self.codes(*filters[:2]), [1, QUOTA])
