@@ -49,6 +49,7 @@ class Definitions(ConnectorCase):
         self.assert_refused({"a": rule("x/#", "x/${topic[2]}/y")}, "loop: a -> a, through x/+/y")
         self.assert_refused({"a": rule("x", "${json:/to}")}, "loop: a -> a", "--dry-run")
         self.assert_refused({"a": rule("x/#", "y/${topic}/z")}, "must come last")
+        self.assert_refused({"a": rule("$sparkplug/certificates/#", "${topic[3..]}")}, "loop: a")
 
     def test_a_loop_is_refused_whatever_closes_it(self):
         self.put({"a": rule(["x/+/result", "$dead-letter/s", "reply/+"], "x/p/set")})

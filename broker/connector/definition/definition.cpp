@@ -233,6 +233,12 @@ Status check_own_loops(const DefinitionSource& source, const std::vector<Element
 Flow Definition::flow() const {
     Flow out{settings.name, is_rule(), {}, driver->output_filters()};
     if (!settings.dead_letter.empty()) out.outputs.push_back(settings.dead_letter);
+    // The broker publishes a Sparkplug birth once more, as its certificate.
+    for (const std::string& output : std::vector(out.outputs)) {
+        if (filters_overlap(output, "spBv1.0/+/NBIRTH/+") ||
+            filters_overlap(output, "spBv1.0/+/DBIRTH/+/+"))
+            out.outputs.push_back("$sparkplug/certificates/" + output);
+    }
     for (Subscription& each : driver->plan().subscriptions)
         out.inputs.push_back(std::move(each.filter));
     return out;
