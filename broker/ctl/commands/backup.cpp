@@ -227,12 +227,6 @@ Answer<SalvageReport> receive_salvage(const Request& request, int out, const std
         const Status taken = backup.add(bytes, look_at);
         if (!taken.ok()) broken = Refusal{ExitCode::Failure, taken.error().message};
         if (!broken && !write_all(out, bytes)) broken = file_error(name);
-        // One sync of gigabytes at the end would stall a node's log on the same disk.
-        if (!broken && backup.bytes() - synced >= kSyncBytes) {
-            synced = backup.bytes();
-            // A pipe gives EINVAL.
-            if (::fdatasync(out) != 0 && errno != EINVAL) broken = file_error(name);
-        }
         progress.update(fmt::format("salvaging: {} written", human_bytes(backup.bytes())));
         return !broken;
     };
