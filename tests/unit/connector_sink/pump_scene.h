@@ -33,6 +33,7 @@ struct PumpScene final : Session, Reporter {
                        Decode decode = Decode::None, bool probes_store = true)
         : pump({std::move(where), "dead", {Time(100), Time(800)}, batch, 1, decode, probes_store},
                *this, *this) {}
+    explicit PumpScene(SinkPump::Options options) : pump(std::move(options), *this, *this) {}
 
     const SessionInfo& info() const override { return session_info; }
     void acknowledge(uint16_t packet_id, Ack kind) override {

@@ -1,0 +1,3 @@
+if(QUORATE_SQL)
+    quorate_test(connector_sql_test SOURCES sql_sink_test.cpp sql_test.cpp DEPS quorate_connector_sink)
+endif()
