@@ -104,6 +104,8 @@ bool SinkPump::lacks_records(const Message& message) const {
 }
 
 bool SinkPump::on_made(Time now, Entry& entry, RecordMaker::Result made) {
+    const bool retries = made.kind == RecordMaker::Result::Kind::Retry;
+    if (std::exchange(making_fails_, retries) && !retries && !failing_) reporter_.connected();
     switch (made.kind) {
         case RecordMaker::Result::Kind::Records:
             return true;
@@ -115,8 +117,7 @@ bool SinkPump::on_made(Time now, Entry& entry, RecordMaker::Result made) {
             settle(entry.message, Ack::Done);
             break;
         case RecordMaker::Result::Kind::Retry:
-            reporter_.count(Counter::Retries, 1);
-            reporter_.warn(made.cause);
+            reporter_.failed(made.cause);
             make_at_ = now + backoff_.next();
             queue_.insert(std::move(entry));
             break;

@@ -129,6 +129,7 @@ class SinkPump {
     uint64_t fence_ = 0;
     uint64_t stored_ = 0;  // the far side's cursor at the last connect
     bool failing_ = false;
+    bool making_fails_ = false;  // RecordMaker last asked for a retry
 
     SinkQueue queue_;
     uint64_t taken_ = 0;

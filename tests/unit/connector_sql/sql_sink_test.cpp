@@ -84,12 +84,13 @@ TEST_CASE("Messages wait in order while the node has no memory for sql") {
         const FullNodeHeap others;
         CHECK(scene.write().empty());
     }
+    CHECK_FALSE(scene.working);
     const Time wait = scene.pump.next(scene.now).wait;
     CHECK(wait > Time(0));
     scene.now += wait;
     CHECK(scene.write() == Numbers{1, 2});
     CHECK(scene.letters.empty());
-    CHECK(scene.counted(Counter::Retries) == 1);
+    CHECK(scene.working);
 }
 
 TEST_CASE("A step of the pump ends after a message that takes all its time") {
