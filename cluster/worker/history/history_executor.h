@@ -26,7 +26,7 @@ class HistoryExecutor {
     // The caller bounds its unfinished jobs.
     virtual void submit(Job job) = 0;
     // When it returns, no job reads the shard's store. Those that wait are answered Unavailable.
-    // One that runs ends after its present message, which is all that the caller waits for.
+    // One that runs ends after a few more messages, which is all that the caller waits for.
     virtual void cancel(ShardId shard) = 0;
 };
 
