@@ -32,6 +32,7 @@ using namespace quorate::cluster;  // NOLINT
 // Of the first byte's upper five bits: the commands of spread groups are among the plausible ones.
 constexpr uint8_t kSpreadChoice = 20;
 constexpr uint8_t kEventsChoice = 21;  // the same for those of client events
+constexpr uint8_t kRulesChoice = 22;   // and of rules and histories
 
 ShardState::Identity identity() {
     ShardState::Identity out;
@@ -58,11 +59,17 @@ void apply(ShardState& state, storage::MemoryStateStore& store, uint64_t now,
     ASSERT(store.write(batch).ok(), "a store in memory");
 }
 
-void read_everything(const ShardState& state) {
+void read_everything(const ShardState& state, const storage::StateStore& store) {
     for (const SessionView& session : state.sessions(SessionId(), 100)) {
         const Status read = state.read_queue(session.id, MessageNumber(), 100, 1U << 20U,
                                              ClusterTime(1), [](const auto&) { return true; });
         read.ignore_because("corrupt bodies are found on reading");
+        HistoryQuery query{session.client_id};
+        query.newest_first = session.epoch.value() % 2 == 0;
+        if (session.subscriptions % 2 == 1) query.filter = "t/#";
+        const HistoryPage page = state.plan_history_read(query, state.now()).read(store, {});
+        ASSERT((page.code != HistoryCode::NotFound) == session.history.has_value(),
+               "a history is found, and nothing else is");
     }
     for (const OutboxTarget& target : state.outbox_targets()) {
         state.outbox_window(target, OutboxNumber(), 100, ClusterTime(1), [](const auto&) {})
@@ -79,7 +86,7 @@ void check_restart(const ShardState& state, const storage::MemoryStateStore& sto
     ShardState again(identity(), options());
     ASSERT(again.load(store).ok(), "what was written is read");
     ASSERT(again.digest() == state.digest(), "what was written is what was meant");
-    read_everything(state);
+    read_everything(state, store);
 }
 
 std::vector<std::string> retained_topics(const ShardState& state, uint64_t now) {
@@ -140,6 +147,7 @@ testing::RandomCommands plausible_commands(RecordReader& in, uint8_t extras) {
     testing::RandomCommands commands([&in](uint64_t bound) { return in.u8() % bound; },
                                      extras == kSpreadChoice);
     if (extras == kEventsChoice) commands.add_events();
+    if (extras == kRulesChoice) commands.add_rules();
     return commands;
 }
 
@@ -184,6 +192,25 @@ void run_damaged(RecordReader& in, uint8_t extras) {
         apply(state, store, now, command);
     }
     check_restart(state, store);
+}
+
+void add_history(ShardState& state, storage::MemoryStateStore& store, CommandHeader header,
+                 std::string_view message) {
+    Attach attach;
+    attach.client_id = "h";
+    attach.session_expiry_s = 10;
+    attach.queue_limits = {1, 6400, QueuePolicy::Pace, 0, 1, true, 60};
+    const Enqueue enqueue{message, std::nullopt, std::nullopt};
+    const CommandBody bodies[] = {
+        attach,  Subscribe{SessionId(3), Epoch(1), {{"t", mqtt::QoS::AtLeastOnce}}},
+        enqueue, enqueue,
+        enqueue, TrimHistory{SessionId(3), 2}};
+    for (const CommandBody& body : bodies) {
+        ++header.number;
+        std::string command;
+        encode_command(command, header, body);
+        apply(state, store, 1, command);
+    }
 }
 
 // A sound state with something of every family, made once.
@@ -247,6 +274,7 @@ const storage::MemoryStateStore& sound() {
             encode_command(command, header, body);
             apply(state, *store, 1, command);
         }
+        add_history(state, *store, header, message);
         return store.release();
     }();
     return *kStore;
@@ -287,7 +315,7 @@ void run_record(RecordReader& in) {
     load_wildcards(store);
     ShardState state(identity(), options());
     if (!state.load(store).ok()) return;
-    read_everything(state);
+    read_everything(state, store);
     std::string command;
     CommandHeader header;
     header.lane.lane_class = LaneClass::Leader;
@@ -296,7 +324,7 @@ void run_record(RecordReader& in) {
     command.clear();
     encode_command(command, header, NodeDown{make_incarnation(NodeId(1), 1)});
     apply(state, store, 1U << 30U, command);
-    read_everything(state);
+    read_everything(state, store);
 }
 
 void run_meta(RecordReader& in) {

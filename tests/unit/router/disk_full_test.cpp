@@ -68,6 +68,28 @@ TEST_CASE("On a disk nearly full what frees or was accepted before goes through"
     CHECK(leader.code(leader.ask(new_session("m", 0))) == AnswerCode::Applied);
 }
 
+TEST_CASE("On a disk nearly full a rule goes on until the node stores more", "[R-15]") {
+    ForwardAllowance allowance;
+    CHECK(allowance.admits(1'000'000));
+    CHECK(allowance.admits(10));
+    CHECK_FALSE(allowance.admits(1'000'001 + ForwardAllowance::kSlackBytes));
+    allowance.reset();
+    CHECK(allowance.admits(9'000'000));
+
+    // A node without budgets does not know what it stores.
+    LedShard leader;
+    const AttachResult rule = leader.attach("a");
+    leader.ask(subscribe_to(rule, "t"));
+    const std::string message = flat("t", "m");
+    leader.ask(Enqueue{message, {}, {}});
+    leader.fill(92);
+    CHECK(leader.code(leader.ask(Requeue{rule.session, {message}})) == AnswerCode::LimitExceeded);
+    Forward forward{rule.session, rule.epoch, {MessageNumber(1)}, {message}};
+    CHECK(leader.code(leader.ask(forward)) == AnswerCode::LimitExceeded);
+    forward.outputs.clear();
+    CHECK(leader.code(leader.ask(forward)) == AnswerCode::Applied);
+}
+
 TEST_CASE("What was applied is not refused when it is sent again on a disk nearly full", "[R-3]") {
     LedShard leader;
     const Attach first = new_session("a", 100);

@@ -92,6 +92,34 @@ TEST_CASE("A spread group ranks as one queue, so no smaller one is trimmed for i
     CHECK(plan.allowed("large/t", part.cost) >= 4'000'000);
 }
 
+TEST_CASE("The largest history gives way to the budget, and no queue does", "[G13]") {
+    QueueBudgets budgets({1'000'000, UINT64_MAX}, 2);
+    budgets.change({}, {.disk = 1'100'000, .history_spare = 800'000});
+    CHECK(budgets.used(QueueBudget::Disk) == 1'100'000);
+    CHECK_FALSE(budgets.exceeded());
+    CHECK(budgets.history_level({0, {100'000}}) == 550'000);
+    CHECK(budgets.history_level({1, {400'000, 300'000}}) == 275'000);
+    budgets.change({}, {.disk = 800'000});
+    CHECK(budgets.exceeded() == QueueBudget::Disk);
+    CHECK(budgets.history_level({0, {100'000}}) == 0);
+}
+
+TEST_CASE("Near a full disk a history is cut in steps, which wait for the space", "[G13]") {
+    constexpr uint64_t kUnit = uint64_t{1} << 20U;
+    HistoryBudget budget(1);
+    const auto level = [&](uint64_t units, uint64_t headroom, int64_t at_ms) {
+        return budget.level({0, {units * kUnit}, headroom * kUnit, kUnit, GateTime(at_ms)},
+                            units * kUnit, 0);
+    };
+    CHECK(level(100, 8, 0) == UINT64_MAX);
+    CHECK(level(100, 7, 1000) == 97 * kUnit);
+    CHECK(level(97, 7, 5000) == UINT64_MAX);
+    CHECK(level(98, 7, 6000) == 97 * kUnit);
+    CHECK(level(97, 0, 7000) == 87 * kUnit);
+    CHECK(level(87, 0, 8000) == UINT64_MAX);
+    CHECK(level(95, 20, 11'000) == UINT64_MAX);
+}
+
 TEST_CASE("No worker trims before all have said how large their queues are", "[G11]") {
     QueueBudgets budgets({1'000'000, UINT64_MAX}, 2);
     budgets.change({}, {1'200'000, 0, 600'000, 0, 0});

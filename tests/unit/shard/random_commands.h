@@ -26,10 +26,14 @@ class RandomCommands {
     // From now on those of client events too.
     void add_events() { events_ = true; }
 
+    // And those of rules and histories.
+    void add_rules() { rules_ = true; }
+
     // The encoded next command.
     [[nodiscard]] std::string next() {
         CommandBody body = spread_ && below_(4) == 0 ? of_spread_group() : this->body();
         if (events_) add_events_to(body);
+        if (rules_) add_rules_to(body);
         CommandHeader header;
         const bool leader =
             std::holds_alternative<Tick>(body) || std::holds_alternative<NodeDown>(body) ||
@@ -86,6 +90,10 @@ class RandomCommands {
         message_.clear();
         mqtt::encode_message(message_, view);
         return message_;
+    }
+    [[nodiscard]] std::vector<std::string_view> copies(std::string_view flat) {
+        std::vector<std::string_view> out(below_(3), flat);
+        return out;
     }
     [[nodiscard]] OutboxTarget target() {
         OutboxTarget out;
@@ -278,6 +286,28 @@ class RandomCommands {
         }
     }
 
+    void add_rules_to(CommandBody& body) {
+        if (auto* connect = std::get_if<Attach>(&body)) {
+            if (below_(3) != 0) return;
+            connect->queue_limits = {4,
+                                     100 + below_(8) * 1000,
+                                     QueuePolicy::Pace,
+                                     0,
+                                     1,
+                                     below_(2) == 0,
+                                     static_cast<uint32_t>(1 + below_(20))};
+            return;
+        }
+        const uint64_t choice = below_(20);
+        if (choice == 0) {
+            body = TrimHistory{session(), below_(12), static_cast<HistoryTrim>(below_(2))};
+        } else if (choice == 1) {
+            body = Requeue{session(), copies(message())};
+        } else if (choice == 2) {
+            body = Forward{session(), epoch(), {MessageNumber(1 + below_(4))}, copies(message())};
+        }
+    }
+
     [[nodiscard]] CommandBody rare() {
         switch (below_(7)) {
             case 0: {
@@ -308,6 +338,7 @@ class RandomCommands {
     std::function<uint64_t(uint64_t)> below_;
     bool spread_;
     bool events_ = false;
+    bool rules_ = false;
     std::map<Lane, CommandNumber> numbers_;
     std::map<uint32_t, uint32_t> starts_;
     std::string message_;
