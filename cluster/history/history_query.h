@@ -37,14 +37,14 @@ struct HistoryQuery {
     static constexpr std::chrono::milliseconds kScanMax{200};
     static constexpr std::chrono::milliseconds kWaitMax{1000};
 
-    std::string client_id;               // of the session
-    SessionId session{};                 // that the numbers belong to; 0: whichever has the ID
-    std::string filter{};                // a valid topic filter; empty: all topics, also below `$`
-    std::optional<uint64_t> after{};     // none: from the oldest that is kept
-    uint64_t through = UINT64_MAX;       // above the newest, it means the newest
-    uint64_t since_ms = 0;               // inclusive
-    uint64_t until_ms = UINT64_MAX;      // exclusive
-    uint32_t messages = kMessagesMax;    // 0 reads nothing, and only checks the range
+    std::string client_id;             // of the session
+    SessionId session{};               // that the numbers belong to; 0: whichever has the ID
+    std::string filter{};              // a valid topic filter; empty: all topics, also below `$`
+    std::optional<uint64_t> after{};   // none: from the oldest that is kept
+    uint64_t through = UINT64_MAX;     // above the newest, it means the newest
+    uint64_t since_ms = 0;             // inclusive
+    uint64_t until_ms = UINT64_MAX;    // exclusive
+    uint32_t messages = kMessagesMax;  // 0 reads nothing, and only checks the range
     uint32_t bytes = kBytesMax;
     bool newest_first = false;
     bool waits = false;  // for up to kWaitMax, if nothing has been recorded behind `after`

@@ -38,6 +38,7 @@ std::vector<CommandBody> examples() {
     Detached detached;
     detached.new_expiry_s = 9;
     detached.cause = DisconnectCause::KeepAlive;
+    const Destination member = Destination::to_connection(connection);
     return {attach,
             detached,
             subscribe,
@@ -77,10 +78,7 @@ std::vector<CommandBody> examples() {
                            6, "cause", "message"},
             TakeDeadLetters{SessionId(1), DeadLetterFate::Redrive, 9, {2, 3}},
             SpreadGroup{"g/t"},
-            SetPart{"g/t",
-                    7,
-                    {{Destination::to_connection(connection), mqtt::QoS::AtLeastOnce,
-                      RouteSerial(3), 20}}},
+            SetPart{"g/t", 7, {{member, mqtt::QoS::AtLeastOnce, RouteSerial(3), 20}}},
             ReturnBacklog{"g/t", 256},
             AnnounceClients{{SessionId(1), SessionId(2)}},
             Forward{SessionId(1), Epoch(2), {MessageNumber(3), MessageNumber(5)}, {"one", "two"}},
