@@ -567,6 +567,13 @@ bool ShardRunner::order(std::span<const CommandBody> bodies, OrderDone done) {
     return true;
 }
 
+// Another replica has a sound copy. Without one, the shard's queues are worth more than one record.
+void ShardRunner::history_unreadable(std::string_view client_id) {
+    if (group_->followers().empty()) return;
+    damaged({ErrorCode::Corrupt,
+             "a recorded message of " + std::string(client_id) + " is missing or damaged"});
+}
+
 void ShardRunner::want(const Want& want) {
     schedule_work();
     if (!leading()) return;

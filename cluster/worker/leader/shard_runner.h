@@ -103,6 +103,8 @@ class ShardRunner final : public GroupRunnerBase {
     // Requires: serving(), and at least one command.
     using OrderDone = std::function<void(std::optional<AnswerCode>)>;
     [[nodiscard]] bool order(std::span<const CommandBody> bodies, OrderDone done);
+    // A scan has found a record missing or damaged. Requires: serving().
+    void history_unreadable(std::string_view client_id);
     void drop_kept_qos0(SessionId session) { kept_qos0_.drop(session); }
     // What expiry is compared with. Requires: serving().
     [[nodiscard]] ClusterTime time() const { return group_->time(); }
