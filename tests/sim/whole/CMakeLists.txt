@@ -28,3 +28,10 @@ quorate_test(adoption_test
              SOURCES service/adoption_test.cpp service/bystander.cpp service/claimant.cpp
                      "${PROJECT_SOURCE_DIR}/tests/unit/auth/signing_key.cpp"
              DEPS quorate_whole_sim quorate_auth quorate_backup fmt::fmt OpenSSL::Crypto)
+# The desk with its mutant comes first on the linker's line, and so takes the place of the product's.
+quorate_test(history_read_simulation_test
+             SOURCES service/bystander.cpp service/history_read_test.cpp
+                     "${PROJECT_SOURCE_DIR}/cluster/worker/history/history_desk.cpp"
+             DEPS quorate_whole_sim fmt::fmt)
+target_compile_definitions(history_read_simulation_test PRIVATE QUORATE_MUTANTS=1)
+target_link_options(history_read_simulation_test PRIVATE LINKER:--allow-multiple-definition)
