@@ -42,6 +42,7 @@ struct ConnectorEntry {
     std::vector<std::string> allowed_nodes;
     std::string error;
     bool makes_records = false;  // it is a sink or a rule
+    std::string dead_letter_topic{};
     std::optional<HistoryDefinition> history{};
 };
 

@@ -97,16 +97,9 @@ Result<std::string> requeue_recorded(const cluster::NodeLook& node, ShardId shar
     if (command.messages.empty() || command.messages.size() > cluster::HistoryQuery::kMessagesMax ||
         !std::ranges::all_of(command.messages, is_valid))
         return Error{ErrorCode::InvalidArgument, "malformed admin request"};
-    const cluster::ShardLook look = node.shard(shard);
-    const Status queued = look.requeue(command);
+    const Status queued = node.shard(shard).requeue(command);
     if (queued.ok()) return std::string();
     if (queued.error().code != ErrorCode::LimitExceeded) return queued.error();
-    // A queue makes room by itself, and a disk does not.
-    const Status disk = look.read([](const cluster::ShardRunner& leader) -> Status {
-        if (!leader.disk_full()) return {};
-        return Error{ErrorCode::LimitExceeded, "the disk of the target's shard is full"};
-    });
-    if (!disk.ok()) return disk.error();
     v1::RequeuePart part;
     part.set_refused(queued.error().message);
     return part.SerializeAsString();

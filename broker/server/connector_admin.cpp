@@ -22,6 +22,7 @@ void add_definition(const connector::Definition& definition, ConnectorEntry& out
     for (const std::string& node : definition.settings.nodes)
         out.allowed_nodes.push_back(readable(node));
     out.makes_records = definition.driver->makes_records();
+    out.dead_letter_topic = definition.settings.dead_letter;
     if (definition.driver->history_readers() == nullptr) return;
     const cluster::QueueLimits& limits = definition.settings.queue;
     out.history = HistoryDefinition{{}, limits.history_age_s, limits.bytes_max};

@@ -83,15 +83,16 @@ class OneNode(HistoryAdminCase):
 
     def test_a_connector_gets_only_its_own_dead_letters_whatever_publishers_claim(self):
         self.put({"a": rule("a/+", "out/${json:/to}"), "b": rule("b/+", "out/${json:/to}"),
+                  "copy": rule("$dead-letter/a", "forged"),
                   "dead": history("$dead-letter/#", "forged"), "outs": history("out/#")})
         claim = {"user_property": [("quorate-topic", "a/forged"), ("site", "x")]}
         for topic in ("a/real", "b/other", "forged"):
             self.writer.publish(topic, b"{}", qos=1, props=claim)
-        self.await_recorded("dead", 3)
+        self.await_recorded("dead", 4)
         self.put({"a": rule("a/+", "out/${topic[2]}")})
         done = self.answer("history", "replay", "dead", "--to-connector", "a", "--dead-letters",
                            "--yes")
-        self.assertEqual((done["replayed"], done["unmatched"]), (1, 2))
+        self.assertEqual((done["replayed"], done["unmatched"]), (1, 3))
         output, = self.await_recorded("outs", 1)
         self.assertEqual((output["topic"], output["user_properties"]),
                          ("out/real", [{"name": "site", "value": "x"}]))

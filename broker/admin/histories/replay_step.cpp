@@ -102,6 +102,7 @@ class ReplayStep {
                                 "replay",
                                 name, entry->kind)};
         }
+        dead_letter_topic_ = entry->dead_letter_topic;
         for (uint32_t partition = 0; partition < entry->partitions; ++partition)
             queues_.push_back({call_.target.connectors->queue_of(name, partition)});
         return grpc::Status::OK;
@@ -180,7 +181,9 @@ class ReplayStep {
         return {recorded.number, Fate::Queued, partition, std::move(topic), std::move(*flat)};
     }
 
+    // A rule that reads dead letters gives its outputs their origin, but never a topic below `$`.
     [[nodiscard]] bool is_from_target(const mqtt::MessageView& message) const {
+        if (message.topic != dead_letter_topic_ && !message.topic.starts_with('$')) return false;
         const auto origin = mqtt::decode_origin(message.origin);
         return origin && std::ranges::count(queues_, origin->client_id, &Queue::client_id) > 0;
     }
@@ -325,6 +328,7 @@ class ReplayStep {
     std::optional<WaitSlots::Slot> slot_;
     cluster::HistoryQuery query_;
     std::vector<Queue> queues_;  // by partition
+    std::string dead_letter_topic_;
 };
 
 }  // namespace

@@ -165,7 +165,9 @@ class HistoryService final : public v1::Histories::Service {
             cut.set_session(page.session.value());
             if (time.empty()) cut.set_before(page.newest + 1);
             if (!page.messages.empty()) cut.set_before(page.messages.front().number + 1);
-            if (cut.before() != 0 || page.complete) return grpc::Status::OK;
+            // What the history's age hides would come back with a longer one.
+            if (cut.before() == 0 && page.complete) cut.set_before(page.next + 1);
+            if (cut.before() != 0) return grpc::Status::OK;
             query.session = page.session;
             query.through = page.next;
         } while (!wait.over());

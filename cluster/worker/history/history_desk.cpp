@@ -139,6 +139,9 @@ void HistoryDesk::answer(uint64_t id, HistoryPage page) {
     if (!found) return;
     const Pending& pending = found.mapped();
     request_bytes_ -= query_bytes(pending.request.query);
+    ShardRunner* runner =
+        page.code == HistoryCode::Failed ? serving(pending.request.shard) : nullptr;
+    if (runner != nullptr) runner->history_unreadable(pending.request.query.client_id);
     HistoryReply reply{pending.request.token, std::move(page)};
     const OtherNodes* others = services_.context().others;
     const uint64_t bytes = reply.message_bytes();

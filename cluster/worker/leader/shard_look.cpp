@@ -7,6 +7,8 @@
 #include <thread>
 #include <utility>
 
+#include "cluster/group/follower_space.h"
+
 namespace quorate::cluster {
 namespace {
 
@@ -255,7 +257,13 @@ Result<Removal> ShardLook::purge_history(std::string_view client_id, SessionId s
 
 Status ShardLook::requeue(const Requeue& command) const {
     const auto done = commit(command);
-    return done.ok() ? Status() : done.error();
+    if (done.ok()) return {};
+    if (done.error().code != ErrorCode::LimitExceeded) return done.error();
+    // A queue makes room by itself, and a disk does not.
+    return on_leader([&]() -> Status {
+        if (!shard_.disk_full() && !majority_lacks_space(*shard_.replica())) return done.error();
+        return Error{ErrorCode::Io, "the disks of the target's shard are full"};
+    });
 }
 
 Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect) const {
