@@ -90,13 +90,15 @@ bool add_functions(sqlite3* connection, Environment& environment) {
     return true;
 }
 
+bool is_own_function(std::string_view name) {
+    return std::ranges::any_of(function_lists(), [name](std::span<const Function> list) {
+        return std::ranges::any_of(list,
+                                   [name](const Function& each) { return each.name == name; });
+    });
+}
+
 bool is_allowed_function(std::string_view name) {
-    const std::string lower = lower_case(name);
-    const auto has_it = [&lower](std::span<const Function> list) {
-        return std::ranges::any_of(list, [&](const Function& each) { return each.name == lower; });
-    };
-    return std::ranges::count(kBuiltInFunctions, lower) != 0 ||
-           std::ranges::any_of(function_lists(), has_it);
+    return std::ranges::count(kBuiltInFunctions, name) != 0 || is_own_function(name);
 }
 
 }  // namespace quorate::broker::connector::sqlite

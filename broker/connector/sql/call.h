@@ -59,7 +59,9 @@ struct Function {
 
 // `environment` outlives the connection. False: no memory.
 [[nodiscard]] bool add_functions(sqlite3* connection, Environment& environment);
-// One of Quorate's, or one of SQLite's that is fast on any input and the same in every version.
+// In lower case. Each call of these looks at the clock.
+[[nodiscard]] bool is_own_function(std::string_view name);
+// Those, or one of SQLite's that is fast on any input and the same in every version.
 [[nodiscard]] bool is_allowed_function(std::string_view name);
 
 }  // namespace quorate::broker::connector::sqlite

@@ -38,6 +38,18 @@ constexpr auto kTableColumns =
     std::to_array<std::string_view>({"topic", "payload", "data", "client_id", "user", "qos",
                                      "retain", "received_at", "key", "value", "type"});
 
+// Of a row of EXPLAIN. `operand` names a function as in abs(1).
+bool is_unchecked_operation(std::string_view opcode, std::string_view operand) {
+    constexpr auto kOperators = std::to_array<std::string_view>(
+        {"Add",       "Affinity",  "And",        "BitAnd",   "BitNot", "BitOr", "Cast",
+         "Concat",    "Divide",    "Eq",         "Ge",       "Gt",     "If",    "IfNot",
+         "IsTrue",    "Le",        "Lt",         "Multiply", "Ne",     "Not",   "Or",
+         "Remainder", "ShiftLeft", "ShiftRight", "Subtract"});
+    if (opcode == "Function" || opcode == "AggStep")
+        return !is_own_function(operand.substr(0, operand.find('(')));
+    return std::ranges::count(kOperators, opcode) != 0;
+}
+
 // Newer versions of SQLite take any depth, and outline_of() recurses into each.
 bool has_too_many_groups(std::string_view text) {
     constexpr std::ptrdiff_t kParenthesesMax = 2000;
@@ -64,6 +76,7 @@ Status Database::compile(const std::string& text) {
     environment_.budget.start(kCompileTimeMax);
     Status status = open(vfs);
     if (status.ok()) status = prepare(text);
+    if (status.ok()) status = limit_values(text);
     if (hit_a_limit()) return limit_error(true);
     if (!status.ok()) return status;
     const Result<Outline> outline = outline_of(text);
@@ -148,6 +161,28 @@ Status Database::prepare(const std::string& text) {
     return {};
 }
 
+// By the program and not the text, in which a few names can stand for thousands of operations.
+Status Database::limit_values(const std::string& text) {
+    constexpr int kOpcodeColumn = 1;
+    constexpr int kOperandColumn = 5;
+    sqlite3_stmt* program = nullptr;
+    if (sqlite3_prepare_v2(connection_, ("EXPLAIN " + text).c_str(), -1, &program, nullptr) !=
+        SQLITE_OK)
+        return last_error();
+    std::size_t unchecked = 0;
+    while (sqlite3_step(program) == SQLITE_ROW) {
+        if (is_unchecked_operation(bytes_of(sqlite3_column_value(program, kOpcodeColumn)),
+                                   bytes_of(sqlite3_column_value(program, kOperandColumn))))
+            ++unchecked;
+    }
+    if (sqlite3_finalize(program) != SQLITE_OK) return last_error();
+    if (unchecked * kValueBytesMax > kUncheckedBytesMax) {
+        sqlite3_limit(connection_, SQLITE_LIMIT_LENGTH,
+                      static_cast<int>(kUncheckedBytesMax / unchecked));
+    }
+    return {};
+}
+
 Status Database::describe_columns(const Outline& outline) {
     const auto count = static_cast<std::size_t>(sqlite3_column_count(statement_));
     for (std::size_t at = 0; at < count; ++at) {
@@ -199,7 +234,13 @@ Status Database::add_rows(Rows& rows) {
             return invalid("the rows are larger than the limit of 1 MiB");
         rows.texts.push_back(std::move(row).value());
     }
-    if (stepped == SQLITE_TOOBIG) return invalid(kValueTooLarge);
+    if (stepped == SQLITE_TOOBIG) {
+        const int limit = sqlite3_limit(connection_, SQLITE_LIMIT_LENGTH, -1);
+        if (static_cast<std::size_t>(limit) == kValueBytesMax) return invalid(kValueTooLarge);
+        return invalid(fmt::format(
+            "a value is larger than the limit of {} bytes for a statement with so many operators",
+            limit));
+    }
     if (stepped != SQLITE_DONE) return last_error();
     return {};
 }

@@ -48,6 +48,7 @@ class Database {
     [[nodiscard]] Status open(const char* vfs);
     [[nodiscard]] int authorize(int action, const char* first, const char* second);
     [[nodiscard]] Status prepare(const std::string& text);
+    [[nodiscard]] Status limit_values(const std::string& text);
     [[nodiscard]] Status describe_columns(const Outline& outline);
     [[nodiscard]] Status add_rows(Rows& rows);
     [[nodiscard]] Result<std::string> print_row();

@@ -136,7 +136,8 @@ Status add_to_group(const Call& call) {
     if (group->children == nullptr)
         group->children = sqlite3_str_new(sqlite3_context_db_handle(call.context));
     sqlite3_str_append(group->children, child.data(), static_cast<int>(child.size()));
-    if (sqlite3_str_errcode(group->children) != SQLITE_OK) return invalid(kValueTooLarge);
+    if (sqlite3_str_errcode(group->children) != SQLITE_OK)
+        sqlite3_result_error_toobig(call.context);
     return {};
 }
 

@@ -13,6 +13,9 @@ inline constexpr std::chrono::milliseconds kCompileTimeMax{200};
 
 inline constexpr std::size_t kInputBytesMax = std::size_t{256} << 10U;
 inline constexpr std::size_t kValueBytesMax = std::size_t{1} << 20U;
+// Nothing interrupts a run of SQLite's own operators and functions, each of which may read a whole
+// value. So a statement with many of them gets a lower limit for a value: this over their number.
+inline constexpr std::size_t kUncheckedBytesMax = std::size_t{128} << 20U;
 
 // These four are for each message.
 inline constexpr uint64_t kStepsMax = 1'000'000;

@@ -220,6 +220,9 @@ TEST_CASE("A poison message names its limit, and the next one is not affected") 
               "a value is larger"},
              {"SELECT hex(payload) || hex(payload) || 'a' AS n FROM message", large,
               "a value is larger"},
+             {"SELECT x" + repeated(" + abs(x)", 300) +
+                  " AS n FROM (SELECT payload AS x FROM message LIMIT 1), json_each('0')",
+              std::string(kLargestInput, '1'), "so many operators"},
              {"SELECT key" + each, zeros(1001), "limit of 1,000 rows"},
              {"SELECT payload" + each, zeros(800), "rows are larger than the limit of 1 MiB"},
              {"SELECT payload || key AS n" + each + " ORDER BY 1",
