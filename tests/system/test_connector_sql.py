@@ -50,9 +50,9 @@ class Sql(PostgresCase):
         return server
 
     def trial(self, definitions, payload):
-        code, out, err = self.ctl(
-            "try", *definitions, "-f", self.file("try.yaml", json.dumps({"connectors": definitions})),
-            "--topic", "in/a", "--payload", payload, "-o", "json")
+        path = self.file("try.yaml", json.dumps({"connectors": definitions}))
+        code, out, err = self.ctl("try", *definitions, "-f", path, "--topic", "in/a",
+                                  "--payload", payload, "-o", "json")
         return code, json.loads(out) if out else err
 
     def assert_dead_letter(self, dead, payload, cause):
@@ -67,7 +67,8 @@ class Sql(PostgresCase):
         self.publish('{"readings":[]}', "no JSON",
                      '{"readings":[{"name":"\'); --","value":0.1},{"name":"b","value":"n/a"}]}',
                      topic="gateway/g/batch")
-        self.assertEqual([tuple(row.values()) for row in self.await_rows(2, "readings", "readings")],
+        rows = self.await_rows(2, "readings", "readings")
+        self.assertEqual([tuple(row.values()) for row in rows],
                          [("g", "'); --", 0.1), ("g", "b", None)])
         wait_until(lambda: self.metric("filtered_total", "readings") == 2, "two are filtered")
 
@@ -79,7 +80,7 @@ class Sql(PostgresCase):
         self.assert_dead_letter(dead, "[3, 100, 4]", "small")
         self.await_values(1, 2, 5)
         self.db.sql("ALTER TABLE t DROP CONSTRAINT small")
-        code, out, err = self.ctl("dead-letters", "redrive", "pg", "--all", "--yes")
+        code, out, err = self.ctl("dead-letters", "redrive", "pg")
         self.assertEqual(code, 0, out + err)
         self.await_values(1, 2, 5, 3, 100, 4)
 
@@ -147,7 +148,8 @@ class Sql(PostgresCase):
         self.assertIn("sql: no such column: nope", out + err)
         definitions = self.sink(ELEMENTS, "http", http)
         code, answer = self.trial(definitions, "[7,7]")
-        self.assertEqual((code, answer["outputs"]), (0, [{"topic": "in/a", "payload": '{"v":7}'}] * 2))
+        self.assertEqual((code, answer["outputs"]),
+                         (0, [{"topic": "in/a", "payload": '{"v":7}'}] * 2))
         self.assertEqual(self.trial(definitions, "[]")[1]["outcome"], "filtered")
         for payload, cause in (("[null]", "url: the message has no value"), ("[1,2]", "same URL")):
             code, answer = self.trial(definitions, payload)
@@ -191,7 +193,8 @@ class Sql(PostgresCase):
                                    for each in reader.messages(len(outputs))], outputs, name)
 
             def counts(name=name):
-                return [self.metric(f"{each}_total", name) for each in ("sent", "filtered", "outputs")]
+                return [self.metric(f"{each}_total", name)
+                        for each in ("sent", "filtered", "outputs")]
             wait_until(lambda: sum(counts()[:2]) >= len(inputs) and counts()[2] == len(outputs),
                        lambda: f"{name} has done all and no more: {counts()}")
 
