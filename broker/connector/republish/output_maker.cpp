@@ -61,7 +61,7 @@ Result<mqtt::Message> OutputMaker::make_one(Fields& fields, std::size_t bytes_ma
     const bool unchanged = out.payload == input.payload;
     out.forward = unchanged ? input.forward : without_payload_description(input.forward);
     out.message_expiry_s = input.message_expiry_s;
-    out.qos = input.qos == mqtt::QoS::AtMostOnce ? mqtt::QoS::AtMostOnce : qos_;
+    out.qos = message.number == 0 ? mqtt::QoS::AtMostOnce : qos_;
     out.retain = retain_ == Retain::Yes || (retain_ == Retain::Keep && input.retain);
     if (out.retain && lacks_value && out.payload.empty()) {
         return Error{ErrorCode::InvalidArgument,

@@ -78,7 +78,7 @@ TEST_CASE("QoS and retain follow the keys, but a live input leaves at QoS 0") {
     input.content.retain = true;
     CHECK(output("retain: keep").retain);
     CHECK_FALSE(output("qos: 1").retain);
-    input.content.qos = mqtt::QoS::AtMostOnce;
+    input.number = 0;
     CHECK(output("qos: 2").qos == mqtt::QoS::AtMostOnce);
 }
 
