@@ -185,11 +185,16 @@ Error refusal(const std::string& name, cluster::MetaCode code) {
 
 }  // namespace
 
+StoredConnectors Store::read() const {
+    const std::lock_guard lock(mutex_);
+    return last_read_ = parse(*cluster_.connectors(), last_read_);
+}
+
 std::map<std::string, std::string> looping_rules(const StoredConnectors& all) {
     return graph_of(all, {}, {}).looping_rules();
 }
 
-StoredConnectors Store::parse(const cluster::MetaTexts& records) {
+StoredConnectors Store::parse(const cluster::MetaTexts& records, const StoredConnectors& known) {
     StoredConnectors out;
     for (const auto& [name, bytes] : records) {
         StoredConnector& stored = out[name];
@@ -199,7 +204,11 @@ StoredConnectors Store::parse(const cluster::MetaTexts& records) {
             continue;
         }
         stored.record = std::move(*record);
-        if (Result<Definition> read = definition_of(stored.record); read.ok()) {
+        const auto same = known.find(name);
+        if (same != known.end() && same->second.definition &&
+            same->second.record.text == stored.record.text) {
+            stored.definition = same->second.definition;
+        } else if (Result<Definition> read = definition_of(stored.record); read.ok()) {
             stored.definition = std::move(read).value();
         } else {
             stored.error = read.error().message;

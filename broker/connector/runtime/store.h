@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -44,8 +45,11 @@ class Store {
   public:
     explicit Store(cluster::Cluster& cluster) : cluster_(cluster) {}
 
-    [[nodiscard]] StoredConnectors read() const { return parse(*cluster_.connectors()); }
-    [[nodiscard]] static StoredConnectors parse(const cluster::MetaTexts& records);
+    [[nodiscard]] StoredConnectors read() const;
+    // Reading a definition may compile a statement, so those of `known` that are unchanged are
+    // kept.
+    [[nodiscard]] static StoredConnectors parse(const cluster::MetaTexts& records,
+                                                const StoredConnectors& known = {});
 
     // Checks all definitions before it stores the first. It does not wait for their subscriptions.
     [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run);
@@ -74,6 +78,8 @@ class Store {
                                                        const StoredConnectors& stored) const;
 
     cluster::Cluster& cluster_;
+    mutable std::mutex mutex_;
+    mutable StoredConnectors last_read_;
 };
 
 }  // namespace quorate::broker::connector
