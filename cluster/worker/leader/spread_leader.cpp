@@ -4,6 +4,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "cluster/mutants.h"
+#include "cluster/sessions/outbox.h"
 
 namespace quorate::cluster {
 
