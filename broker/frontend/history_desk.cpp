@@ -107,11 +107,9 @@ std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const Sub
         if (!take_place(client)) return mqtt::ReasonCode::QuotaExceeded;
         const std::string& client_id = history_of(entry.filter)->client_id;
         const ShardId shard = shard_of(client_id, loop_.port->layout().shards);
+        const HistoryPosition start{directory_->cluster, shard, SessionId(), 0};
         subscription = &readers_[client.key()].subscriptions.emplace_back(
-            Subscription{entry,
-                         parsed.topics,
-                         {directory_->cluster, shard, SessionId(), 0},
-                         HistoryCursor(parsed, client_id)});
+            Subscription{entry, parsed.topics, start, HistoryCursor(parsed, client_id)});
         client.replay.reads_history = true;
         loop_.metrics.add<Metric::HistorySubscriptions>();
         ask(client, *subscription);
