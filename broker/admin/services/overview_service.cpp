@@ -143,9 +143,9 @@ class OverviewSource {
     std::chrono::steady_clock::time_point valid_until_;
 };
 
-class HistorySource {
+class SampleSource {
   public:
-    explicit HistorySource(const AdminTarget& target)
+    explicit SampleSource(const AdminTarget& target)
         : target_(target), asker_(target.nodes, kReportsWithin), merged_(target.overview.history) {}
 
     Status read(uint64_t after_ms, v1::HistoryReply& out) {
@@ -220,7 +220,7 @@ class OverviewService final : public v1::Overview::Service {
   private:
     const AdminGate& gate_;
     OverviewSource overview_;
-    HistorySource history_;
+    SampleSource history_;
 };
 
 }  // namespace
