@@ -146,7 +146,9 @@ def bystander(nodes: Nodes) -> Probe:
 
 
 def park_session(port: int, client_id: str, topic_filter: str) -> None:
-    """Leaves an offline durable session, which queues what matches."""
+    """Leaves a new offline durable session, which queues what matches."""
+    with Connection(port, client_id, durable=False) as client:
+        client.disconnect()
     with Connection(port, client_id, durable=True) as client:
         client.subscribe(topic_filter)
         client.disconnect()
