@@ -60,7 +60,7 @@ class Following(HistoryCase):
         name = f"n{self.leader.number}"
         self.assertEqual(self.first.ctl("node", "drain", name, "--wait")[0], 0)
         self.addCleanup(self.first.ctl, "node", "undrain", name)
-        self.assertEqual(moved.wait_closed(MOVE_DEADLINE).code, 0x9C)
+        self.assertEqual(moved.wait_closed(MOVE_DEADLINE).code, 0x8B)
         writer.publish("load/a", b"2", 1)
         resumed = self.reader(f"$history/h/{position}/load/#", node=self.first)
         self.assertEqual(resumed.message().payload, b"2")

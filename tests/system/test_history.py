@@ -24,8 +24,8 @@ def payloads(packets):
 
 
 class Reading(HistoryCase):
-    options = {"auth.allow_anonymous": True, "limits.history_readers": 6,
-               "mqtt.max_queued_messages": 10}
+    options = {"auth.allow_anonymous": True, "auth.cluster_users": True,
+               "limits.history_readers": 6, "mqtt.max_queued_messages": 10}
 
     def setUp(self):
         super().setUp()
