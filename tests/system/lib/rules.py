@@ -6,6 +6,7 @@ import json
 from lib import mqtt_wire as wire
 from lib.client import Closed
 from lib.connectors import ConnectorCase
+from lib.ctl_case import OK, PARTIAL
 from lib.nodes import MOVE_DEADLINE
 from lib.wait import wait_until
 
@@ -106,9 +107,9 @@ class RuleCase(ConnectorCase):
                     sql=SPLIT, batch={"messages": batch}, **common)
 
     def ask(self, *arguments):
-        """The JSON output of quoratectl, which has to succeed."""
+        """The JSON output of quoratectl, which has to succeed, if only without the failed node."""
         code, out, err = self.healthy()[0].ctl("-o", "json", *arguments)
-        self.assertEqual(code, 0, out + err)
+        self.assertIn(code, (OK, PARTIAL) if self.failed_node else (OK,), out + err)
         return json.loads(out)
 
     def status(self):
