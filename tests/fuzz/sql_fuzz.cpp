@@ -1,4 +1,5 @@
-// libFuzzer target: the input as the payload of statements that use every allowed function.
+// libFuzzer target: the first byte chooses one of some statements that together use every allowed
+// function, and the other bytes are the payload.
 // Oracle: a row is JSON; rows stay within their limits; no message asks for a retry, as it would
 // once memory has leaked; a second run gives the same rows.
 #include <cstdint>
@@ -77,11 +78,11 @@ void check_sql_rows(SqlRunner& runner, const Message& message) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace quorate::broker::connector;
+    if (size == 0) return 0;
     static std::deque<SqlRunner> runners = make_sql_runners();
     Message message;
     message.content.topic = "plant//state";
-    message.content.payload.assign(reinterpret_cast<const char*>(data), size);
-    for (SqlRunner& runner : runners)
-        check_sql_rows(runner, message);
+    message.content.payload.assign(reinterpret_cast<const char*>(data) + 1, size - 1);
+    check_sql_rows(runners[data[0] % runners.size()], message);
     return 0;
 }

@@ -1,5 +1,6 @@
 """The key `sql` on each kind of sink, and the pages of the manual that describe it."""
 
+import base64
 import json
 import os
 import re
@@ -53,7 +54,11 @@ class Sql(PostgresCase):
         path = self.file("try.yaml", json.dumps({"connectors": definitions}))
         code, out, err = self.ctl("try", *definitions, "-f", path, "--topic", "in/a",
                                   "--payload", payload, "-o", "json")
-        return code, json.loads(out) if out else err
+        self.assertTrue(out, err)
+        answer = json.loads(out)
+        for each in answer["outputs"]:
+            each["payload"] = base64.b64decode(each["payload"]).decode()
+        return code, answer
 
     def assert_dead_letter(self, dead, payload, cause):
         letter = dead.message()

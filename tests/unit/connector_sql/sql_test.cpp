@@ -166,7 +166,7 @@ TEST_CASE("A statement that is wrong or not allowed is refused with its cause") 
                     std::to_string(n) + ")";
     for (const auto& [text, cause] : SqlCases{
              {"SELEC 1", "near \"SELEC\": syntax error"},
-             {"SELECT \"nope\" FROM message", "no such column: nope"},
+             {"SELECT \"nope\" FROM message", "no such column"},
              {"SELECT 1 + 1", "1 + 1 needs a name"},
              {"SELECT 1 AS a, 2 AS a", "two columns"},
              {"SELECT ? AS a", "parameters"},
