@@ -92,6 +92,17 @@ TEST_CASE("A history that does not answer refuses the SUBSCRIBE, and leaves noth
     CHECK(rig.status.history_readers == 0);
 }
 
+TEST_CASE("A reader is disconnected when its history gives no page for a minute", "[G13]") {
+    HistoryRig rig;
+    const auto client = rig.reader();
+    (void)rig.next_query();
+    rig.give(0, {});
+    CHECK(client->receive(1) == Packets{"SUBACK 1 0x00"});
+    (void)rig.next_query();
+    rig.clock.skip(std::chrono::seconds(61));
+    CHECK(rig.until([&] { return client->ended(); }));
+}
+
 // The leader's page need not match the filter, so only the check of each message withholds one.
 TEST_CASE("Each message of a history passes the access rules under its own topic", "[G9]") {
     HistoryRig rig;
