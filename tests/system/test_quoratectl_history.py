@@ -81,14 +81,16 @@ class Histories(CommandCase):
     def record(self, numbers):
         """Even numbers on plant/0, and odd ones on plant/1."""
         for number in numbers:
-            self.writer.send(mqtt_wire.publish(f"plant/{number % 2}", str(number).encode(), qos=1,
-                                               packet_id=number + 1))
-            if number % 20 == 19 or number == numbers[-1]:
-                self.writer.expect_for(mqtt_wire.PUBACK, number + 1)
-                self.writer.inbox.clear()
+            self.writer.publish(f"plant/{number % 2}", str(number), qos=1)
 
     def test_a_long_history_is_read_in_pages_by_every_selector(self):
-        self.record(range(2200))
+        for first in range(0, 2190, 30):
+            self.writer.send(b"".join(
+                mqtt_wire.publish("plant/bulk", b"%d" % number, qos=1, packet_id=number + 1)
+                for number in range(first, first + 30)))
+            for _ in range(30):
+                self.writer.expect(mqtt_wire.PUBACK)
+        self.record(range(2190, 2200))
         whole = self.answer("history", "read", "plant", "--limit", "0")
         self.assertEqual(list(whole), ["messages", "next"])
         self.assertEqual(payloads(whole["messages"]), numbered(range(2200)))
@@ -283,7 +285,7 @@ class Try(CommandCase):
             self.assertEqual(json.loads(output), {"bytes": "00FF0A", "qos": 2, "retain": 1,
                                                   "client_id": "c", "user": "ann", "site": "a=b"})
         self.assertEqual(self.read("seen"), [])
-        self.assert_refused(USAGE, "history", "connector", "try", "seen", "--topic", "described")
+        self.assert_refused(USAGE, "a sink or a rule", "connector", "try", "seen", "--topic", "a")
         self.assert_refused(DENIED, "role", "--token", self.token("operate"), *facts)
 
     def test_wrong_requests_name_their_cause(self):
