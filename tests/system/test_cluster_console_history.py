@@ -101,6 +101,7 @@ class History(ConsoleCase):
         browser.click("Show")
         browser.await_text("1 to 5 of 5")
         self.assertEqual([row[1] for row in self.rows()[:2]], ["odd/raw", f"odd/{LEVEL_SHOWN}"])
+        browser.script("document.querySelector('.history-messages').scrollIntoView()")
         self.assert_presentable("history-connector")
         browser.script(
             "document.querySelectorAll('.history-messages td:first-child button')[1].click()")
@@ -118,13 +119,15 @@ class History(ConsoleCase):
 
     def test_large_ranges_come_in_parts_and_the_role_read_gets_no_payloads(self):
         browser = self.browser
-        self.record("big", *(("a", b"%-900000d" % number) for number in range(30)))
+        self.record("big", *(("a", b"%-600000d" % number) for number in range(6)))
         self.log_in("inspect")
+        # Each page uses up the time of a batch, which is cheaper than filling one.
+        browser.script("let now = 0; performance.now = () => (now += 1e5)")
         self.visit("topics", topic="big/a", view="history")
         browser.await_text("The range has more than can be shown at once.")
         first = [row[1].strip("… ") for row in self.rows()]
         browser.click("Older")
-        browser.wait(lambda: self.rows() and self.rows()[0][1].strip("… ") == str(29 - len(first)),
+        browser.wait(lambda: self.rows() and self.rows()[0][1].strip("… ") == str(5 - len(first)),
                      "the messages before")
         browser.click("Newer")
         browser.wait(lambda: [row[1].strip("… ") for row in self.rows()] == first, "the newest")
@@ -132,11 +135,12 @@ class History(ConsoleCase):
         browser.await_text("The export is cut")
         rest = json.loads(self.run_command(self.shown_command()))["messages"]
         self.assertEqual([int(base64.b64decode(each["payload"]))
-                          for each in document["messages"] + rest], list(range(30)))
+                          for each in document["messages"] + rest], list(range(6)))
+        browser.driver.get("about:blank")
         self.log_in("read")
         self.visit("topics", topic="big/a", view="history")
         browser.await_text("Payloads and the plot need the role admin or inspect.")
-        self.assertEqual([row[1:] for row in self.rows()], [["879 KiB"]] * 25)
+        self.assertEqual([row[1:] for row in self.rows()], [["586 KiB"]] * 6)
 
     def test_a_rule_is_tried_as_stored_and_as_edited(self):
         browser = self.browser

@@ -5,6 +5,11 @@ import { bytes, count, dateTime, duration } from "../lib/format.js";
 import { notice, stat } from "../lib/widgets.js";
 import { muted } from "./client_parts.js";
 
+/** @param {string} at */
+function moment(at) {
+  return h("time", { class: "nowrap", datetime: at }, dateTime(at));
+}
+
 /** @param {v1.HistoryInfo | undefined} history */
 export function historyFigures(history) {
   if (!history?.known) {
@@ -12,10 +17,10 @@ export function historyFigures(history) {
   }
   const { oldest, newest } = history;
   return h("div", { class: "stats" },
-    stat("Messages", count(history.messages), newest && `the newest of ${dateTime(newest)}`),
+    stat("Messages", count(history.messages), newest && ["up to ", moment(newest)]),
     stat("Size", bytes(history.bytes), `of ${bytes(history.bytes_max)}`),
     stat("Time span", oldest ? duration((Date.parse(newest) - Date.parse(oldest)) / 1000)
       : muted("–"),
-    `of ${duration(history.age_seconds)}${oldest && `, since ${dateTime(oldest)}`}`),
+    [`of ${duration(history.age_seconds)}`, oldest && ", from ", oldest && moment(oldest)]),
     stat("Dropped early", count(history.dropped_early), "by its size, a disk budget or a purge"));
 }
