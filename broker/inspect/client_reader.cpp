@@ -36,6 +36,15 @@ uint16_t present_hold_ms(const Channel& channel, FrontEnd& loop) {
     return pacer.hold_ms(context.limits.max_pace_delay);
 }
 
+// Apart from the others, since an ACL does not judge their filters as they are written.
+void add_history_subscriptions(FrontEnd& loop, const Client& client, v1::Client& out) {
+    for (const SubscribeEntry& each : loop.histories().entries_of(client)) {
+        v1::ClientSubscription& added = *out.add_subscribed();
+        added.set_filter(each.filter);
+        added.set_qos(static_cast<uint32_t>(each.qos));
+    }
+}
+
 }  // namespace
 
 Client* ClientReader::connected(uint32_t slot) {
@@ -69,7 +78,9 @@ uint32_t ClientReader::read(const v1::ClientPageQuestion& question, uint32_t fro
         }
         v1::Client& added = *out.add_clients();
         fill(*client, added);
-        if (alone) add_subscriptions(*client, added);
+        if (!alone) continue;
+        add_subscriptions(*client, added);
+        add_history_subscriptions(front_end_, *client, added);
     }
     return from < front_end_.slots() ? from : 0;
 }
@@ -96,6 +107,7 @@ uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
         v1::Client found;
         found.set_client_id(std::string(client->channel().client_id()));
         add_subscriptions(*client, found);
+        add_history_subscriptions(front_end_, *client, found);
         more = visit(from, found);
     }
     return from < front_end_.slots() ? from : 0;
@@ -130,8 +142,9 @@ void ClientReader::fill(const Client& client, v1::Client& out) const {
     out.set_queued_bytes(channel.queued_bytes());
     out.set_in_flight(static_cast<uint32_t>(channel.inflight_out()));
     out.set_output_bytes(client.output_bytes());
-    out.set_subscriptions(
-        static_cast<uint32_t>(client.subscriptions.filters.size() + client.memberships().size()));
+    out.set_subscriptions(static_cast<uint32_t>(client.subscriptions.filters.size() +
+                                                client.memberships().size() +
+                                                front_end_.histories().entries_of(client).size()));
     if (const SubscriberFlow* flow = channel.flow()) {
         out.set_dropped(flow->dropped);
         out.set_evicted(flow->evicted);

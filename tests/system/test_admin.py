@@ -123,9 +123,13 @@ class Administrators(unittest.TestCase):
         self.assertEqual(ask("read", "node", "list"), OK)
 
     def test_every_verb_is_denied_to_the_roles_that_do_not_include_its_own(self):
-        tokens = {role: secrets.token_hex(32) for role in ("nobody", *LESSER_ROLES)}
+        tokens = {role: secrets.token_hex(32) for role in ("nobody", "admin", *LESSER_ROLES)}
         broker = self.start({}, "".join(token_line(role, role, tokens[role])
-                                        for role in LESSER_ROLES))
+                                        for role in ("admin", *LESSER_ROLES)))
+        # A replay first reads where its history ends, which every role may.
+        history = "connectors: {somebody: {from: a, history: {age: 1h, bytes: 1MiB}}}"
+        self.assertEqual(ctl(f"127.0.0.1:{broker.admin_port}", "connector", "put", "-",
+                             given=history, env={"QUORATECTL_TOKEN": tokens["admin"]})[0], OK)
         for verb in verbs():
             name = name_of(verb)
             needed = next((role for role, names in ROLES.items() if name in names), "read")

@@ -11,6 +11,7 @@ from lib.history import history_leader, history_shard, list_histories, read_hist
 from lib.history_admin import HistoryAdminCase, payloads_of, publish_all
 from lib.nodes import MOVE_DEADLINE
 from lib.shards import shard_of
+from lib.transport import Timeout
 from lib.wait import wait_until
 
 
@@ -126,7 +127,7 @@ class ThreeNodes(HistoryAdminCase):
         """The next payload in a list, which is empty if none comes soon."""
         try:
             return [client.message(0.2).payload]
-        except AssertionError:
+        except Timeout:
             return []
 
 

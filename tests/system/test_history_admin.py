@@ -7,6 +7,7 @@ import unittest
 from lib.ctl_case import CONFLICT, DENIED, NOT_FOUND, UNAVAILABLE, USAGE
 from lib.history import history
 from lib.history_admin import HistoryAdminCase, payloads_of, publish_all, rule
+from lib.ports import free_port
 from lib.wait import wait_until
 
 
@@ -24,8 +25,8 @@ class OneNode(HistoryAdminCase):
         return payloads
 
     def audited(self, act):
-        lines = self.answer("audit", "tail", "--lines", "1000")["lines"]
-        return [each["text"] for each in lines if f'"{act}"' in each["text"]]
+        lines = self.nodes[0].ctl("audit", "tail", "--lines", "1000")[1].splitlines()
+        return [each for each in lines if act in each]
 
     def test_a_replay_waits_at_half_of_the_queue_and_ends_where_the_history_did(self):
         sent = self.record(300)
@@ -54,7 +55,7 @@ class OneNode(HistoryAdminCase):
     def test_only_durable_sessions_sinks_and_rules_take_a_replay(self):
         self.record(1)
         self.put({"far": {"queue": {"bytes": "1MiB"}, "out": [{"topic": "bridged/#"}], "mqtt": {
-            "url": f"tcp://127.0.0.1:{self.nodes[0].port}", "client_id": "far"}}})
+            "url": f"tcp://127.0.0.1:{free_port()}", "client_id": "far"}}})
         self.client("clean").subscribe("in/#", qos=1)
         for code, cause, *target in (
                 (NOT_FOUND, "no durable session", "--to", "clean"),
@@ -127,6 +128,7 @@ class OneNode(HistoryAdminCase):
         self.assertEqual([each.stdout.readline().strip() for each in followers], [last] * 12)
 
     def test_commands_for_queues_and_connectors_know_a_history(self):
+        self.put_history("h", "in/#", size="4MiB")
         publish_all(self.writer, (("in/a", bytes(20_000)) for _ in range(100)))
         session = "$connector/h/0"
         self.assert_refused(CONFLICT, "history purge h", "queue", "purge", session, "--yes")
@@ -143,8 +145,9 @@ class OneNode(HistoryAdminCase):
     def test_a_full_queue_ends_the_replay_at_its_timeout(self):
         self.record(60)
         self.offline("away", "in/#")
-        self.assert_refused(UNAVAILABLE, "above half", "history", "replay", "h", "--to", "away",
-                            "--yes", "--timeout", "1s")
+        replay = ("history", "replay", "h", "--to", "away", "--yes", "--timeout", "1s")
+        self.assert_refused(UNAVAILABLE, "above half", *replay)
+        self.assert_refused(UNAVAILABLE, "--after", *replay)
 
 
 class OlderLevel(HistoryAdminCase):

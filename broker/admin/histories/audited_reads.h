@@ -20,21 +20,34 @@ class AuditedReads {
     static constexpr std::size_t kReadsMax = 256;
     static constexpr std::size_t kNameBytesMax = 2048;
 
-    // `read` names the caller and all that is selected but the position. The page began at `from`,
-    // and the next one will begin at `next`.
-    [[nodiscard]] bool needs_entry(const std::string& read, const std::string& from,
-                                   const std::string& next, Time now) {
+    struct Page {
+        std::string read;  // the caller, and all that is selected but the positions
+        std::string from;
+        std::string next;   // where the following page begins
+        std::string end{};  // of the range; empty: it has none
+    };
+
+    [[nodiscard]] bool needs_entry(const Page& page, Time now) {
         const std::lock_guard lock(mutex_);
-        std::erase_if(audited_, [now](const auto& each) { return now >= each.second + kEvery; });
-        const auto continued = audited_.extract({read, from});
-        if (!next.empty() && audited_.size() < kReadsMax && read.size() <= kNameBytesMax)
-            audited_.emplace(std::pair(read, next), continued ? continued.mapped() : now);
-        return !continued;
+        std::erase_if(audited_, [now](const auto& each) { return now >= each.second.at + kEvery; });
+        const auto before = audited_.extract({page.read, page.from});
+        const bool continues =
+            before && (before.mapped().end.empty() || before.mapped().end == page.end);
+        if (audited_.size() < kReadsMax && page.read.size() + page.end.size() <= kNameBytesMax) {
+            audited_.emplace(std::pair(page.read, page.next),
+                             continues ? before.mapped() : Entry{now, page.end});
+        }
+        return !continues;
     }
 
   private:
+    struct Entry {
+        Time at;
+        std::string end;
+    };
+
     std::mutex mutex_;
-    std::multimap<std::pair<std::string, std::string>, Time> audited_;  // guarded by mutex_
+    std::multimap<std::pair<std::string, std::string>, Entry> audited_;  // guarded by mutex_
 };
 
 }  // namespace quorate::broker

@@ -152,6 +152,8 @@ class ReplayStep {
         items.reserve(page.messages.size());
         for (const cluster::HistoryMessage& message : std::exchange(page.messages, {}))
             items.push_back(item_of(message));
+        // A step that only waits names a position too, so that the next one notices a deletion.
+        if (!items.empty()) advance(items.front().number - 1);
         for (std::span<ReplayItem> left = items; !left.empty();) {
             std::span<ReplayItem> batch = requeue_batch(left);
             grpc::Status status = plan(batch);

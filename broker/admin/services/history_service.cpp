@@ -109,13 +109,15 @@ class HistoryService final : public v1::Histories::Service {
     [[nodiscard]] bool needs_audit(const std::string& who, const v1::HistoryReadRequest& request,
                                    const v1::HistoryReadReply& reply) {
         v1::HistoryRange range = request.range();
-        const std::string from = std::exchange(
-            request.newest_first() ? *range.mutable_through() : *range.mutable_after(), {});
+        std::string from = std::exchange(*range.mutable_after(), {});
+        std::string end = std::exchange(*range.mutable_through(), {});
+        if (request.newest_first()) from.swap(end);
         range.set_since(reply.since());
         range.set_until(reply.until());
         const std::string read =
             fmt::format("{} {} {}", who, request.newest_first(), range_text(request.name(), range));
-        return audited_.needs_entry(read, from, reply.next(), std::chrono::steady_clock::now());
+        return audited_.needs_entry({read, from, reply.next(), end},
+                                    std::chrono::steady_clock::now());
     }
 
     [[nodiscard]] grpc::Status read(const v1::HistoryReadRequest& request,

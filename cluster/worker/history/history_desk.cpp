@@ -18,6 +18,15 @@ std::optional<uint64_t> newest_recorded(const ShardRunner* runner, SessionId ses
     return log != nullptr ? std::optional(log->next() - 1) : std::nullopt;
 }
 
+void report_unreadable(ShardRunner* runner, const HistoryRequest& request) {
+    if (runner == nullptr) return;
+    if (const Log* log = runner->services().context().log) {
+        log->error({"history_unreadable", "cannot read a history: a record is missing or damaged"},
+                   {{"shard", request.shard.value()}, {"client", request.query.client_id}});
+    }
+    runner->history_unreadable(request.query.client_id);
+}
+
 // Threads that ask take turns. Their readers at the end of a history have a turn of their own, so
 // that long scans do not delay them.
 uint64_t turn_of(const PortRef& asker, const HistoryQuery& query, uint64_t newest) {
@@ -139,9 +148,8 @@ void HistoryDesk::answer(uint64_t id, HistoryPage page) {
     if (!found) return;
     const Pending& pending = found.mapped();
     request_bytes_ -= query_bytes(pending.request.query);
-    ShardRunner* runner =
-        page.code == HistoryCode::Failed ? serving(pending.request.shard) : nullptr;
-    if (runner != nullptr) runner->history_unreadable(pending.request.query.client_id);
+    if (page.code == HistoryCode::Failed)
+        report_unreadable(serving(pending.request.shard), pending.request);
     HistoryReply reply{pending.request.token, std::move(page)};
     const OtherNodes* others = services_.context().others;
     const uint64_t bytes = reply.message_bytes();

@@ -53,12 +53,15 @@ TEST_CASE("a replayed dead letter has its last quorate-topic and only the origin
 TEST_CASE("only a page that continues an audited read goes without an entry, for a minute") {
     AuditedReads reads;
     const AuditedReads::Time start;
-    CHECK(reads.needs_entry("ann", "", "10", start));
-    CHECK(reads.needs_entry("bob", "10", "20", start));
-    CHECK(reads.needs_entry("ann", "5", "6", start));
-    CHECK_FALSE(reads.needs_entry("ann", "10", "20", start + std::chrono::seconds(59)));
-    CHECK(reads.needs_entry("ann", "10", "11", start + std::chrono::seconds(59)));
-    CHECK(reads.needs_entry("ann", "20", "30", start + AuditedReads::kEvery));
+    CHECK(reads.needs_entry({"ann", "", "10"}, start));
+    CHECK(reads.needs_entry({"eve", "", "1", "2"}, start));
+    CHECK(reads.needs_entry({"eve", "1", "9"}, start));
+    CHECK_FALSE(reads.needs_entry({"eve", "9", "12", "12"}, start));
+    CHECK(reads.needs_entry({"bob", "10", "20"}, start));
+    CHECK(reads.needs_entry({"ann", "5", "6"}, start));
+    CHECK_FALSE(reads.needs_entry({"ann", "10", "20"}, start + std::chrono::seconds(59)));
+    CHECK(reads.needs_entry({"ann", "10", "11"}, start + std::chrono::seconds(59)));
+    CHECK(reads.needs_entry({"ann", "20", "30"}, start + AuditedReads::kEvery));
 }
 
 TEST_CASE("a third call may not wait, and takes no slot from the next") {
