@@ -134,6 +134,8 @@ uint64_t HistoryLog::size_point(uint64_t bytes_max) const {
 
 uint64_t HistoryLog::excess(const HistoryLimits& limits, ClusterTime now) const {
     const uint64_t first = std::max(head_.first, age_point(head_.limits, now));
+    // The next message closes an open segment of that size, and deletes it.
+    if (bytes_ - spare_bytes() > limits.bytes_max) return next() - first;
     return std::max({first, age_point(limits, now), size_point(limits.bytes_max)}) - first;
 }
 

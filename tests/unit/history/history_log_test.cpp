@@ -129,6 +129,8 @@ TEST_CASE("A lower limit deletes as much as was foretold", "[G13]") {
     shard.detach(shard.session);
     shard.attach("h", lower, "t/#");
     CHECK(excess > 60);
+    CHECK(shard.state().history_excess("h", HistoryShard::limits(3200, 5000), shard.now) ==
+          shard.status().messages);
     CHECK(shard.status().dropped_bytes == excess);
 }
 
