@@ -13,6 +13,7 @@ Result<SqlStatement> SqlStatement::compile(std::string /*text*/) {
     return Error{ErrorCode::InvalidArgument, kSqlAbsent};
 }
 
+// style-exempt(one_definition): a build has either this file or sql_statement.cpp
 struct SqlRunner::Compiled {};
 
 SqlRunner::SqlRunner(SqlStatement statement) : statement_(std::move(statement)) {}
