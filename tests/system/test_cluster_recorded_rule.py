@@ -1,5 +1,6 @@
 """Devices publish at QoS 2, a rule converts, a history records, and nodes are killed."""
 
+import base64
 import json
 import shutil
 import subprocess
@@ -56,11 +57,12 @@ class RecordedRule(unittest.TestCase):
                        "two nodes record the rest", FORM_DEADLINE)
             victim.launch()
             nodes.await_ready()
-        wait_until(lambda: ask(CTL, nodes[0], "connector", "show", "celsius")["connector"]["lag"]
-                   == "0", "the rule's queue is empty")
+        wait_until(lambda: not int(ask(CTL, nodes[0], "connector", "show", "celsius")["connector"]
+                                   ["lag"]), "the rule's queue is empty")
         by_topic = {}
         for each in recorded(nodes[0]):
-            by_topic.setdefault((each["topic"], each["client_id"]), []).append(each["payload"])
+            by_topic.setdefault((each["topic"], each["client_id"]), []).append(
+                base64.b64decode(each["payload"]).decode())
         outputs = [f'{{"n":{n},"celsius":100.0}}' for n in range(3 * READINGS)]
         self.assertEqual(by_topic, {(f"celsius/press{number}", f"press{number}"): outputs
                                     for number in range(DEVICES)})

@@ -1,5 +1,6 @@
 """A rule that copies the load of a rolling upgrade, and a history that records its outputs."""
 
+import base64
 import json
 
 import upgrade_load as load
@@ -45,7 +46,7 @@ class RecordedRule:
 
     def _problems(self, node: Broker) -> list[str]:
         messages = ask(self.ctl, node, "history", "read", "copies", "--limit", "0")["messages"]
-        rows = [json.loads(each["payload"]) for each in messages]
+        rows = [json.loads(base64.b64decode(each["payload"])) for each in messages]
         recorded = [(row["text"], row["qos"]) for row in rows]
         return [f"history: {problem}" for each in self.publishers for problem in load.find_problems(
             each, load.sequences(each, recorded), after=self.sent_before[each.client_id])]

@@ -3,8 +3,8 @@
 
 Checks that no acknowledged message is lost or reordered and that no QoS 2 message is repeated,
 also for subscribers that stay connected while the feature level rises. A shared group keeps its
-backlog throughout, and spreads only when the last node is upgraded. Client events begin then too, and
-a rule and a history can be defined; if the old build has them, they run throughout.
+backlog throughout, and spreads only when the last node is upgraded. Client events begin then too,
+and a rule and a history can be defined; if the old build has them, they run throughout.
 Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 

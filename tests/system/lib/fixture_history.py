@@ -4,6 +4,7 @@ message is purged, and a paused rule that has given it some outputs and has more
 The fixtures of earlier releases hold these values, so add to them and do not change them.
 """
 
+import base64
 from typing import Any
 
 from lib.broker import Broker
@@ -57,7 +58,7 @@ class HistoryChecks:
             ask(CTL, node, "connector", "resume", f"{part}-rule")
             messages = recorded(CTL, node, part, 1 + outputs)
             self.assertEqual(messages[:len(stored)], stored)
-            self.assertEqual([each["payload"] for each in messages],
+            self.assertEqual([base64.b64decode(each["payload"]).decode() for each in messages],
                              ["kept"] + [f'{{"n":{n}}}' for n in range(outputs)])
             self.assertEqual([int(each["position"].rpartition("-")[2]) for each in messages],
                              list(range(2, 3 + outputs)))
