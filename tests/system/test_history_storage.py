@@ -91,8 +91,9 @@ class HistoryStorage(VolumeCase):
         self.offline_session(node, topic="kept/#")
         writer = self.client(node, "writer")
         writer.publish("kept/a", b"queued", qos=1)
-        # More than the volume holds. A burst may be refused until the space is back.
-        accepted = self.accept(writer, volume.size() * 5 // 4 // len(payload(0)))
+        volume.fill(leave=110 * MIB)
+        # More than is free. A burst may be refused until the space is back.
+        accepted = self.accept(writer, 120 * MIB // len(payload(0)))
         wait_until(lambda: node.metric("quorate_disk_state") == 0, "the disk has room")
         [last] = read_history(node, "plant", "--last", "1", "--no-payloads")
         self.assertEqual((last["topic"], number_of(last["position"])),
