@@ -73,6 +73,7 @@ struct Forwarded {
     enum class Outcome : uint8_t {
         Done,       // they are settled, and their outputs committed
         NoRoom,     // nothing has changed
+        Refused,    // nothing has changed, because a queued input has a refusal
         InputGone,  // nothing has changed, because one has left the queue
     };
     Outcome outcome = Outcome::Done;

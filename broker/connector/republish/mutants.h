@@ -11,6 +11,7 @@ namespace quorate::broker::connector {
 enum class PumpMutant : uint8_t {
     None,
     TwoInFlight,       // a Forward leaves before the last one is answered
+    PastDeadLetter,    // later inputs are forwarded before a dead letter is committed
     GoneCountsAsDone,  // all inputs of a Forward are forgotten because one has left the queue
 };
 

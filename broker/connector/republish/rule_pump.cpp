@@ -60,8 +60,7 @@ void RulePump::on_event(Time now, SessionEvent event) {
     } else if (auto* forwarded = std::get_if<Forwarded>(&event)) {
         on_forwarded(now, std::move(*forwarded));
     } else if (const auto* published = std::get_if<Published>(&event)) {
-        if (const auto message = dead_letters_.on_published(now, *published))
-            settle(*message, Ack::Discarded);
+        on_letter_answered(now, *published);
     }
 }
 
@@ -103,7 +102,7 @@ void RulePump::render_head(Time now, Lane& lane) {
             settle(input.message, Ack::Done);
             break;
         case Rendering::Kind::Rejected:
-            dead_letters_.send(std::move(input.message), std::move(made.cause));
+            reject(now, std::move(input.message), std::move(made.cause));
             break;
         case Rendering::Kind::Outputs:
             if (&lane == &queued_ && lane.ready.empty()) batch_due_ = now + options_.batch.delay;
@@ -126,7 +125,8 @@ RulePump::Time RulePump::send(Time now) {
 }
 
 RulePump::Time RulePump::send_queued(Time now) {
-    if (queued_.in_flight && !mutated(PumpMutant::TwoInFlight)) {
+    if ((queued_.in_flight && !mutated(PumpMutant::TwoInFlight)) ||
+        (!queued_.ready.empty() && follows_letter(queued_.ready.front()))) {
         // The session repeats the command by itself, and only its answer tells what has happened.
         if (now >= answer_due_) {
             fail(cannot_forward_,
@@ -154,7 +154,7 @@ void RulePump::forward(Time now, Lane& lane, std::size_t inputs_max) {
         outputs += input.outputs.size();
         bytes += output_bytes_of(input);
         const bool fits = outputs <= Session::kForwardOutputsMax && bytes <= options_.batch.bytes;
-        if (!fits && !inputs.empty()) break;
+        if ((!fits && !inputs.empty()) || follows_letter(input)) break;
         lane.count(input, false);
         age_outputs(now, input);
         inputs.push_back(std::move(input));
@@ -167,12 +167,19 @@ void RulePump::on_forwarded(Time now, Forwarded forwarded) {
     std::vector<RuleInput>& inputs = forwarded.inputs;
     const bool live = inputs.at(0).message.number == 0;
     (live ? live_ : queued_).in_flight = false;
+    if (!live) answer_due_ = now + kAnswerPatience;
     for (RuleInput& input : inputs) {
-        if (!input.admitted) dead_letters_.send(std::move(input.message), std::move(input.refusal));
+        if (!input.admitted) reject(now, std::move(input.message), std::move(input.refusal));
     }
     std::erase_if(inputs, [](const RuleInput& input) { return !input.admitted; });
     if (inputs.empty()) return;
-    if (forwarded.outcome == Forwarded::Outcome::NoRoom) return on_no_room(now, inputs);
+    if (forwarded.outcome == Forwarded::Outcome::Refused) return put_back(now, inputs);
+    if (forwarded.outcome == Forwarded::Outcome::NoRoom) {
+        batch_limit_ = std::max<std::size_t>(1, inputs.size() / 2);
+        forward_at_ = now + forward_backoff_.next();
+        put_back(now, inputs);
+        return on_no_room(now);
+    }
     if (forwarded.outcome == Forwarded::Outcome::InputGone &&
         !mutated(PumpMutant::GoneCountsAsDone)) {
         // The answer does not say which one. The next attachment is sent exactly those that are
@@ -191,23 +198,49 @@ void RulePump::on_forwarded(Time now, Forwarded forwarded) {
     forward_at_ = now + forwarded.hold;
     forward_backoff_.reset();
     batch_limit_ = std::min(options_.batch.messages, 2 * batch_limit_);
+    on_commit();
+}
+
+void RulePump::on_commit() {
     refused_since_.reset();
     recover(cannot_forward_);
 }
 
-void RulePump::on_no_room(Time now, std::vector<RuleInput>& inputs) {
-    batch_limit_ = std::max<std::size_t>(1, inputs.size() / 2);
+void RulePump::put_back(Time now, std::vector<RuleInput>& inputs) {
     for (; !inputs.empty(); inputs.pop_back()) {
         queued_.count(inputs.back(), true);
         queued_.ready.push_front(std::move(inputs.back()));
     }
     batch_due_ = now;
-    forward_at_ = now + forward_backoff_.next();
+}
+
+void RulePump::on_no_room(Time now) {
     if (!refused_since_) refused_since_ = now;
     if (now - *refused_since_ < kRefusalPatience) return;
     fail(cannot_forward_,
          "there is no room for the outputs: the shard's outbox is above a quarter of "
          "mqtt.max_outbox_messages, or a disk is above storage.disk_high_water");
+}
+
+void RulePump::reject(Time now, Message message, std::string cause) {
+    if (message.number != 0) {
+        if (rejected_.empty() && !queued_.in_flight) answer_due_ = now + kAnswerPatience;
+        rejected_.insert(message.number);
+    }
+    dead_letters_.send(std::move(message), std::move(cause));
+}
+
+void RulePump::on_letter_answered(Time now, const Published& answer) {
+    const std::optional<Message> message = dead_letters_.on_published(now, answer);
+    if (message) settle(*message, Ack::Discarded);
+    if (message ? rejected_.erase(message->number) == 0 : rejected_.empty()) return;
+    answer_due_ = now + kAnswerPatience;
+    message ? on_commit() : on_no_room(now);
+}
+
+bool RulePump::follows_letter(const RuleInput& input) const {
+    return !rejected_.empty() && *rejected_.begin() < input.message.number &&
+           !mutated(PumpMutant::PastDeadLetter);
 }
 
 void RulePump::settle(const Message& message, Ack kind) {

@@ -6,8 +6,9 @@
 //                    └──► acknowledged, or a dead letter ◄───┘
 //
 // One Forward is in flight, so a refusal cannot reorder. An input becomes a dead letter only while
-// no Forward has it. Live QoS 0 takes the same steps apart from the queued inputs, so that neither
-// waits for the other.
+// no Forward has it. Later inputs wait until that is committed, since the next holder may judge it
+// otherwise. Live QoS 0 takes the same steps apart from the queued inputs, so that neither waits
+// for the other.
 //
 // Pure. Thread: the connector's. Bounded: by the session's window, two batches of outputs of each
 // sort, and 8 MiB of live inputs. Spec: R-15.
@@ -19,6 +20,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -72,7 +74,13 @@ class RulePump {
     [[nodiscard]] Time send_queued(Time now);
     void forward(Time now, Lane& lane, std::size_t inputs_max);
     void on_forwarded(Time now, Forwarded forwarded);
-    void on_no_room(Time now, std::vector<RuleInput>& inputs);
+    void put_back(Time now, std::vector<RuleInput>& inputs);
+    void on_no_room(Time now);
+    void on_commit();
+
+    void reject(Time now, Message message, std::string cause);
+    void on_letter_answered(Time now, const Published& answer);
+    [[nodiscard]] bool follows_letter(const RuleInput& input) const;
 
     void settle(const Message& message, Ack kind);
     // `trouble` is cannot_render_ or cannot_forward_.
@@ -83,6 +91,7 @@ class RulePump {
     Session& session_;
     Reporter& reporter_;
     PendingLetters dead_letters_;
+    std::set<uint64_t> rejected_;  // the numbers of the queued inputs in dead_letters_
     Lane queued_;
     Lane live_;
     std::size_t live_bytes_ = 0;  // of inputs, in any step

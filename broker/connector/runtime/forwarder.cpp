@@ -1,5 +1,6 @@
 #include "broker/connector/runtime/forwarder.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -88,26 +89,27 @@ bool Forwarder::has_time() {
 }
 
 void Forwarder::propose(Client& client) {
-    cluster::Forward command{client.session.id, client.session.epoch, {}, {}};
-    std::size_t bytes = 0;
-    for (const RuleInput& input : queued_.inputs) {
-        if (!input.admitted) continue;
-        command.inputs.emplace_back(input.message.number);
-        for (const mqtt::Message& output : input.outputs)
-            bytes += mqtt::encoded_message_size(output.view());
-    }
-    if (command.inputs.empty()) {
-        answer_ = Forwarded{};
+    if (!std::ranges::all_of(queued_.inputs, &RuleInput::admitted)) {
+        answer_ = Forwarded{Forwarded::Outcome::Refused};
         return;
     }
     const LoopContext& loop = front_end_.context();
     if (front_end_.now() < propose_at_ || loop.overloaded(1)) return;
+    // Filtered inputs are settled first, or another definition could give them late outputs.
+    front_end_.sessions().flush_acks(client);
+    if (client.session.acks_staged) return;
+    cluster::Forward command{client.session.id, client.session.epoch, {}, {}};
+    std::size_t bytes = 0;
+    for (const RuleInput& input : queued_.inputs) {
+        command.inputs.emplace_back(input.message.number);
+        for (const mqtt::Message& output : input.outputs)
+            bytes += mqtt::encoded_message_size(output.view());
+    }
     if (bytes <= cluster::kUnfragmentedPacketMax ||
         loop.port->admit_large(cluster::LargeUse::Publish, bytes)) {
         std::string flat;
         flat.reserve(bytes);  // so that the views stay valid
         for (const RuleInput& input : queued_.inputs) {
-            if (!input.admitted) continue;
             for (const mqtt::Message& output : input.outputs) {
                 const std::size_t begin = flat.size();
                 mqtt::encode_message(flat, output.view());

@@ -45,7 +45,7 @@ TEST_CASE("the subscriber notices what breaks Forward", "[R-15][mutants]") {
 
 TEST_CASE("the subscriber notices what breaks the pump", "[R-15][mutants]") {
     using enum connector::PumpMutant;
-    for (const auto mutant : {TwoInFlight, GoneCountsAsDone}) {
+    for (const auto mutant : {TwoInFlight, PastDeadLetter, GoneCountsAsDone}) {
         INFO("mutant " << static_cast<int>(mutant));
         connector::pump_mutant = mutant;
         CHECK(some_seed_fails());

@@ -105,8 +105,9 @@ void RuleHolder::forward(std::vector<connector::RuleInput>&& inputs) {
         for (const mqtt::Message& output : input.outputs)
             command.outputs.emplace_back(flats.emplace_back(flatten(output.view())));
     }
-    if (command.inputs.empty()) {
-        events_.emplace_back(connector::Forwarded{.inputs = std::move(inputs)});
+    if (command.inputs.size() < inputs.size()) {
+        events_.emplace_back(
+            connector::Forwarded{connector::Forwarded::Outcome::Refused, {}, std::move(inputs)});
     } else {
         submit(command).inputs = std::move(inputs);
     }

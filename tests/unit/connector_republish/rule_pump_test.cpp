@@ -155,17 +155,27 @@ TEST_CASE("a Forward without an answer is reported and never repeated by the pum
     CHECK(scene.acknowledged.empty());
 }
 
-TEST_CASE("an input with a refused output is acknowledged after its dead letter", "[R-15]") {
+TEST_CASE("nothing passes an input with a refused output before its dead letter", "[R-15]") {
     RuleScene scene;
-    scene.deliver({1, 2});
-    CHECK(scene.after(0ms).size() == 2);
-    scene.forwards.at(0).at(0).refusal = "too large";
-    scene.answer(Answer::NoRoom);
-    CHECK(scene.after(1s) == Numbers{2});
+    scene.deliver({1, 2, 3});
+    CHECK(scene.after(0ms).size() == 3);
+    scene.forwards.at(0).at(1).refusal = "too large";
+    scene.answer(Answer::Refused);
+    CHECK(scene.after(0ms) == Numbers{1});
+    scene.answer();
+    for (int attempt = 0; attempt < 2; ++attempt) {
+        CHECK(scene.working);
+        scene.pump.on_event(scene.now,
+                            Published{scene.letters.back().token, mqtt::ReasonCode::QuotaExceeded});
+        CHECK(scene.after(1s).empty());
+    }
+    CHECK_FALSE(scene.working);
     CHECK(scene.letters.at(0).original.cause == "too large");
     CHECK(scene.acknowledged.empty());
     scene.pump.on_event(scene.now, Published{scene.letters.at(0).token});
-    CHECK(scene.acknowledged == Numbers{1});
+    CHECK(scene.acknowledged == Numbers{2});
+    CHECK(scene.working);
+    CHECK(scene.after(0ms) == Numbers{3});
 }
 
 TEST_CASE("a message waits for memory, and is not blamed for it") {
