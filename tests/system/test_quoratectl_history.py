@@ -163,6 +163,9 @@ class Histories(CommandCase):
                 follower.terminate()
         self.assertEqual(len(self.output("history", "read", "plant", "-f", "--limit", "3", "-o",
                                          "name").split()), 3)
+        # Shorter than the server's wait for a new message.
+        self.assertEqual(len(self.output("history", "read", "plant", "-f", "--timeout", "900ms",
+                                         "-o", "name").split()), 6)
 
     def test_list_show_and_purge(self):
         self.record(range(3))

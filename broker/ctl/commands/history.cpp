@@ -53,8 +53,9 @@ class PageFetcher {
 
     std::optional<Refusal> operator()(const v1::HistoryReadRequest& asked,
                                       v1::HistoryReadReply& page) {
+        // With --follow, --timeout is the length of the command, and a page may take longer.
         const AdminClient::Call read{"Histories.HistoryRead",
-                                     std::min(request_.timeout, kPageWithin)};
+                                     request_.follow ? kPageWithin : request_.timeout};
         std::optional<Refusal> refusal = client_.call(read, asked, page);
         if (!std::exchange(answered_, true) || !is_outage(refusal)) return refusal;
         remark(refusal->text + "; retrying");
