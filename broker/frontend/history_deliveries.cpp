@@ -92,6 +92,18 @@ void HistoryDesk::on_moved(ShardId shard) {
 
 void HistoryDesk::tick() {
     if (readers_.empty()) return;
+    const auto late = [this](const Subscription& each) {
+        return !each.cursor.placed() && loop_.now - each.asked_at >= loop_.options.publish_timeout;
+    };
+    for (Client* const client : clients()) {
+        while (client->replay.reads_history) {
+            std::vector<Subscription>& all = readers_.at(client->key()).subscriptions;
+            const auto found = std::ranges::find_if(all, late);
+            if (found == all.end()) break;
+            log_refused(*client, found->entry.filter, "no answer within mqtt.publish_timeout");
+            remove(*client, *found, mqtt::ReasonCode::ImplementationSpecificError);
+        }
+    }
     for (Client* const client : clients()) {
         bool unanswered = false;
         for (Subscription& each : readers_.at(client->key()).subscriptions) {
