@@ -48,7 +48,8 @@ class Nodes(Quorate):
         self.ctl("connector", "put", given=json.dumps({"connectors": {name: definition}}))
 
     def put_history(self, size: int) -> None:
-        self.put("plant", {"from": ["plant/#"], "history": {"age": "1d", "bytes": size}})
+        self.put("plant", {"from": ["plant/#"],
+                           "history": {"age": "1d", "bytes": size, "readers": "anyone"}})
 
     def history(self) -> Any:
         return self.ask("history", "list")["histories"][0]

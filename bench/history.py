@@ -17,6 +17,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from statistics import median
 
@@ -26,12 +27,12 @@ from cluster_targets import Verdict
 from clusters import running
 from connector_nodes import (TOPICS, Nodes, Part, Publisher, bystander, note, park_session,
                              parser_of, random_payloads, run_parts)
-from flow_clients import PAYLOAD_BYTES
+from flow_clients import PAYLOAD_BYTES, SUBACK, SUBSCRIBE, Connection, packet, text
 from node_usage import MIB, file_bytes, proc_fields
 from reconnect import positive
 
 # At --scale 1.
-RECORDED, SIZES, PRINTED = 300_000, (1_000_000, 10_000_000), 500_000
+RECORDED, SIZES, SUBSCRIBED, PRINTED = 300_000, (1_000_000, 10_000_000), 1_000_000, 100_000
 ROOMY_QUEUES = {"mqtt.max_queued_messages": "1000000", "mqtt.max_queued_bytes": "1GiB"}
 ROOMY_BYTES = 8 << 30
 
@@ -45,7 +46,8 @@ def write(node: Nodes, writer: Publisher, count: int) -> tuple[float, float]:
     """Messages a second, and microseconds of CPU time for each."""
     began, cpu = time.monotonic(), node.cpu_seconds()
     writer.publish(count)
-    return count / (time.monotonic() - began), (node.cpu_seconds() - cpu) * 1e6 / count
+    used = max(node.cpu_seconds() - cpu, 0.01)  # the kernel counts in ticks
+    return count / (time.monotonic() - began), used * 1e6 / count
 
 
 def timed(step: Callable[[], object]) -> float:
@@ -76,13 +78,13 @@ def record(options: argparse.Namespace) -> Iterator[Verdict]:
                   median(costs["history"]) / median(costs["queue"]), "<=", 1.5)
 
 
-def start_cost(node: Nodes, runs: int) -> tuple[float, float]:
+def start_cost(node: Nodes, options: argparse.Namespace) -> tuple[float, float]:
     """Seconds until the history answers, and MiB of heap beside RocksDB's buffers and cache."""
     seconds = []
-    for _ in range(runs):
+    for _ in range(options.runs):
         node.kill(0, signal.SIGTERM)
         seconds.append(timed(lambda: node.restart(0)) + timed(node.recorded))
-    time.sleep(1.1)  # the gauges are set once a second
+    time.sleep(12 * options.scale)  # until the allocator has returned what the start freed
     heap = int(proc_fields(Path(f"/proc/{node.pids()[0]}/status"))["RssAnon"].split()[0]) * 1024
     caches = sum(value for series, value in node.scrape(0).items()
                  if series.startswith("quorate_memory_used_bytes")
@@ -101,13 +103,25 @@ def read_ms(node: Nodes, runs: int, expected: int, *selectors: str) -> float:
     return 1000 * median(map(read, TOPICS[:runs]))
 
 
-def scan(node: Nodes, case: str, count: int, *selectors: str) -> Iterator[Verdict]:
-    def read() -> None:
-        done = subprocess.run(node.ctl_command("history", "read", "plant", *selectors), text=True,
-                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"quoratectl history read: {done.stderr.strip()}")
+def print_history(node: Nodes, *selectors: str) -> None:
+    done = subprocess.run(node.ctl_command("history", "read", "plant", *selectors), text=True,
+                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"quoratectl history read: {done.stderr.strip()}")
 
+
+def subscribe(node: Nodes, count: int) -> None:
+    """Receives the oldest messages at QoS 0."""
+    with Connection(node.mqtt[0], "reader", durable=False) as reader:
+        reader.socket.sendall(
+            packet(SUBSCRIBE, b"\0\1\0" + text("$history/plant/earliest/plant/#") + b"\0", 2))
+        if code := reader.expect(SUBACK)[-1]:
+            raise RuntimeError(f"the subscription got 0x{code:02X}")
+        while count > 0:
+            count -= len(reader.read())
+
+
+def scan(node: Nodes, case: str, count: int, read: Callable[[], None]) -> Iterator[Verdict]:
     with bystander(node) as during:
         seconds = timed(read)
     with bystander(node) as quiet:
@@ -122,7 +136,7 @@ def scan(node: Nodes, case: str, count: int, *selectors: str) -> Iterator[Verdic
 def size(options: argparse.Namespace) -> Iterator[Verdict]:
     with running(Nodes(options.quorate, 1)) as node:
         node.put_history(ROOMY_BYTES)
-        empty_seconds, empty_mib = start_cost(node, options.runs)
+        empty_seconds, empty_mib = start_cost(node, options)
         for full in SIZES:
             each = max(1, round(full * options.scale / len(TOPICS)))
             count = each * len(TOPICS)
@@ -134,7 +148,7 @@ def size(options: argparse.Namespace) -> Iterator[Verdict]:
                  f"{int(node.history()['bytes']) / MIB:,.0f} MiB, and the state's files have "
                  f"{state_bytes(node) / MIB:,.0f} MiB")
             yield Verdict(f"{count:,}: recorded a second", rate, ">=", 20_000)
-            seconds, mib = start_cost(node, options.runs)
+            seconds, mib = start_cost(node, options)
             yield Verdict(f"{count:,}: more seconds to start", seconds - empty_seconds, "<=", 1)
             yield Verdict(f"{count:,}: more MiB of memory", mib - empty_mib, "<", 16)
             yield Verdict(f"{count:,}: a topic's last 100, ms",
@@ -144,10 +158,12 @@ def size(options: argparse.Namespace) -> Iterator[Verdict]:
                           "<=", 500)
             # The index cannot serve this filter.
             yield from scan(node, f"{count:,}: full scan", count,
-                            "--topic", "+/7/#", "--limit", "0")
-            printed = min(count, int(PRINTED * options.scale))
-            yield from scan(node, f"{count:,}: printing {printed:,}", printed,
-                            "--limit", str(printed))
+                            partial(print_history, node, "--topic", "+/7/#", "--limit", "0"))
+            some = min(count, int(SUBSCRIBED * options.scale))
+            yield from scan(node, f"{count:,}: over MQTT", some, partial(subscribe, node, some))
+        some = int(PRINTED * options.scale)
+        seconds = timed(partial(print_history, node, "--limit", str(some), "-o", "json"))
+        note(f"quoratectl prints {some / seconds:,.0f} messages a second as JSON")
 
 
 def state_bytes(node: Nodes) -> int:
