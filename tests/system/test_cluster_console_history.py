@@ -9,6 +9,7 @@ import os
 import tempfile
 import unittest
 
+from lib.browser import PHONE
 from lib.console_case import HOSTILE, HOSTILE_SHOWN, ConsoleCase
 from lib.history import history, read_history
 from lib.wait import wait_until
@@ -18,6 +19,21 @@ return chart?.data.datasets[0].data.map((point) => point.y)"""
 OVERLAP = """
 const { filtersOverlap } = await import(new URL("pages/history_pages.js", location.href));
 return arguments[0].map(([left, right]) => filtersOverlap(left, right))"""
+TICKS = """
+const { TimeChart } = await import(new URL("lib/chart.js", location.href));
+const done = new AbortController();
+const chart = new TimeChart({ title: "", series: ["a"], format: String }, done.signal);
+chart.element.style.width = "400px";
+document.body.append(chart.element);
+const drawn = Chart.getChart(chart.element.firstChild);
+drawn.resize();
+const labels = arguments[0].map((hours) => {
+  chart.set([[]], new Date(2027, 2, 1, 17).getTime(), new Date(2027, 2, 1, 17 + hours).getTime());
+  return drawn.scales.x.ticks.map(({ label }) => label);
+});
+done.abort();
+chart.element.remove();
+return labels"""
 LEVEL, LEVEL_SHOWN = HOSTILE.partition("\n")[0], HOSTILE_SHOWN.partition("U+000A")[0]
 RULE = """connectors:
   hot:
@@ -92,6 +108,11 @@ class History(ConsoleCase):
                  ("#", "$events/a"): False, ("$events/+", "$events/a"): True}
         self.assertEqual(browser.script(OVERLAP, list(pairs)), list(pairs.values()))
 
+    def test_the_time_axis_has_dates_at_midnight_and_over_several_days(self):
+        self.log_in("read")
+        self.assertEqual(self.browser.script(TICKS, [20, 96]), [
+            ["18:00", "03-02", "06:00", "12:00"], ["03-02", "03-03", "03-04", "03-05"]])
+
     def test_hostile_text_stays_text_in_the_list_and_in_the_exports(self):
         browser, payloads = self.browser, ["=1+1", ' @a,"b"\r\nc', "-4.5", HOSTILE]
         self.record("odd", *((LEVEL, each) for each in payloads), ("raw", b"\xff\0"))
@@ -101,7 +122,8 @@ class History(ConsoleCase):
         browser.click("Show")
         browser.await_text("1 to 5 of 5")
         self.assertEqual([row[1] for row in self.rows()[:2]], ["odd/raw", f"odd/{LEVEL_SHOWN}"])
-        browser.script("document.querySelector('.history-messages').scrollIntoView()")
+        browser.resize(PHONE)
+        browser.script("document.querySelector('.history').scrollIntoView()")
         self.assert_presentable("history-connector")
         browser.script(
             "document.querySelectorAll('.history-messages td:first-child button')[1].click()")
