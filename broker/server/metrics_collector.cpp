@@ -112,10 +112,9 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Disk, counts.queue_disk_limit);
     shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Index, counts.queue_index_used);
     shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Index, counts.queue_index_limit);
+    const QueueMemory& used = node_.status.queue_memory;
     shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Memory,
-                                       node_.status.queue_memory.queued.load() +
-                                           node_.status.queue_memory.bursts.load() +
-                                           node_.status.queue_memory.history_pages.load());
+                                       used.queued + used.bursts + used.history_pages);
     shard.set<Metric::RetainedMessages>(counts.shards.retained);
     shard.set<Metric::RetainedBytes>(counts.shards.retained_bytes);
     shard.set<Metric::Routes>(RouteKindLabel::Exact, counts.shards.routes);
