@@ -45,6 +45,16 @@ class Definitions(ConnectorCase):
         self.assertEqual((code, cause in err), (WRONG, True), err)
         self.assertEqual(self.names(), before)
 
+    def test_a_statement_is_shown_with_its_lines_and_reads_back_unchanged(self):
+        sql = "SELECT '#: ' AS a\n\n  FROM message\n"
+        path = self.file("lines.yaml", json.dumps({"connectors": {"a": rule("x", "y", sql=sql)}}))
+        self.assertEqual(self.ctl("put", path)[0], 0)
+        self.addCleanup(self.ctl, "remove", "a", "--yes")
+        shown = self.nodes[0].ctl("-o", "json", "connector", "show", "a")[1]
+        text = json.loads(shown)["definition"]
+        self.assertIn("    sql: |\n      SELECT '#: ' AS a\n\n        FROM message\n", text)
+        self.assertIn("unchanged", self.ctl("put", self.file("shown.yaml", text))[1])
+
     def test_a_rule_cannot_feed_itself(self):
         self.assert_refused({"a": rule("x/#", "x/${topic[2]}/y")}, "loop: a -> a, through x/+/y")
         self.assert_refused({"a": rule("x", "${json:/to}")}, "loop: a -> a", "--dry-run")

@@ -41,6 +41,23 @@ void write_scalar(std::string& out, std::string_view text) {
     out += '"';
 }
 
+// A statement keeps its lines. Other keys keep their quotes, because releases have stored those.
+bool is_block(const Element& value, std::size_t indent) {
+    constexpr std::size_t kOfConnectorKey = 6;
+    const std::string_view text = value.text;
+    return indent == kOfConnectorKey && value.key == "sql" && text.ends_with('\n') &&
+           text.front() > ' ' && text[text.size() - 2] > ' ' &&
+           std::ranges::all_of(text, [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); });
+}
+
+void write_block(std::string& out, std::string_view text, std::size_t indent) {
+    out += " |\n";
+    for (const char c : text) {
+        if (out.back() == '\n' && c != '\n') out.append(indent, ' ');
+        out += c;
+    }
+}
+
 void write_value(std::string& out, const Element& value, std::size_t indent);
 
 // The first entry continues the current line.
@@ -73,6 +90,7 @@ void write_value(std::string& out, const Element& value, std::size_t indent) {
         }
         return write_entries(out, value, indent);
     }
+    if (is_block(value, indent)) return write_block(out, value.text, indent);
     out += ' ';
     if (value.type == Element::Type::Scalar) write_scalar(out, value.text);
     if (value.type == Element::Type::Null) out += "null";
