@@ -52,11 +52,14 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     if (!body.notice.empty()) {
         auto notice = decode(body.notice);
         if (!notice) return answer(AnswerCode::Malformed);
+        if (queued && queue.find(body.number) == nullptr) return answer(AnswerCode::Applied);
         if (!outbox_.takes_outputs()) return answer(AnswerCode::LimitExceeded);
         notice->payload = view->payload;
         std::string flat;
         mqtt::encode_message(flat, *notice);
         put_output(*session, flat);
+        // The dead letter could be dropped before the holder's acknowledgement is committed.
+        if (queued) settle_inputs(*session, std::span(&body.number, 1));
     }
 
     DeadLetters::Letter letter;

@@ -34,6 +34,16 @@ bool ShardState::Impl::may_settle(const Session& session, const Forward& body) c
            });
 }
 
+void ShardState::Impl::settle_inputs(Session& session, std::span<const MessageNumber> inputs) {
+    for (const MessageNumber number : inputs)
+        settle(session, number);
+    session.durable->flow.confirm_report();
+    session.attachment->acknowledged += inputs.size();
+    actions_->acknowledged += static_cast<uint32_t>(inputs.size());
+    advance_window(session);
+    if (session.durable->queue.messages() > 0) actions_->new_messages.push_back(session.id);
+}
+
 void ShardState::Impl::put_output(const Session& session, std::string_view flat) {
     mqtt::MessageView message = *decode(flat);
     // Pacing finds the rule by its publisher, and an author would make the message a will.
@@ -72,13 +82,7 @@ void ShardState::Impl::on(const Forward& body) {
     for (const std::string_view flat : body.outputs) {
         if (room) put_output(*session, flat);
     }
-    for (const MessageNumber number : body.inputs)
-        settle(*session, number);
-    session->durable->flow.confirm_report();
-    session->attachment->acknowledged += body.inputs.size();
-    actions_->acknowledged += static_cast<uint32_t>(body.inputs.size());
-    advance_window(*session);
-    if (session->durable->queue.messages() > 0) actions_->new_messages.push_back(session->id);
+    settle_inputs(*session, body.inputs);
     answer(AnswerCode::Applied, result);
 }
 

@@ -370,6 +370,7 @@ class ShardState::Impl {
     // Null after answering.
     [[nodiscard]] Session* forwarding_session(const Forward& body);
     [[nodiscard]] bool may_settle(const Session& session, const Forward& body) const;
+    void settle_inputs(Session& session, std::span<const MessageNumber> inputs);
     void put_output(const Session& session, std::string_view flat);
     void duplicate_forward(const Forward& body);
 

@@ -37,7 +37,7 @@ TEST_CASE("The commands and records of rules and histories keep their bytes", "[
     REQUIRE(loaded.load(store).ok());
     CHECK(loaded.digest() == shard.state.digest());
     CHECK(loaded.counts().outbox == 3);
-    CHECK(loaded.session(rule).value().queued == 5);
+    CHECK(loaded.session(rule).value().queued == 4);
     const HistoryPage page =
         loaded.plan_history_read({"$connector/h/0"}, ClusterTime(1000)).read(store, {});
     REQUIRE(page.messages.size() == 2);

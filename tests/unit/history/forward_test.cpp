@@ -121,5 +121,16 @@ TEST_CASE("A rule's dead letter and its notice are committed together", "[R-15][
     CHECK(payloads == "o");
 }
 
+TEST_CASE("An input stays settled when its dead letter is dropped at once", "[R-15][R-12]") {
+    RuleShard shard;
+    const std::string notice = flat("$dead-letter/r", "");
+    for (const uint64_t input : {1U, 2U, 1U}) {
+        shard.send(KeepDeadLetter{shard.rule, Epoch(1), DeadLetterKind::Queued,
+                                  MessageNumber(input), 1, 1000, 1, "cause", shard.output, notice});
+    }
+    CHECK(shard.queued(shard.rule).size() == 4);
+    CHECK(shard.state().counts().outbox == 2);
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing
