@@ -19,24 +19,20 @@ using cluster::HistoryPage;
 
 class HistoryScenario {
   public:
-    static constexpr uint32_t kHome = 0;    // of the clients
-    static constexpr uint32_t kLeader = 1;  // of the history, at first
-
     explicit HistoryScenario(uint64_t seed) : nodes_(seed) {
         std::vector<broker::QueueRule> rules(1);
         rules[0].client_ids = {kId};
         rules[0].limits = {1000, 1U << 20U, cluster::QueuePolicy::DropOldest, 0, 1, false, 3600};
-        Loops& loops = *nodes_.site(kHome).process()->loops();
+        Loops& loops = *nodes_.site(home_).process()->loops();
         for (uint32_t loop = 0; loop < loops.count(); ++loop) {
             loops.front_end(loop).context().options.queue_rules =
                 std::make_shared<const broker::QueueRules>(rules);
         }
-        publisher_.connect(kHome, 0);
-        holder_.connect(kHome, UINT32_MAX);
+        publisher_.connect(home_, 0);
+        holder_.connect(home_, UINT32_MAX);
         holder_.subscribe("t/#");
         REQUIRE(nodes_.pass_until([this] { return holder_.idle(); }));
         publish();
-        REQUIRE(nodes_.hand_to(cluster::group_of(shard_), kLeader));
     }
 
     void publish() {
@@ -66,12 +62,12 @@ class HistoryScenario {
 
     // The leader stands still while the others elect another and record a second message.
     std::optional<HistoryPage> read_at_deposed_leader() {
-        for (const uint32_t other : {0U, 2U})
-            nodes_.links().cut_both(kLeader, other);
-        nodes_.stage().stand_still(kLeader, nodes_.stage().now() + 100 * kSecond_us);
+        for (const uint32_t other : {home_, (home_ + 1) % 3})
+            nodes_.links().cut_both(leader_, other);
+        nodes_.stage().stand_still(leader_, nodes_.stage().now() + 100 * kSecond_us);
         publish();
-        nodes_.stage().stand_still(kLeader, 0);
-        ask(kLeader);
+        nodes_.stage().stand_still(leader_, 0);
+        ask(leader_);
         return answer(5 * kSecond_us);
     }
 
@@ -80,6 +76,8 @@ class HistoryScenario {
 
     Bystander nodes_;
     const ShardId shard_ = shard_of(kId, nodes_.stage().plan.shards);
+    const uint32_t leader_ = nodes_.leader(cluster::group_of(shard_));  // at first
+    const uint32_t home_ = (leader_ + 1) % 3;                           // of the clients
     Guest holder_{nodes_.stage(), nodes_.lines(), kId};
     Guest publisher_{nodes_.stage(), nodes_.lines(), "publisher"};
     uint64_t tokens_ = 0;
@@ -99,7 +97,9 @@ TEST_CASE("Every node reads what was acknowledged, and a follower is woken by th
     CHECK(history.answer(kSecond_us / 5).value().messages.size() == 1);
     history.ask(2, 5);
     const HistoryPage empty = history.answer(3 * kSecond_us / 2).value();
-    CHECK((empty.code == HistoryCode::Ok && empty.complete && empty.next == 5));
+    CHECK(empty.code == HistoryCode::Ok);
+    CHECK(empty.complete);
+    CHECK(empty.next == 5);
 }
 
 TEST_CASE("A deposed leader answers a read with an error; without its round, with a short page") {
