@@ -149,6 +149,17 @@ class OneNode(HistoryAdminCase):
         self.assert_refused(UNAVAILABLE, "above half", *replay)
         self.assert_refused(UNAVAILABLE, "--after", *replay)
 
+    def test_a_replay_that_has_only_waited_notices_a_purge(self):
+        self.offline("full", "in/#")
+        self.addCleanup(self.answer, "session", "delete", "full", "--yes")
+        self.record(60)
+        before = len(self.audited("history replay"))
+        replay = self.begin("history", "replay", "h", "--to", "full", "--yes")
+        wait_until(lambda: len(self.audited("history replay")) > before, "a step has waited")
+        self.answer("history", "purge", "h", "--yes")
+        self.assertIn("position is gone", replay.communicate(timeout=30)[1])
+        self.assertEqual(replay.returncode, CONFLICT)
+
 
 class OlderLevel(HistoryAdminCase):
     options = {"cluster.feature_level": 13}
