@@ -39,7 +39,8 @@ std::string HistoryOutput::add(const v1::HistoryReadReply& page) {
     if (page.messages().empty()) return "";
     const Output& form = request_.output;
     if (!form.whole()) return rows_of(page);
-    const Json messages = message_json(page).at("messages");
+    const Json whole = message_json(page);
+    const Json& messages = whole.at("messages");
     if (request_.follow)
         return streamed_json({{"messages", messages}, {"next", page.next()}}, {}, form);
     return form == OutputForm::Path ? picked_from(messages) : entries_of(messages);

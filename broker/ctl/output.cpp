@@ -66,7 +66,8 @@ std::string printable(const std::string& text, const Output& form) {
 // A spreadsheet would evaluate it.
 bool is_formula(const std::string& cell) {
     const std::size_t first = cell.find_first_not_of(' ');
-    if (first == std::string::npos || cell.find_first_of("=+-@") != first) return false;
+    if (first == std::string::npos || cell.substr(first, 1).find_first_of("=+-@") != 0)
+        return false;
     if (!cell.starts_with('-')) return true;
     double number = 0;
     const char* const end = cell.data() + cell.size();
@@ -79,7 +80,7 @@ std::string csv_text(const std::vector<Row>& rows) {
     for (Row row : rows) {
         for (std::string& cell : row) {
             if (is_formula(cell)) cell.insert(0, 1, '\'');
-            if (cell.find_first_of(",\"") != std::string::npos)
+            if (cell.find(',') != std::string::npos || cell.find('"') != std::string::npos)
                 cell = "\"" + replaced(cell, '"', "\"\"") + "\"";
         }
         out += fmt::format("{}\r\n", fmt::join(row, ","));
@@ -98,8 +99,9 @@ std::string table(const std::vector<Row>& rows) {
     std::string out;
     for (const Row& row : rows) {
         std::string line;
-        for (std::size_t i = 0; i < row.size(); ++i)
+        for (std::size_t i = 0; i + 1 < row.size(); ++i)
             line += fmt::format("{:<{}}  ", row[i], widths[i]);
+        if (!row.empty()) line += row.back();
         line.erase(line.find_last_not_of(' ') + 1);
         out += line + "\n";
     }
@@ -142,6 +144,8 @@ Json json_of(const google::protobuf::Message& from, const google::protobuf::Fiel
 Json json_of(const google::protobuf::Message& message) {
     Json out = Json::object();
     const google::protobuf::Descriptor& type = *message.GetDescriptor();
+    // Its keys are const, so growing would copy every value with all that it contains.
+    out.get_ref<Json::object_t&>().reserve(static_cast<std::size_t>(type.field_count()));
     for (int i = 0; i < type.field_count(); ++i) {
         const google::protobuf::FieldDescriptor* field = type.field(i);
         Json& value = out[field->name()];

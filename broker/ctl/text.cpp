@@ -23,9 +23,24 @@ bool needs_escape(uint32_t code) {
            (code >= 0x2066 && code <= 0x2069);
 }
 
+std::size_t printable_ascii_prefix(std::string_view text) {
+    std::size_t size = 0;
+    for (const char c : text) {
+        if (c < ' ' || c > '~') break;
+        ++size;
+    }
+    return size;
+}
+
 std::string escape_text(std::string_view text, bool keep_lines) {
     std::string out;
+    out.reserve(text.size());
     while (!text.empty()) {
+        if (const std::size_t plain = printable_ascii_prefix(text); plain > 0) {
+            out += text.substr(0, plain);
+            text.remove_prefix(plain);
+            continue;
+        }
         const auto lead = static_cast<unsigned char>(text.front());
         const std::size_t size = lead < 0x80 ? 1 : lead < 0xE0 ? 2 : lead < 0xF0 ? 3 : 4;
         const std::string_view bytes = text.substr(0, size);
@@ -41,7 +56,8 @@ std::string escape_text(std::string_view text, bool keep_lines) {
         } else if (valid && code >= 0x7F) {
             out += fmt::format("\\u{:04x}", code);
         } else {
-            out += fmt::format("\\x{:02x}", lead);
+            constexpr const char* kDigits = "0123456789abcdef";
+            out += {'\\', 'x', kDigits[lead / 16], kDigits[lead % 16]};
         }
         text.remove_prefix(valid ? bytes.size() : 1);
     }
@@ -104,8 +120,12 @@ bool natural_less(std::string_view left, std::string_view right) {
 
 std::string replaced(std::string_view text, char what, std::string_view with) {
     std::string out;
-    for (const char& c : text)
-        out += c == what ? with : std::string_view(&c, 1);
+    out.reserve(text.size());
+    for (std::size_t at = text.find(what); at != std::string_view::npos; at = text.find(what)) {
+        out.append(text.substr(0, at)).append(with);
+        text.remove_prefix(at + 1);
+    }
+    out += text;
     return out;
 }
 

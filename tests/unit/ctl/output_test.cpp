@@ -117,6 +117,12 @@ TEST_CASE("control characters and invalid UTF-8 are escaped visibly", "[ctl]") {
     CHECK(escaped_lines("a\tb\r\nc\r\x1b\n") == "a\tb\r\nc\\r\\x1b\n");
 }
 
+TEST_CASE("a character is replaced at the ends of a text and beside itself", "[ctl]") {
+    CHECK(replaced("-a--b-", '-', "<->") == "<->a<-><->b<->");
+    CHECK(replaced("ab", 'c', "d") == "ab");
+    CHECK(replaced("", 'c', "d").empty());
+}
+
 TEST_CASE("a list of names has only names that exist", "[ctl]") {
     const v1::SessionListReply reply = sessions_of({"a\nb", "c\xc2\x9b", "d"});
     CHECK(listed_as(reply, {"client_id"}, {}) == "CLIENT ID\na\\nb\nc\\u009b\nd\n");
