@@ -173,6 +173,11 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
 
 void LoopClient::on_message(const DirectMessage& direct) {
     if (direct.number.value() == 0 && direct.message->topic == kMarkFilter) return;
+    // The shard settles a rule's input with its dead letter, and may use the packet ID again before
+    // the rule has acknowledged it. That acknowledgement would then discard this message.
+    if (plan_.session.forwards && direct.number.value() != 0 &&
+        unacknowledged_[direct.packet_id.value()].bytes != 0)
+        return end("a packet ID was used again before its acknowledgement");
     Message message;
     message.number = direct.number.value();
     message.packet_id = direct.packet_id.value();
@@ -304,6 +309,7 @@ bool LoopClient::work(Client& client) {
     pipe_->take_commands(commands_);
     for (SessionCommands::Input& input : std::exchange(commands_.inputs, {}))
         inputs_.push_back(std::move(input));
+    if (plan_.session.forwards && ending_) commands_.acks.clear();  // see on_message()
     if (!commands_.acks.empty()) apply_acks(client);
     if (plan_.session.forwards && !ending_ && !commands_.close) run_forwarder(client);
     if (awaits_drain_ && output_bytes() == 0) {
