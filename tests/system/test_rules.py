@@ -149,5 +149,24 @@ class Rules(RuleCase):
         self.assertGreater(self.status()["lag"], 1000)
 
 
+class ShortOfMemory(RuleCase):
+    own = True
+    options = {"storage.write_buffer": "1MiB", "storage.block_cache": "1MiB", "node.loops": 1,
+               "node.workers": 1, "limits.max_unauthenticated_bytes": "1MiB"}
+
+    def test_a_backlog_is_worked_off_while_publishers_are_paused(self):
+        node = self.nodes[0]
+        self.define_split(batch=100)
+        tally = Tally(self, self.name)
+        self.ask("connector", "pause", self.name)
+        self.send_inputs(range(10))
+        limit = node.resident_bytes() * 100 // 72
+        self.ask("config", "set", f"limits.memory_high_water={limit}")
+        wait_until(lambda: node.metric("quorate_overload_level"), "publishers are paused")
+        self.ask("connector", "resume", self.name)
+        tally.read_through(9)
+        self.assertEqual(tally.seen, expected_outputs(range(10)))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -219,7 +219,8 @@ void RulePump::on_no_room(Time now) {
     if (now - *refused_since_ < kRefusalPatience) return;
     fail(cannot_forward_,
          "there is no room for the outputs: the shard's outbox is above a quarter of "
-         "mqtt.max_outbox_messages, or a disk is above storage.disk_high_water");
+         "mqtt.max_outbox_messages, or a disk is above storage.disk_high_water, or the node is "
+         "short of memory");
 }
 
 void RulePump::reject(Time now, Message message, std::string cause) {

@@ -94,7 +94,9 @@ void Forwarder::propose(Client& client) {
         return;
     }
     const LoopContext& loop = front_end_.context();
-    if (front_end_.now() < propose_at_ || loop.overloaded(1)) return;
+    // Also when the node is short of memory: the inputs that rules hold may be the cause, and only
+    // a Forward frees them.
+    if (front_end_.now() < propose_at_) return;
     // Filtered inputs are settled first, or another definition could give them late outputs.
     front_end_.sessions().flush_acks(client);
     if (client.session.acks_staged) return;
@@ -117,6 +119,9 @@ void Forwarder::propose(Client& client) {
             }
         }
         operation_ = front_end_.sessions().store(client, cluster::CommandBody(std::move(command)));
+    } else if (queued_.inputs.size() > 1 && loop.overloaded(1)) {
+        answer_ = Forwarded{Forwarded::Outcome::NoRoom};  // the rule tries a smaller batch
+        return;
     }
     // A full lane must not make every turn encode the batch.
     constexpr LoopTime kProposeRetry{20};
