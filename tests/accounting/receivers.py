@@ -44,7 +44,7 @@ class MqttReader(MqttActor):
         share = f"$share/{subscription.name}/" if subscription.shared else ""
         self.filter = f"{share}{subscription.flow}/#"
         self.stay, self.has_subscribed, self.events_seen = None, False, 0
-        self.jobs = collections.deque()  # (packet identifier, delivery) of unanswered messages
+        self.jobs = collections.deque()  # (packet, delivery) of unanswered messages
         self.unreleased = {}  # deliveries of QoS 2 by packet identifier
 
     def away(self):
@@ -112,7 +112,7 @@ class MqttReader(MqttActor):
         if packet.qos < 2 or self.unreleased.setdefault(packet.packet_id, delivery) is delivery:
             self.stay.deliveries.append(delivery)
         if packet.qos:
-            self.jobs.append((packet.packet_id, delivery))
+            self.jobs.append((packet, delivery))
         return None
 
     def delivery_of(self, packet):
@@ -125,11 +125,11 @@ class MqttReader(MqttActor):
         first = 1 if habit == "skipping" else 0
         while len(self.jobs) > first and (habit in ("fast", "skipping")
                                           or (habit == "slow" and self.pace.due())):
-            packet_id, delivery = self.jobs[first]
+            packet, delivery = self.jobs[first]
             del self.jobs[first]
             delivery.answered = True
-            answers.append(wire.acknowledge(wire.PUBACK if delivery.qos == 1 else wire.PUBREC,
-                                            packet_id))
+            answers.append(wire.acknowledge(wire.PUBACK if packet.qos == 1 else wire.PUBREC,
+                                            packet.packet_id))
         return answers
 
 
