@@ -49,6 +49,7 @@ class Definitions(ConnectorCase):
         sql = "SELECT '#: ' AS a\n\n  FROM message\n"
         path = self.file("lines.yaml", json.dumps({"connectors": {"a": rule("x", "y", sql=sql)}}))
         self.assertEqual(self.ctl("put", path)[0], 0)
+        self.addCleanup(self.ctl, "remove", "a", "--yes")
         shown = self.nodes[0].ctl("-o", "json", "connector", "show", "a")[1]
         text = json.loads(shown)["definition"]
         self.assertIn("    sql: |\n      SELECT '#: ' AS a\n\n        FROM message\n", text)

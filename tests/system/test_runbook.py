@@ -101,7 +101,7 @@ class Operator:
         return " ".join(each["advice"] for each in problems)
 
     def placeholders(self, node, name):
-        """With a session, and a connector whose far side answers."""
+        """With a session, a history, and a connector whose far side answers."""
         client = node.client()
         self.addCleanup(client.close)
         client.connect("pump", clean=False, props={"session_expiry": 3600})
@@ -110,9 +110,11 @@ class Operator:
         self.addCleanup(hook.stop)
         code, _, errors = ctl(node, "connector", "put", "-", given=json.dumps(
             {"connectors": {"hook": {"from": "hook", "queue": {"bytes": "1MiB"},
-                                     "http": {"url": hook.url, "format": "json"}}}}))
+                                     "http": {"url": hook.url, "format": "json"}},
+                            "past": {"from": "past", "history": {"age": "1h", "bytes": "1MiB"}}}}))
         self.assertEqual(code, 0, errors)
-        return {"NODE": name, "TOPIC": "plant", "CLIENT": "pump", "CONNECTOR": "hook"}
+        return {"NODE": name, "TOPIC": "plant", "CLIENT": "pump", "CONNECTOR": "hook",
+                "HISTORY": "past"}
 
 
 class Text(unittest.TestCase):
