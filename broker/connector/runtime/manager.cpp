@@ -97,7 +97,9 @@ bool Manager::decodes_sparkplug() const {
 bool Manager::queues_qos0() const {
     return std::ranges::any_of(*followed_, [](const auto& each) {
         const std::optional<Definition>& definition = each.second.definition;
-        return !definition || definition->settings.persist_qos0;
+        // One that needs origins is in origin_filters(), so other topics need not pay for it.
+        return !definition ||
+               (definition->settings.persist_qos0 && !definition->driver->plan().needs_origin);
     });
 }
 
