@@ -210,15 +210,13 @@ bool FrontEnd::reads_as_dead_letter(std::string_view topic, std::string_view for
 }
 
 void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
-    bool wanted = false;
-    bool decoded = false;
+    using Need = OriginStamper::Need;
     const FrontEndOptions& options = loop_.options;
-    if (options.origin_filters != nullptr) [[unlikely]] {
-        options.origin_filters->match(message.topic, [&](bool decodes) {
-            wanted = true;
-            decoded = decoded || decodes;
-        });
-    }
+    Need need = Need::None;
+    if (options.origin_filters != nullptr) [[unlikely]]
+        need = origins_.need(options.origin_filters, message.topic);
+    const bool wanted = need != Need::None;
+    const bool decoded = need == Need::OriginAndBirth;
     const bool of_rule = !message.origin.empty() && client.policy().trusted;
     if (wanted || of_rule) [[unlikely]] {
         const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();

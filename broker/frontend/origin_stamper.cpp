@@ -1,7 +1,9 @@
 #include "broker/frontend/origin_stamper.h"
 
+#include <algorithm>
 #include <chrono>
 
+#include "proto/base/hash.h"
 #include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
@@ -19,6 +21,23 @@ mqtt::Origin origin_of(const Client& client, uint64_t received_us) {
 }
 
 }  // namespace
+
+OriginStamper::Need OriginStamper::need(const Filters& filters, std::string_view topic) {
+    constexpr std::size_t kPlaces = 4096;
+    if (filters != filters_) {
+        filters_ = filters;
+        unmatched_.assign(kPlaces, 0);
+    }
+    const uint64_t hash = hash64(topic);
+    uint64_t& place = unmatched_[hash % kPlaces];
+    if (place == hash) return Need::None;
+    Need most = Need::None;
+    filters->match(topic, [&most](bool decodes) {
+        most = std::max(most, decodes ? Need::OriginAndBirth : Need::Origin);
+    });
+    if (most == Need::None) place = hash;
+    return most;
+}
 
 std::string_view OriginStamper::brief(const Client& client, LoopTime now) {
     if (now != read_at_) {

@@ -94,6 +94,14 @@ class Reading(HistoryCase):
         will = reader.message()
         self.assertEqual((will.payload, will.qos), (b"will", 0))
 
+    def test_a_topic_that_was_busy_before_its_history_has_its_sender(self):
+        device = self.client("pump")
+        device.publish("other/a", b"before", 1)
+        self.put_history("later", "other/#")
+        device.publish("other/a", b"after", 0)
+        [stored] = wait_until(lambda: self.read("later"), "it is recorded")
+        self.assertEqual(stored["client_id"], "pump")
+
     @unittest.skipUnless(shutil.which("mosquitto_sub"), "needs mosquitto_sub")
     def test_mosquitto_sub_reads_it(self):
         self.record("1", "2")
