@@ -28,10 +28,10 @@ constexpr const char* kSqlSelections[] = {
     "unpack(x, y, z) AS u",
     "unpack(x, 1, 'int24be') AS i, unpack(x, 0, 'uint64le') AS u, unpack(x, 2, 'float32be') AS f",
     "round(x) AS r, round(x, y) AS p, abs(x) AS a, sign(x) AS s, x / y AS d, x % y AS m",
-    "hex(ceil(x) + ceiling(x) + floor(x) + trunc(x) + mod(x, y) + pow(x, y) + power(y, x) + "
-    "sqrt(x) + exp(x) + ln(x) + log(x) + log(x, y) + log2(x) + log10(x) + pi()) AS m",
-    "hex(sin(x) + cos(x) + tan(x) + asin(x) + acos(x) + atan(x) + atan2(x, y) + sinh(x) + "
-    "cosh(x) + tanh(x) + asinh(x) + acosh(x) + atanh(x) + degrees(x) + radians(x)) AS m",
+    "hex(ceil(x) + ceiling(x) + floor(x) + trunc(x) + mod(x, y) + pow(x, y) + power(y, x)) AS m",
+    "hex(sqrt(x) + exp(x) + ln(x) + log(x) + log(x, y) + log2(x) + log10(x) + pi()) AS m",
+    "hex(sin(x) + cos(x) + tan(x) + asin(x) + acos(x) + atan(x) + atan2(x, y) + sinh(x)) AS m",
+    "hex(cosh(x) + tanh(x) + asinh(x) + acosh(x) + atanh(x) + degrees(x) + radians(x)) AS m",
     "min(x, y) AS a, max(x, y) AS b, ifnull(x, y) AS c, iif(x, y, z) AS d, nullif(x, y) AS e",
     "strftime(x, y, z) AS s, unixepoch(y) AS u, unixepoch(y, z) AS m",
     "json(x) AS j, json_type(x) AS t, json_array_length(x) AS l",

@@ -1,4 +1,6 @@
 option(QUORATE_SQL "Build the key sql of connectors (needs SQLite)" ON)
+# Declared in every build, so that CI compiles it.
+quorate_library(quorate_connector_sql_absent SOURCES sql_absent.cpp DEPS quorate_connector_template)
 if(QUORATE_SQL)
     pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.40)
     quorate_library(quorate_connector_sql
@@ -8,5 +10,5 @@ if(QUORATE_SQL)
         DEPS quorate_connector_template
         PRIVATE_DEPS PkgConfig::SQLITE PkgConfig::REGEX fmt::fmt)
 else()
-    quorate_library(quorate_connector_sql SOURCES sql_absent.cpp DEPS quorate_connector_template)
+    add_library(quorate_connector_sql ALIAS quorate_connector_sql_absent)
 endif()
