@@ -162,7 +162,9 @@ class ConnectorReader(MqttReader):
 
     def delivery_of(self, packet):
         message = self.history.identify(packet.topic.removeprefix(self.prefix), packet.payload)
-        return Delivery(message, time.monotonic(), message.qos, packet.retain)
+        # The first copy of a QoS 2 packet is the delivery, whenever its PUBREC follows.
+        return Delivery(message, time.monotonic(), message.qos, packet.retain,
+                        answered=packet.qos == 2)
 
 
 class RuleReader(ConnectorReader):
