@@ -40,8 +40,9 @@ constexpr const char* kSqlSelections[] = {
     "json_set(x, y, z, y || '.k', x) AS s, json_remove(x, y, y) AS r",
     "json_array(x, y, data) AS a, json_object(y, x) AS o",
     "(SELECT json_group_object(key, value) FROM json_each(x, y)) AS o",
-    "(SELECT json_array(json_group_array(DISTINCT value), count(*), min(value), max(key), "
-    "sum(value), avg(value)) FROM json_each(x) GROUP BY type ORDER BY 1) AS a",
+    "(SELECT json_group_array(DISTINCT value) FROM json_each(x) GROUP BY type ORDER BY 1) AS a",
+    "(SELECT json_array(count(*), min(value), max(key)) FROM json_each(x)) AS m",
+    "(SELECT json_array(sum(value), avg(value)) FROM json_each(x)) AS s",
 };
 
 std::deque<SqlRunner> make_sql_runners() {

@@ -7,7 +7,7 @@ import re
 import unittest
 
 from lib import kafka
-from lib.broker import ROOT
+from lib.broker import ROOT, SANITIZED
 from lib.connectors import manual_example
 from lib.postgres_cases import PostgresCase
 from lib.sink_case import user_properties
@@ -60,10 +60,12 @@ class Sql(PostgresCase):
             each["payload"] = base64.b64decode(each["payload"]).decode()
         return code, answer
 
-    def assert_dead_letter(self, dead, payload, cause):
+    def assert_dead_letter(self, dead, payload, cause, large=False):
         letter = dead.message()
         self.assertEqual(letter.payload, payload.encode())
-        self.assertIn(cause, user_properties(letter)["quorate-error"])
+        # A sanitizer makes SQLite so slow that the limit of time can come before another one.
+        pattern = re.escape(cause) + ("|100 ms of CPU time" if SANITIZED and large else "")
+        self.assertRegex(user_properties(letter)["quorate-error"], pattern)
 
     def test_postgres_gets_a_row_for_each_element(self):
         self.create("gateway text, name text, value float8", "readings")
@@ -123,7 +125,7 @@ class Sql(PostgresCase):
         for number, payload in enumerate(payloads.values()):
             self.publish(payload, json.dumps({"rows": [2 * number, 2 * number + 1]}))
         for cause, payload in payloads.items():
-            self.assert_dead_letter(dead, payload, cause)
+            self.assert_dead_letter(dead, payload, cause, large=True)
         self.assertEqual(server.await_records(2 * len(poisons)),
                          [{"v": v, "who": "publisher"} for v in range(2 * len(poisons))])
 

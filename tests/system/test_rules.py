@@ -160,9 +160,15 @@ class ShortOfMemory(RuleCase):
         tally = Tally(self, self.name)
         self.ask("connector", "pause", self.name)
         self.send_inputs(range(10))
-        limit = node.resident_bytes() * 100 // 72
-        self.ask("config", "set", f"limits.memory_high_water={limit}")
-        wait_until(lambda: node.metric("quorate_overload_level"), "publishers are paused")
+
+        def paused():
+            """The allocator may return memory at any time, so the limit follows."""
+            if node.metric("quorate_overload_level"):
+                return True
+            limit = node.resident_bytes() * 100 // 72
+            self.ask("config", "set", f"limits.memory_high_water={limit}")
+            return False
+        wait_until(paused, "publishers are paused")
         self.ask("connector", "resume", self.name)
         tally.read_through(9)
         self.assertEqual(tally.seen, expected_outputs(range(10)))
