@@ -301,7 +301,7 @@ std::vector<Flag> with_selection_flags(Request& to, const char* limit,
         {"--until", &selection.until, "TIME", "End before this time", check_not_empty},
         {"--after", &selection.after, "POSITION", "Start after this position", check_not_empty},
         {"--through", &selection.through, "POSITION", "End with this position", check_not_empty},
-        {"--last", &selection.last, "NUMBER", "Only the newest this many messages of the range",
+        {"--last", &selection.last, "NUMBER", "Only the newest NUMBER messages of the range",
          check_above_zero},
         {"--limit", &selection.limit, "NUMBER", limit, check_whole_number}};
     flags.insert(flags.end(), own.begin(), own.end());
