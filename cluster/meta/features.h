@@ -45,10 +45,11 @@ enum class Feature : uint32_t {
     MessageOrigins = 13,  // every stored message says when it came and from whom
     Rules = 14,           // a command of shards; the kind `republish` and the key `sql`
     Histories = 14,       // their commands and records in shards, and their pages on links
+    PlantProtocols = 15,  // the kinds `opcua` and `bacnet`, and the question that browses them
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 14;  // of this build
+inline constexpr uint32_t kFeatureLevel = 15;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

@@ -53,6 +53,8 @@ struct DefinitionSource {
     bool configuration = false;
     // For generated text, messages name [i] in place of line i + 1, or `file` alone without one.
     std::span<const std::string> places{};
+    // False for `connector browse` and `connector test`, which help to find the points.
+    bool needs_points = true;
 };
 
 [[nodiscard]] Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,

@@ -10,6 +10,7 @@
 
 #include "broker/connector/api/backoff.h"
 #include "broker/connector/api/interrupt.h"
+#include "broker/connector/api/listing.h"
 #include "broker/connector/api/reporter.h"
 #include "broker/connector/api/secrets.h"
 #include "broker/connector/api/session.h"
@@ -36,6 +37,7 @@ struct Settings {
     Condition where;
     RetrySettings retry;
     DeadLetterLimits dead_letter_queue{};  // shared like `queue`
+    bool needs_points = true;              // see DefinitionSource
 };
 
 // No Local and Retain As Published are always set.
@@ -77,6 +79,13 @@ struct RunContext {
     const std::vector<std::string>& retired_filters;
 };
 
+struct BrowseContext {
+    std::string from;    // the address of an entry; empty: the top
+    uint32_t depth = 0;  // levels below it; 0: all
+    const Secrets& secrets;
+    const Interrupt& interrupt;
+};
+
 // What a sink or a rule would make of one message.
 struct Trial {
     enum class Outcome : uint8_t { Output, Filtered, DeadLetter };
@@ -87,6 +96,11 @@ struct Trial {
     Outcome outcome = Outcome::Output;
     std::vector<Output> outputs{};
     std::string error{};  // the cause of the dead letter
+};
+
+struct TestReport {
+    Result<std::string> found;
+    std::string untrusted_certificate{};  // of the far side, as PEM
 };
 
 // Immutable. Thread: any, and several at once.
@@ -122,6 +136,19 @@ class Driver {
     // with_unchecked(). Returns within a second of the interrupt.
     [[nodiscard]] virtual Result<std::string> test(const Secrets& secrets,
                                                    const Interrupt& interrupt) const = 0;
+    // test(), for a kind that has more to show than one line.
+    [[nodiscard]] virtual TestReport report_test(const Secrets& secrets,
+                                                 const Interrupt& interrupt) const {
+        return {test(secrets, interrupt)};
+    }
+    // Only if this holds does it implement browse().
+    [[nodiscard]] virtual bool can_browse() const { return false; }
+    // Adds what the far side offers to `listing`, until that is full or its time is up. It writes
+    // nothing, and returns within a second of the interrupt. InvalidArgument: `from` is malformed.
+    [[nodiscard]] virtual Status browse(const BrowseContext& /*context*/,
+                                        Listing& /*listing*/) const {
+        return Error{ErrorCode::InvalidArgument, "only OPC UA and BACnet can be browsed"};
+    }
 };
 
 // The result of Driver::test. `unchecked` is what only a delivery would show, such as "triggers".
@@ -147,6 +174,7 @@ struct Kind {
     // result is ignored after a mistake. Null: this build lacks the library.
     std::unique_ptr<Driver> (*read)(Section& connector, const Settings& settings) = nullptr;
     std::string_view build_option;
+    std::string_view remedy{};  // how to get a build that has it, if the option is not enough
 };
 
 }  // namespace quorate::broker::connector
