@@ -56,6 +56,7 @@ kubernetes_from_conda=('kubernetes-'{server,node,client}'=1.34.3' 'kubernetes-he
 kubernetes_unpacked=(containerd etcd-server)
 project=$(realpath "$(dirname "$0")/..")
 kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$project/build-kubernetes}
+open62541_unpacked=(libopen62541-1.4 libopen62541-1.4-dev libmbedcrypto16 libmbedx509-7)
 aioquic_from_conda=('python=3.11' 'aioquic=1.3' 'openssl>=3.5')
 aioquic_tools=${QUORATE_AIOQUIC_TOOLS:-$project/build-tools/aioquic}
 
@@ -140,6 +141,31 @@ unpack_prometheus() (
         apt-get download -q -o APT::Sandbox::User="$(id -un)" "${packages[@]}" || exit 1
     for archive in *.deb; do dpkg-deb -x "$archive" . && rm "$archive" || exit 1; done
     cd .. && mv prometheus.new prometheus
+)
+
+has_open62541() {
+    installed libopen62541-1.4-dev || [ -s "$project/build-tools/open62541/version" ]
+}
+
+# From Debian 13, by way of this system's mirror. apt gets lists of its own, so that the system's
+# stay as they are, and checks their signature.
+unpack_open62541() (
+    local archive mirror options
+    # shellcheck disable=SC2016  # apt expands it
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' 'Codename: bookworm')
+    mkdir -p "$project/build-tools" && cd "$project/build-tools" &&
+        rm -rf open62541 open62541.new && mkdir -p open62541.new/apt/{lists/partial,parts} &&
+        cd open62541.new || exit 1
+    printf 'deb [signed-by=%s] %s trixie main\n' /usr/share/keyrings/debian-archive-keyring.gpg \
+        "${mirror%%$'\n'*}" >apt/sources.list
+    options=(-q -o APT::Sandbox::User="$(id -un)" -o Dir::Etc::SourceList="$PWD/apt/sources.list"
+        -o Dir::Etc::SourceParts="$PWD/apt/parts" -o Dir::State::Lists="$PWD/apt/lists"
+        -o Dir::Cache="$PWD/apt" -o Acquire::Languages=none)
+    apt-get "${options[@]}" update && apt-get "${options[@]}" download "${open62541_unpacked[@]}" ||
+        exit 1
+    dpkg-deb -f libopen62541-1.4_*.deb Version >version || exit 1
+    for archive in *.deb; do dpkg-deb -x "$archive" . && rm "$archive" || exit 1; done
+    rm -r apt && cd .. && mv open62541.new open62541
 )
 
 has_kubernetes_tools() {

@@ -1,5 +1,5 @@
 # The folder of an optional kind declares its option, and its library only if that is on.
-foreach(folder api template definition sql sink bridge history http kafka modbus postgres republish
-               kinds runtime)
+foreach(folder api template definition sql sink gateway bacnet bridge history http kafka modbus
+               opcua postgres republish kinds runtime)
     add_subdirectory(${folder})
 endforeach()

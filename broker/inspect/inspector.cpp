@@ -175,6 +175,7 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
             return search_topics(parts_.cluster, question.topic_search());
         case v1::NodeQuestion::kTopicTail:
             return tail_part(parts_.status.traces, question.topic_tail());
+        case v1::NodeQuestion::kConnectorBrowse:
         case v1::NodeQuestion::kConnectorTest:  // see dispatch()
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;

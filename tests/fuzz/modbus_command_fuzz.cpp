@@ -4,34 +4,23 @@
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
-#include <type_traits>
 
-#include "broker/connector/modbus/payloads.h"
+#include "broker/connector/gateway/payloads.h"
+#include "broker/connector/modbus/point.h"
 #include "proto/base/json_text.h"
 
 namespace {
 
+namespace gateway = quorate::broker::connector::gateway;
 namespace modbus = quorate::broker::connector::modbus;
 
-long double as_number(const modbus::PointValue& value) {
-    return std::visit(
-        []<typename T>([[maybe_unused]] const T& each) {
-            if constexpr (std::is_arithmetic_v<T>) {
-                return static_cast<long double>(each);
-            } else {
-                return 0.0L;
-            }
-        },
-        value);
-}
-
 void check_result(const quorate::Result<modbus::PointValue>& value, std::string_view id) {
-    const auto outcome = value.ok() ? modbus::Outcome::Written : modbus::Outcome::Rejected;
-    const std::string text = modbus::result_payload(outcome, value, id, modbus::Milliseconds(0));
+    const auto outcome = value.ok() ? gateway::Outcome::Written : gateway::Outcome::Rejected;
+    const std::string text = gateway::result_payload(outcome, value, id, modbus::Milliseconds(0));
     if (!quorate::check_json(text, "result").ok()) std::abort();
 }
 
-void check_point(const modbus::Point& point, const modbus::CommandPayload& command) {
+void check_point(const modbus::Point& point, const gateway::CommandPayload& command) {
     const auto words = modbus::encode_value(point, *command.value);
     if (!words.ok()) return check_result(words.error(), command.id);
     if (words->size() != modbus::width_of(point)) std::abort();
@@ -39,16 +28,17 @@ void check_point(const modbus::Point& point, const modbus::CommandPayload& comma
     const auto back = modbus::decode_value(point, *words);
     if (!back.ok()) std::abort();
     if (std::holds_alternative<std::string>(*command.value)) return check_result(back, command.id);
-    const long double number = as_number(*back);
+    const long double number = gateway::widen(*back);
     if (number < point.write->min || number > point.write->max) std::abort();
-    if (!std::holds_alternative<double>(*back) && number != as_number(*command.value)) std::abort();
+    if (!std::holds_alternative<double>(*back) && number != gateway::widen(*command.value))
+        std::abort();
     check_result(back, command.id);
 }
 
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-    const auto command = modbus::parse_command({reinterpret_cast<const char*>(data), size});
+    const auto command = gateway::parse_command({reinterpret_cast<const char*>(data), size});
     check_result(command.value, command.id);
     if (!command.value.ok()) return 0;
     for (int type = 0; type <= static_cast<int>(modbus::Type::String); ++type) {
@@ -67,7 +57,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         point.low_word_first = true;
         point.scale = -0.1;
         point.offset = 40;
-        point.write = modbus::WriteRule{{}, -273.15, 1e12};
+        point.write = modbus::WriteRule{{{}, -273.15, 1e12}};
         check_point(point, command);
     }
     return 0;

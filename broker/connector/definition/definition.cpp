@@ -37,19 +37,16 @@ const Kind* read_kind(Section& connector, const Element& element, std::span<cons
         found = &kind;
     }
     if (found == nullptr) {
-        if (has_key(element, "opcua")) connector.fail("opcua", "OPC UA (opcua) is not supported");
-        if (has_key(element, "bacnet"))
-            connector.fail("bacnet", "BACnet (bacnet) is not supported");
         // Only here may a misspelt key be taken for that of a kind.
         for (const std::string_view key : keys)
             (void)connector.has(key);
         connector.fail("", fmt::format("it needs one of the keys {}", fmt::join(keys, ", ")));
     } else if (found->read == nullptr) {
-        connector.fail(found->key,
-                       found->build_option.empty()
-                           ? fmt::format("this build lacks {}", found->key)
-                           : fmt::format("this build lacks {}; it needs the build option -D{}=ON",
-                                         found->key, found->build_option));
+        std::string cause = fmt::format("this build lacks {}", found->key);
+        if (!found->build_option.empty())
+            cause += fmt::format("; it needs the build option -D{}=ON", found->build_option);
+        if (!found->remedy.empty()) cause += fmt::format(". {}", found->remedy);
+        connector.fail(found->key, cause);
     }
     return connector.failed() ? nullptr : found;
 }
@@ -198,6 +195,7 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
                                          kind->key));
         }
         out.settings = read_settings(connector, element, *kind);
+        out.settings.needs_points = source.needs_points;
         out.driver = kind->read(connector, out.settings);
     }
     if (out.driver == nullptr) connector.fail("", "the definition is incomplete");

@@ -55,6 +55,8 @@ bool expands_topic_tail(const Element& element) {
            std::ranges::any_of(element.children, expands_topic_tail);
 }
 
+constexpr auto kLevel15Keys = std::to_array<KeyPattern>({{"bacnet"}, {"opcua"}});
+
 constexpr auto kLevel14Keys = std::to_array<KeyPattern>({
     {"history"},
     {"republish"},
@@ -106,7 +108,8 @@ std::string describe_key(const KeyPattern& key) {
 
 NewerKey newest_key(const Element& connector) {
     using Level = std::pair<uint32_t, std::span<const KeyPattern>>;
-    for (const auto& [level, keys] : {Level{14, kLevel14Keys}, Level{11, kLevel11Keys}}) {
+    for (const auto& [level, keys] :
+         {Level{15, kLevel15Keys}, Level{14, kLevel14Keys}, Level{11, kLevel11Keys}}) {
         for (const KeyPattern& key : keys) {
             if (has_newer_key(connector, key.path, key)) return {level, describe_key(key)};
         }

@@ -1,5 +1,5 @@
 quorate_library(quorate_connector_kinds SOURCES kinds.cpp DEPS quorate_connector_definition)
-foreach(kind bridge history http kafka modbus postgres republish)
+foreach(kind bacnet bridge history http kafka modbus opcua postgres republish)
     set(reader nullptr)
     if(TARGET quorate_connector_${kind})
         set(reader read_${kind})

@@ -2,11 +2,13 @@
 
 #include <array>
 
+#include "broker/connector/bacnet/bacnet.h"
 #include "broker/connector/bridge/bridge.h"
 #include "broker/connector/history/history.h"
 #include "broker/connector/http/http.h"
 #include "broker/connector/kafka/kafka.h"
 #include "broker/connector/modbus/modbus.h"
+#include "broker/connector/opcua/opcua.h"
 #include "broker/connector/postgres/postgres.h"
 #include "broker/connector/republish/republish.h"
 
@@ -19,6 +21,9 @@ std::span<const Kind> all_kinds() {
         Kind{"http", Queues::Data, QUORATE_READ_HTTP, "QUORATE_HTTP_CONNECTOR"},
         Kind{"kafka", Queues::Data, QUORATE_READ_KAFKA, "QUORATE_KAFKA"},
         Kind{"modbus", Queues::Commands, QUORATE_READ_MODBUS, "QUORATE_MODBUS"},
+        Kind{"opcua", Queues::Commands, QUORATE_READ_OPCUA, "QUORATE_OPCUA",
+             "Debian 12 has no open62541, so use the container image or the package for Debian 13"},
+        Kind{"bacnet", Queues::Commands, QUORATE_READ_BACNET, "QUORATE_BACNET"},
         Kind{"postgres", Queues::Data, QUORATE_READ_POSTGRES, "QUORATE_POSTGRES"},
         Kind{"republish", Queues::Data, QUORATE_READ_REPUBLISH, ""},
         Kind{"history", Queues::Log, QUORATE_READ_HISTORY, ""},

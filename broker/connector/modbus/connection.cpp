@@ -30,10 +30,6 @@ Milliseconds steady_now() {
 
 }  // namespace
 
-Now system_now() {
-    return {steady_now(), SystemClock().wall()};
-}
-
 class Connection::Turn {
   public:
     explicit Turn(Connection& connection) : connection_(connection) {

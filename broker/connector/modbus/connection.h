@@ -18,8 +18,6 @@
 
 namespace quorate::broker::connector::modbus {
 
-[[nodiscard]] Now system_now();
-
 class Connection {
   public:
     struct Caller {

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/connector/gateway/keys.h"
+
 namespace quorate::broker::connector::modbus {
 namespace {
 
@@ -25,9 +27,7 @@ std::shared_ptr<Connection> connection_to(const DeviceAddress& address) {
 }  // namespace
 
 std::string address_text(const DeviceAddress& address) {
-    if (address.host.find(':') == std::string::npos)
-        return fmt::format("{}:{}", address.host, address.port);
-    return fmt::format("[{}]:{}", address.host, address.port);
+    return gateway::host_port_text(address.host, address.port);
 }
 
 Device::Device(const DeviceAddress& address, const Interrupt& interrupt, Milliseconds end_by)

@@ -7,28 +7,17 @@
 
 #include <fmt/format.h>
 
-#include "broker/connector/definition/driver.h"
+#include "broker/connector/gateway/point_check.h"
 #include "broker/connector/modbus/device.h"
 #include "broker/connector/modbus/schedule.h"
 
 namespace quorate::broker::connector::modbus {
 namespace {
 
-// `connector test` waits for 4 s.
-constexpr Milliseconds kCheckTime{3200};
+using gateway::kCheckTime;
+
 constexpr Milliseconds kCheckOnce = std::chrono::hours(24);
 constexpr Milliseconds kReconnectPause{100};
-
-// The first few of a list, for one line of text.
-std::string abridge(const std::vector<std::string>& items) {
-    constexpr std::size_t kShownMax = 10;
-    constexpr std::size_t kShownBytesMax = 400;
-    std::string out;
-    std::size_t shown = 0;
-    for (; shown < std::min(items.size(), kShownMax) && out.size() < kShownBytesMax; ++shown)
-        out += (shown == 0 ? "" : ", ") + items[shown];
-    return shown < items.size() ? out + ", ..." : out;
-}
 
 class DeviceCheck {
   public:
@@ -113,41 +102,12 @@ void DeviceCheck::on_reply(const Request& request, Milliseconds took, const Repl
 }
 
 Result<std::string> DeviceCheck::report() const {
-    std::vector<std::string> good;
-    std::vector<std::string> unread;
-    std::vector<std::string> writable;
-    std::map<std::string, std::vector<std::string>> bad;  // by cause
-    for (std::size_t i = 0; i < settings_.points.size(); ++i) {
-        const Point& point = settings_.points[i];
-        if (point.write) writable.push_back(point.name);
-        if (const auto found = found_.find(i); found == found_.end()) {
-            const auto cause = unanswered_.find(i);
-            (cause == unanswered_.end() ? unread : bad[cause->second]).push_back(point.name);
-        } else if (found->second.ok()) {
-            good.push_back(fmt::format("{} = {}", point.name, value_text(*found->second)));
-        } else {
-            bad[found->second.error().message].push_back(point.name);
-        }
-    }
-    std::vector<std::string> unchecked;
-    if (!unread.empty())
-        unchecked.push_back(fmt::format("reading {} ({})", abridge(unread), cut_short_));
-    const std::size_t all = settings_.points.size();
-    if (!bad.empty() || good.empty()) {
-        std::vector<std::string> faults;
-        faults.reserve(bad.size());
-        for (const auto& [cause, names] : bad)
-            faults.push_back(fmt::format("{} ({})", abridge(names), cause));
-        const std::string text =
-            bad.empty() ? "no point was read"
-                        : fmt::format("cannot read {} of {} points: {}",
-                                      all - good.size() - unread.size(), all, abridge(faults));
-        return Error{ErrorCode::Unavailable, with_unchecked(text, unchecked)};
-    }
-    if (!writable.empty()) unchecked.push_back("writing " + abridge(writable));
-    const std::string read =
-        unread.empty() ? "every point" : fmt::format("{} of {} points", good.size(), all);
-    return with_unchecked(fmt::format("read {}: {}", read, abridge(good)), unchecked);
+    std::map<std::size_t, gateway::Sample> samples;
+    for (const auto& [point, value] : found_)
+        samples.emplace(point, gateway::Sample{value});
+    for (const auto& [point, cause] : unanswered_)
+        samples.emplace(point, gateway::Sample{Error{ErrorCode::Unavailable, cause}});
+    return gateway::describe_check(settings_.table(), samples, cut_short_);
 }
 
 }  // namespace

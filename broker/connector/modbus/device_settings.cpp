@@ -1,45 +1,18 @@
 #include "broker/connector/modbus/device_settings.h"
 
-#include <algorithm>
 #include <array>
 #include <initializer_list>
 #include <set>
 
-#include "proto/base/number.h"
-#include "proto/mqtt/topic.h"
+#include "broker/connector/gateway/keys.h"
 
 namespace quorate::broker::connector::modbus {
 namespace {
 
-constexpr std::size_t kPointsMax = 2000;
-constexpr std::size_t kNameBytesMax = 64;
-constexpr std::size_t kHostBytesMax = 253;
-
-// ASCII letters, digits and the characters of `others`.
-bool is_word(std::string_view text, std::string_view others, std::size_t bytes_max) {
-    const auto allowed = [others](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               others.find(c) != std::string_view::npos;
-    };
-    return !text.empty() && text.size() <= bytes_max && std::ranges::all_of(text, allowed);
-}
-
-bool parse_address(std::string_view text, DeviceAddress& out) {
-    const bool bracketed = text.starts_with('[');
-    if (bracketed) text.remove_prefix(1);
-    const std::size_t end = text.find(bracketed ? ']' : ':');
-    if (bracketed && end == std::string_view::npos) return false;
-    out.host = text.substr(0, end);
-    if (!is_word(out.host, bracketed ? ":.%_-" : "._-", kHostBytesMax)) return false;
-    text.remove_prefix(out.host.size() + (bracketed ? 1 : 0));
-    if (text.empty()) return true;
-    return text[0] == ':' && read_number(text.substr(1), out.port) && out.port != 0;
-}
-
 DeviceAddress read_address(Section& device) {
     using namespace std::chrono_literals;
     DeviceAddress out;
-    if (!parse_address(device.text("address"), out))
+    if (!gateway::parse_host_port(device.text("address"), out.host, out.port))
         device.fail("address", "address must be HOST, HOST:PORT or [IPV6]:PORT");
     out.timeout = device.duration("timeout", {10ms, 30s}, out.timeout);
     out.connect_delay = device.duration("connect_delay", {0ms, 30s}, out.connect_delay);
@@ -115,8 +88,7 @@ void read_format(Section& section, Point& point) {
     point.scale = section.real("scale", 1);
     if (point.scale == 0) section.fail("scale", "scale must not be 0");
     point.offset = section.real("offset", 0);
-    point.deadband = section.real("deadband", 0);
-    if (point.deadband < 0) section.fail("deadband", "deadband must not be negative");
+    point.deadband = gateway::read_deadband(section);
 }
 
 WriteFunction read_write_function(Section& write, const Point& point) {
@@ -132,29 +104,18 @@ WriteFunction read_write_function(Section& write, const Point& point) {
 }
 
 WriteRule read_write_rule(Section& section, const Point& point) {
-    using namespace std::chrono_literals;
     if (point.table == Table::Input || point.table == Table::Discrete)
         section.fail("write", "only holding registers and coils can be written");
     if (width_of(point) > kWriteRegistersMax)
         section.fail("write", "at most 123 registers can be written");
     Section write = section.section("write");
-    WriteRule rule;
-    rule.max_age = write.duration("max_age", {10ms, 24h});
-    rule.function = read_write_function(write, point);
-    if (point.type == Type::Bit || point.type == Type::String) return rule;
-    rule.min = write.real("min", rule.min);
-    rule.max = write.real("max", rule.max);
-    if (rule.min > rule.max) write.fail("min", "min must not be above max");
-    return rule;
+    const bool numeric = point.type != Type::Bit && point.type != Type::String;
+    return {gateway::read_write_limits(write, numeric), read_write_function(write, point)};
 }
 
 Point read_point(Section& section, uint64_t unit) {
     Point point;
-    point.name = section.text("name");
-    if (!is_word(point.name, "._-", kNameBytesMax))
-        section.fail("name", "the name of a point has 1 to 64 letters, digits, '.', '_' or '-'");
-    if (point.name == "status")
-        section.fail("name", "the name status is taken by the status topic");
+    point.name = gateway::read_level_name(section, "point");
     point.unit = static_cast<uint8_t>(section.number("unit", {0, UINT8_MAX}, unit));
     read_location(section, point);
     read_format(section, point);
@@ -167,14 +128,7 @@ Point read_point(Section& section, uint64_t unit) {
 DeviceSettings read_device_settings(Section& connector) {
     using namespace std::chrono_literals;
     DeviceSettings out;
-    out.to = connector.text("to");
-    if (!mqtt::valid_topic_name(out.to) || out.to.starts_with('$') || out.to.ends_with('/')) {
-        connector.fail("to",
-                       "to must be a topic such as plant/press, without wildcards, a leading $ or "
-                       "a trailing /");
-    }
-    if (!mqtt::within_limits(out.result_topic({std::string(kNameBytesMax, 'x')}), {}))
-        connector.fail("to", "to is too long or has too many levels for the topics below it");
+    out.to = gateway::read_topic_prefix(connector);
     Section device = connector.section("modbus");
     out.address = read_address(device);
     out.every = device.duration("every", {10ms, 24h}, out.every);
@@ -185,7 +139,7 @@ DeviceSettings read_device_settings(Section& connector) {
         const Point& point = out.points.emplace_back(read_point(each, unit));
         if (!names.insert(point.name).second) each.fail("name", "two points have this name");
     }
-    if (out.points.empty() || out.points.size() > kPointsMax)
+    if (out.points.empty() || out.points.size() > gateway::kPointsMax)
         device.fail("points", "points must list from 1 to 2000 points");
     return out;
 }

@@ -1,4 +1,4 @@
-// The keys `to` and `modbus` of a connector, and the topics that follow from them.
+// The keys `to` and `modbus` of a connector.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "broker/connector/definition/section.h"
+#include "broker/connector/gateway/point_table.h"
 #include "broker/connector/modbus/point.h"
 
 namespace quorate::broker::connector::modbus {
@@ -32,17 +33,13 @@ struct DeviceSettings {
             out.insert(point.unit);
         return out;
     }
-    [[nodiscard]] std::string status_topic() const { return to + "/status"; }
-    [[nodiscard]] std::string reading_topic(const Point& point) const {
-        return to + "/" + point.name;
-    }
-    [[nodiscard]] std::string command_filter() const { return to + "/+/set"; }
-    [[nodiscard]] std::string result_filter() const { return to + "/+/result"; }
-    [[nodiscard]] std::string command_topic(const Point& point) const {
-        return reading_topic(point) + "/set";
-    }
-    [[nodiscard]] std::string result_topic(const Point& point) const {
-        return reading_topic(point) + "/result";
+    [[nodiscard]] gateway::PointTable table() const {
+        gateway::PointTable out{to, {}, retain};
+        for (const Point& point : points) {
+            out.points.push_back({point.name, point.deadband, {}, point.unit});
+            if (point.write) out.points.back().max_age = point.write->max_age;
+        }
+        return out;
     }
 };
 

@@ -3,52 +3,35 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/connector/modbus/mutants.h"
-
 namespace quorate::broker::connector::modbus {
-namespace {
-
-constexpr Milliseconds kIdleWait = std::chrono::hours(1);
-// While a command may expire or a refused publish may become due.
-constexpr Milliseconds kTimerPeriod{100};
-
-}  // namespace
 
 Gateway::Gateway(const GatewayParts& parts, uint64_t seed)
     : parts_(parts),
-      outlet_(parts.session, parts.reporter),
       schedule_(parts.device, parts.settings.retry, seed),
-      poller_(parts.device, schedule_, outlet_, parts.reporter),
-      writer_(parts, schedule_, outlet_),
+      unit_writer_(parts.device, schedule_),
+      attachment_({parts.settings, parts.session, parts.reporter}, parts.device.table(),
+                  unit_writer_),
+      poller_(parts.device, schedule_, attachment_.readings(), parts.reporter),
       backoff_(parts.settings.retry, seed) {}
 
 void Gateway::on_event(Now now, SessionEvent event) {
-    if (auto* delivered = std::get_if<Delivered>(&event)) {
-        writer_.on_command(std::move(delivered->message));
-    } else if (const auto* published = std::get_if<Published>(&event)) {
-        if (const auto refused = outlet_.on_published(now.steady, *published))
-            poller_.on_refused(*refused);
-        writer_.on_published(published->token);
-    } else if (const auto* fenced = std::get_if<Fenced>(&event)) {
-        if (fenced->token == last_fence_) fencing_ = false;
-    }
+    attachment_.on_event(now, std::move(event));
 }
 
 Gateway::Step Gateway::next(Now now) {
-    const bool timers = outlet_.resend(now.steady) || !writer_.idle();
-    const Milliseconds wait = timers ? kTimerPeriod : kIdleWait;
-    if (fencing_) return {Step::Kind::Wait, wait};
-    if (std::optional<Writer::Write> write = writer_.release(now)) {
-        writing_ = write->request.unit;
-        return {Step::Kind::Exchange, {}, std::move(write->request), write->start_by};
+    const Milliseconds wait = attachment_.tick(now);
+    if (attachment_.fence().pending()) return {Step::Kind::Wait, wait};
+    if (const std::optional<Writer::Write> write = attachment_.writer().release(now)) {
+        Request request = unit_writer_.start(*write);
+        writing_ = request.unit;
+        return {Step::Kind::Exchange, {}, std::move(request), write->start_by};
     }
-    if (!outlet_.has_room()) return {Step::Kind::Wait, wait};
+    if (!attachment_.has_room()) return {Step::Kind::Wait, wait};
     const bool connected = link_ != Link::Closed;
     const Milliseconds due = connected ? schedule_.due() : connect_at_;
     const bool is_due = now.steady >= due;
-    if (!(is_due && commands_had_turn_) && writer_.claim(now, connected)) {
+    if (!(is_due && commands_had_turn_) && attachment_.writer().claim(now, connected)) {
         commands_had_turn_ = true;
-        if (!mutated(WriteMutant::NoFence)) fence();
         return {Step::Kind::Wait, Milliseconds(0)};
     }
     if (!is_due) return {Step::Kind::Wait, std::min(wait, due - now.steady)};
@@ -67,15 +50,15 @@ void Gateway::on_connected(Now now, const Status& status) {
     const bool read_first = unsent_writes_ < 2;
     commands_had_turn_ = read_first;
     if (read_first) {
-        for (const uint8_t unit : writer_.units())
-            schedule_.verify(now.steady, unit);
+        for (const std::size_t unit : attachment_.writer().devices())
+            schedule_.verify(now.steady, static_cast<uint8_t>(unit));
     }
-    fence();
+    attachment_.fence().request();
 }
 
 void Gateway::on_reply(Now now, const Reply& reply) {
     if (const std::optional<uint8_t> unit = std::exchange(writing_, std::nullopt)) {
-        writer_.on_reply(now, reply);
+        unit_writer_.on_reply(now, reply, attachment_.writer());
         unsent_writes_ = reply.kind == Reply::Kind::NotSent ? std::min(unsent_writes_ + 1, 2) : 0;
         // Further commands wait, rather than have an unknown outcome too.
         if (reply.missed()) schedule_.verify(now.steady, *unit);
@@ -130,11 +113,6 @@ void Gateway::report(Now now, const Reply& reply) {
     }
 }
 
-void Gateway::fence() {
-    fencing_ = true;
-    parts_.session.fence(++last_fence_);
-}
-
 void Gateway::fail(Now now, std::string_view cause) {
     link_ = Link::Closed;
     connect_at_ = now.steady + backoff_.next();
@@ -145,9 +123,7 @@ void Gateway::fail(Now now, std::string_view cause) {
 }
 
 void Gateway::set_status(Now now, std::string_view cause) {
-    const bool online = cause.empty();
-    if (std::exchange(online_, online) == online) return;
-    outlet_.publish_status(parts_.device.status_topic(), status_payload(cause, now.wall));
+    attachment_.set_status(now, attachment_.table().status_topic(), cause);
 }
 
 }  // namespace quorate::broker::connector::modbus

@@ -11,10 +11,19 @@
 #include <optional>
 #include <string_view>
 
+#include "broker/connector/gateway/attachment.h"
 #include "broker/connector/modbus/poller.h"
-#include "broker/connector/modbus/writer.h"
+#include "broker/connector/modbus/unit_writer.h"
 
 namespace quorate::broker::connector::modbus {
+
+// Everything in it outlives those who are given it.
+struct GatewayParts {
+    const DeviceSettings& device;
+    const Settings& settings;
+    Session& session;
+    Reporter& reporter;
+};
 
 class Gateway {
   public:
@@ -45,7 +54,6 @@ class Gateway {
     // connections, and Pacer closes silent ones.
     enum class Link : uint8_t { Closed, Open, Used };
 
-    void fence();
     void on_read(Now now, const Reply& reply);
     void on_disconnected(Now now, const Reply& reply);
     void report(Now now, const Reply& reply);
@@ -54,22 +62,19 @@ class Gateway {
     void set_status(Now now, std::string_view cause);
 
     const GatewayParts parts_;
-    Outlet outlet_;
     Schedule schedule_;
+    UnitWriter unit_writer_;
+    gateway::Attachment attachment_;
     Poller poller_;
-    Writer writer_;
     Backoff backoff_;
     Link link_ = Link::Closed;
     Milliseconds connect_at_{0};
-    int fruitless_ = 0;           // connections in a row that ended while Open
-    int unsent_writes_ = 0;       // in a row
-    std::optional<bool> online_;  // as last published
-    bool running_ = false;        // as last reported
+    int fruitless_ = 0;      // connections in a row that ended while Open
+    int unsent_writes_ = 0;  // in a row
+    bool running_ = false;   // as last reported
     // A device may ignore the first request of a connection. Once after each answer, it may.
     bool excuses_first_ = false;
-    bool doubtful_ = false;  // the last read
-    uint64_t last_fence_ = 0;
-    bool fencing_ = false;
+    bool doubtful_ = false;           // the last read
     std::optional<uint8_t> writing_;  // the unit
     bool commands_had_turn_ = false;  // so that a flood of them does not stop polling
 };

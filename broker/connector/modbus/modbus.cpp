@@ -1,6 +1,5 @@
 #include "broker/connector/modbus/modbus.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <poll.h>
@@ -21,7 +20,9 @@ class ModbusDriver final : public Driver {
   public:
     explicit ModbusDriver(DeviceSettings settings) : settings_(std::move(settings)) {}
 
-    [[nodiscard]] SessionPlan plan() const override;
+    [[nodiscard]] SessionPlan plan() const override {
+        return gateway::session_plan(settings_.table());
+    }
     [[nodiscard]] std::string target() const override {
         const std::set<uint8_t> units = settings_.units();
         return fmt::format("{} {} {}", address_text(settings_.address),
@@ -31,7 +32,7 @@ class ModbusDriver final : public Driver {
         return settings_.address.shared ? "modbus " + address_text(settings_.address) : "";
     }
     [[nodiscard]] std::vector<std::string> output_filters() const override {
-        return {settings_.result_filter()};
+        return {settings_.table().result_filter()};
     }
     void run(const RunContext& context) const override;
     [[nodiscard]] Result<std::string> test(const Secrets& /*secrets*/,
@@ -42,24 +43,6 @@ class ModbusDriver final : public Driver {
   private:
     DeviceSettings settings_;
 };
-
-SessionPlan ModbusDriver::plan() const {
-    SessionPlan out;
-    out.window = Writer::kWindow;
-    if (std::ranges::any_of(settings_.points,
-                            [](const Point& point) { return point.write.has_value(); })) {
-        out.subscriptions.push_back(
-            {settings_.command_filter(), mqtt::QoS::AtLeastOnce, mqtt::RetainHandling::DoNotSend});
-        out.needs_origin = true;
-    }
-    mqtt::Message will;
-    will.topic = settings_.status_topic();
-    will.payload = kWillPayload;
-    will.qos = mqtt::QoS::AtLeastOnce;
-    will.retain = true;
-    out.will = std::move(will);
-    return out;
-}
 
 void ModbusDriver::run(const RunContext& context) const {
     Device device(settings_.address, context.interrupt);

@@ -5,32 +5,18 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
-#include <type_traits>
+#include <limits>
 
 #include <fmt/format.h>
 
-#include "broker/connector/template/value_readers.h"
-#include "proto/base/json_string.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector::modbus {
 namespace {
 
-// On x86-64 and arm64 it holds every 64-bit integer exactly.
-using Wide = long double;
-
-// Requires: it is no string.
-Wide widen(const PointValue& value) {
-    return std::visit(
-        []<typename T>([[maybe_unused]] const T& each) {
-            if constexpr (std::is_arithmetic_v<T>) {
-                return static_cast<Wide>(each);
-            } else {
-                return Wide{0};
-            }
-        },
-        value);
-}
+using gateway::through_decimal;
+using gateway::Wide;
+using gateway::widen;
 
 // From the wire, or to it.
 uint16_t ordered(const Point& point, uint16_t word) {
@@ -39,16 +25,6 @@ uint16_t ordered(const Point& point, uint16_t word) {
 
 bool is_scaled(const Point& point) {
     return point.scale != 1 || point.offset != 0;
-}
-
-// Going through decimal text drops binary noise: 0.1f stays 0.1, and 3 * 0.1 becomes 0.3.
-template <typename T, typename... Format>
-double through_decimal(T number, Format... format) {
-    std::array<char, 64> text{};
-    const char* end = std::to_chars(text.data(), text.data() + text.size(), number, format...).ptr;
-    double out = number;
-    std::from_chars(text.data(), end, out);
-    return out;
 }
 
 // Keeps 15 digits of the larger term. The noise lies below those, also where the terms cancel:
@@ -107,28 +83,6 @@ std::optional<uint64_t> raw_bits(Type type, Wide raw) {
                      : static_cast<uint64_t>(whole);
 }
 
-Status check_limits(const WriteRule& rule, const PointValue& value) {
-    if (widen(value) < rule.min)
-        return unfit(fmt::format("{} is below the minimum of {}", value_text(value), rule.min));
-    if (widen(value) > rule.max)
-        return unfit(fmt::format("{} is above the maximum of {}", value_text(value), rule.max));
-    return {};
-}
-
-Status check_number(const Point& point, const PointValue& value) {
-    if (std::holds_alternative<bool>(value) || std::holds_alternative<std::string>(value))
-        return unfit("the value must be a number");
-    const double* real = std::get_if<double>(&value);
-    if (real == nullptr) return {};
-    if (!std::isfinite(*real)) return unfit("the value must be finite");
-    if (point.type == Type::Float32 || point.type == Type::Float64 || is_scaled(point)) return {};
-    if (*real != std::trunc(*real)) return unfit("the value must be an integer");
-    // Parsing may have rounded it.
-    if (std::fabs(*real) >= 0x1p53)
-        return unfit("a large integer must fit 64 bits and have no fraction or exponent");
-    return {};
-}
-
 Result<PointValue> decode_string(const Point& point, std::span<const uint16_t> words) {
     std::string text;
     for (const uint16_t word : words) {
@@ -156,13 +110,8 @@ Result<std::vector<uint16_t>> encode_string(const Point& point, const PointValue
 }
 
 Result<std::vector<uint16_t>> encode_bit(const Point& point, const PointValue& value) {
-    std::optional<bool> set;
-    if (const std::string* text = std::get_if<std::string>(&value)) {
-        set = read_boolean(*text);
-    } else if (widen(value) == 0 || widen(value) == 1) {
-        set = widen(value) == 1;
-    }
-    if (!set) return unfit("the value must be true, false, 1, 0, on, off, yes or no");
+    const Result<bool> set = gateway::boolean_of(value);
+    if (!set.ok()) return set.error();
     const uint16_t one = point.bits > 0 ? mask_of(point) : uint16_t{1};
     return std::vector<uint16_t>(1, *set ? one : uint16_t{0});
 }
@@ -207,7 +156,9 @@ Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> wo
 Result<std::vector<uint16_t>> encode_value(const Point& point, const PointValue& value) {
     if (point.type == Type::String) return encode_string(point, value);
     if (point.type == Type::Bit) return encode_bit(point, value);
-    if (Status status = check_number(point, value); !status.ok()) return status.error();
+    const bool whole =
+        point.type != Type::Float32 && point.type != Type::Float64 && !is_scaled(point);
+    if (Status status = gateway::check_number(value, whole); !status.ok()) return status.error();
     if (Status status = check_limits(*point.write, value); !status.ok()) return status.error();
     const std::optional<uint64_t> bits =
         raw_bits(point.type, (widen(value) - point.offset) / point.scale);
@@ -223,18 +174,6 @@ Result<std::vector<uint16_t>> encode_value(const Point& point, const PointValue&
     if (Status status = check_limits(*point.write, *rounded); !status.ok())
         return unfit("after rounding, " + status.error().message);
     return words;
-}
-
-bool beyond_deadband(const Point& point, const PointValue& a, const PointValue& b) {
-    if (point.type == Type::String) return a != b;
-    // Without the margin, the step from 0.3 to 0.4 would exceed a deadband of 0.1.
-    constexpr Wide kMargin = 1 + 1e-9L;
-    return std::fabs(widen(a) - widen(b)) > point.deadband * kMargin;
-}
-
-std::string value_text(const PointValue& value) {
-    if (const std::string* text = std::get_if<std::string>(&value)) return json_string(*text);
-    return std::visit([](const auto& each) { return fmt::to_string(each); }, value);
 }
 
 }  // namespace quorate::broker::connector::modbus

@@ -3,21 +3,20 @@
 // Pure. Errors: InvalidArgument with a cause for operators.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <span>
 #include <string>
-#include <variant>
 #include <vector>
 
-#include "proto/base/result.h"
+#include "broker/connector/gateway/point_value.h"
 
 namespace quorate::broker::connector::modbus {
 
-using Milliseconds = std::chrono::milliseconds;
+using gateway::Milliseconds;
+using gateway::PointValue;
+using gateway::value_text;
 
 inline constexpr std::size_t kUnits = 256;
 inline constexpr uint16_t kReadRegistersMax = 125;
@@ -44,13 +43,7 @@ enum class WriteFunction : uint8_t {
     Mask = 22
 };
 
-// Integers stay exact; a scale or an offset makes them double.
-using PointValue = std::variant<bool, int64_t, uint64_t, double, std::string>;
-
-struct WriteRule {
-    Milliseconds max_age{0};
-    double min = std::numeric_limits<double>::lowest();
-    double max = std::numeric_limits<double>::max();
+struct WriteRule : gateway::WriteLimits {
     WriteFunction function = WriteFunction::Register;
 };
 
@@ -80,6 +73,7 @@ struct Point {
 // Its bits in its register as that is on the wire. Requires: point.bits > 0.
 [[nodiscard]] uint16_t mask_of(const Point& point);
 
+// A scale or an offset makes an integer a double.
 // Requires: width_of(point) words. Fails for NaN, infinity and text that is not UTF-8.
 [[nodiscard]] Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> words);
 // Rounds to the nearest step of a scaled integer. Fails for a value that does not fit the type or
@@ -87,8 +81,5 @@ struct Point {
 // Requires: point.write.
 [[nodiscard]] Result<std::vector<uint16_t>> encode_value(const Point& point,
                                                          const PointValue& value);
-[[nodiscard]] bool beyond_deadband(const Point& point, const PointValue& a, const PointValue& b);
-// As JSON.
-[[nodiscard]] std::string value_text(const PointValue& value);
 
 }  // namespace quorate::broker::connector::modbus

@@ -1,4 +1,4 @@
-// What the pure classes exchange with a device, and the time that they are given.
+// What the pure classes exchange with a device.
 #pragma once
 
 #include <cstdint>
@@ -9,15 +9,13 @@
 
 namespace quorate::broker::connector::modbus {
 
-inline constexpr Milliseconds kNever = Milliseconds::max();
+using gateway::kNever;
+using gateway::Now;
+using gateway::system_now;
+
 // So many connections in a row that end before any answer mean that the device is unreachable.
 // Fewer may be the work of one register, or of a gateway that still holds the last connection.
 inline constexpr int kFruitlessConnectionsMax = 3;
-
-struct Now {
-    Milliseconds steady{0};
-    Milliseconds wall{0};  // since the Unix epoch
-};
 
 struct Request {
     Table table = Table::Holding;

@@ -126,7 +126,7 @@ class WriteWorld {
         device_.to = "d";
         device_.every = Milliseconds(200);
         device_.points.emplace_back().name = "p";
-        device_.points[0].write = modbus::WriteRule{faults ? kMaxAge : 100 * kMaxAge};
+        device_.points[0].write = modbus::WriteRule{{faults ? kMaxAge : 100 * kMaxAge}};
         device_.points.push_back(device_.points[0]);
         device_.points[1].name = "q";
         device_.points[1].unit = 2;

@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <vector>
 
-#include "broker/connector/modbus/mutants.h"
+#include "broker/connector/gateway/mutants.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::sim {
 namespace {
 
-using broker::connector::modbus::write_mutant;
-using broker::connector::modbus::WriteMutant;
+using broker::connector::gateway::write_mutant;
+using broker::connector::gateway::WriteMutant;
 
 constexpr uint64_t kSeeds = 200;
 

@@ -9,6 +9,8 @@
 namespace quorate::broker::connector::modbus {
 namespace {
 
+using gateway::kCommandBytesMax;
+using gateway::Outlet;
 using Texts = std::vector<std::string>;
 
 // A gateway between a scripted session and a device with one register, which is the point "p".
@@ -19,7 +21,7 @@ class Rig final : public Session, public Reporter {
         device.every = Milliseconds(100);
         device.points.push_back({"p"});
         device.points[0].deadband = 2;
-        device.points[0].write = WriteRule{Milliseconds(5000)};
+        device.points[0].write = WriteRule{{Milliseconds(5000)}};
         settings.dead_letter = "dead";
         settings.retry = {Milliseconds(50), Milliseconds(50)};
         gateway.emplace(GatewayParts{device, settings, *this, *this}, 1);

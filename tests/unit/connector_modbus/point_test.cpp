@@ -100,20 +100,11 @@ TEST_CASE("a value that does not fit its type is refused, not wrapped or truncat
 
 TEST_CASE("min and max hold before and after rounding") {
     Point point = typed(Type::Uint16, 0.1);
-    point.write = WriteRule{{}, 0.3, 10.06};
+    point.write = WriteRule{{{}, 0.3, 10.06}};
     CHECK(encoded(point, 0.3) == Words{3});
     CHECK(encoded(point, 0.29).empty());
     CHECK(encoded(point, 10.04) == Words{100});
     CHECK(encoded(point, 10.06).empty());
-}
-
-TEST_CASE("a change counts only beyond the deadband") {
-    Point point = typed(Type::Uint64);
-    CHECK(beyond_deadband(point, UINT64_MAX, UINT64_MAX - 1));
-    CHECK_FALSE(beyond_deadband(point, 1.5, 1.5));
-    point.deadband = 0.1;
-    CHECK_FALSE(beyond_deadband(point, 0.3, 0.4));
-    CHECK(beyond_deadband(point, 0.41, 0.3));
 }
 
 TEST_CASE("the four byte orders of a 32-bit value convert both ways") {
@@ -168,7 +159,6 @@ TEST_CASE("a string ends at a zero byte or its padding, and is never cut for a w
     point.low_byte_first = true;
     CHECK(encoded(point, std::string("ABC")) == Words{0x4241, 0x0043});
     CHECK(decoded(point, {0x4241, 0x0043}) == R"("ABC")");
-    CHECK(beyond_deadband(point, std::string("A"), std::string("B")));
 }
 
 }  // namespace

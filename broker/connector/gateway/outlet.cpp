@@ -1,8 +1,8 @@
-#include "broker/connector/modbus/outlet.h"
+#include "broker/connector/gateway/outlet.h"
 
 #include <utility>
 
-namespace quorate::broker::connector::modbus {
+namespace quorate::broker::connector::gateway {
 namespace {
 
 // Results that are refused for ever would take all room and stop the readings.
@@ -20,7 +20,7 @@ Outgoing outgoing_of(std::string topic, std::string payload, bool retain) {
 }  // namespace
 
 bool Outlet::has_room() const {
-    return readings_.size() + kept_.size() < kUnansweredMax &&
+    return readings_.size() + kept_.size() < unanswered_max_ &&
            session_.publish_backlog() <= Session::kPublishBacklogMax;
 }
 
@@ -33,11 +33,12 @@ void Outlet::publish_reading(std::size_t point, std::string topic, std::string p
 }
 
 void Outlet::publish_status(std::string topic, std::string payload) {
+    uint64_t& token = status_tokens_[topic];
     // An unanswered status stays, so that it counts against the room.
-    if (const auto old = kept_.find(status_token_); old != kept_.end() && old->second.resend_at)
+    if (const auto old = kept_.find(token); old != kept_.end() && old->second.resend_at)
         kept_.erase(old);
     send_and_keep(outgoing_of(std::move(topic), std::move(payload), true));
-    status_token_ = last_token_;
+    token = last_token_;
 }
 
 void Outlet::publish_result(std::string topic, std::string payload) {
@@ -76,8 +77,8 @@ std::optional<Outlet::RefusedReading> Outlet::on_published(Milliseconds now,
     Kept& kept = found->second;
     if (refused) {
         const bool is_status = kept.outgoing.message.retain;
-        const bool wanted =
-            is_status ? answer.token == status_token_ : ++kept.refusals < kRefusalsMax;
+        const bool wanted = is_status ? answer.token == status_tokens_[kept.outgoing.message.topic]
+                                      : ++kept.refusals < kRefusalsMax;
         if (wanted && !is_permanent(answer.reason)) kept.resend_at = now + kResendDelay;
         report_refusal(answer.reason, !kept.resend_at);
     } else if (kept.outgoing.dead_letter) {
@@ -101,4 +102,4 @@ bool Outlet::resend(Milliseconds now) {
     return more;
 }
 
-}  // namespace quorate::broker::connector::modbus
+}  // namespace quorate::broker::connector::gateway

@@ -11,9 +11,9 @@
 
 #include "broker/connector/api/reporter.h"
 #include "broker/connector/api/session.h"
-#include "broker/connector/modbus/point.h"
+#include "broker/connector/gateway/clock.h"
 
-namespace quorate::broker::connector::modbus {
+namespace quorate::broker::connector::gateway {
 
 class Outlet {
   public:
@@ -25,12 +25,16 @@ class Outlet {
         bool permanent = false;
     };
 
-    Outlet(Session& session, Reporter& reporter) : session_(session), reporter_(reporter) {}
+    Outlet(Session& session, Reporter& reporter, std::size_t unanswered_max)
+        : session_(session), reporter_(reporter), unanswered_max_(unanswered_max) {}
 
+    // For a reading.
     [[nodiscard]] bool has_room() const;
+    // For the rest, which is small, and must not wait behind a flood of readings.
+    [[nodiscard]] bool can_keep() const { return kept_.size() < kUnansweredMax; }
     // Never sent again, since it could pass a newer one.
     void publish_reading(std::size_t point, std::string topic, std::string payload, bool retain);
-    // Retained. After a refusal it is sent again until the next one replaces it.
+    // Retained. After a refusal it is sent again until the next one of its topic replaces it.
     void publish_status(std::string topic, std::string payload);
     // These two are sent again a few times after a refusal.
     void publish_result(std::string topic, std::string payload);
@@ -54,10 +58,11 @@ class Outlet {
 
     Session& session_;
     Reporter& reporter_;
+    const std::size_t unanswered_max_;
     uint64_t last_token_ = 0;
-    uint64_t status_token_ = 0;
-    std::map<uint64_t, std::size_t> readings_;  // their points, by token
-    std::map<uint64_t, Kept> kept_;             // by token
+    std::map<std::string, uint64_t> status_tokens_;  // the last one of each topic
+    std::map<uint64_t, std::size_t> readings_;       // their points, by token
+    std::map<uint64_t, Kept> kept_;                  // by token
 };
 
-}  // namespace quorate::broker::connector::modbus
+}  // namespace quorate::broker::connector::gateway

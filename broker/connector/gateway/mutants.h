@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-namespace quorate::broker::connector::modbus {
+namespace quorate::broker::connector::gateway {
 
 enum class WriteMutant : uint8_t {
     None,
@@ -27,4 +27,4 @@ inline WriteMutant write_mutant = WriteMutant::None;
 }
 #endif
 
-}  // namespace quorate::broker::connector::modbus
+}  // namespace quorate::broker::connector::gateway

@@ -1,8 +1,8 @@
-#include "broker/connector/modbus/payloads.h"
+#include "broker/connector/gateway/payloads.h"
 
 #include "tests/unit/catch.h"
 
-namespace quorate::broker::connector::modbus {
+namespace quorate::broker::connector::gateway {
 namespace {
 
 std::string parsed(std::string_view payload) {
@@ -32,18 +32,27 @@ TEST_CASE("an ambiguous or malformed command is refused") {
     CHECK(parsed(std::string(kCommandBytesMax, ' ') + "1") == "invalid ");
 }
 
+TEST_CASE("null is a value only where the protocol takes it, and only in an object") {
+    CHECK(*parse_command(R"({"value":null})", true).value == null_value());
+    CHECK(!parse_command("null", true).value.ok());
+    CHECK(!parse_command("{}", true).value.ok());
+}
+
 TEST_CASE("readings, results and the status are JSON with the time in UTC") {
     const Milliseconds time(1'709'251'199'007);
     const std::string member = R"("time":"2024-02-29T23:59:59.007Z")";
     const Error error{ErrorCode::Io, "a \"b\"\xFF"};
-    CHECK(reading_payload(PointValue(1.5), time, true) ==
+    CHECK(reading_payload({PointValue(1.5), time}, true) ==
           R"({"value":1.5,)" + member + R"(,"quality":"good","gap":true})");
-    CHECK(reading_payload(error, time, false) ==
+    CHECK(reading_payload({error, time}, false) ==
           R"({"value":null,)" + member + R"(,"quality":"bad","error":"a \"b\"?"})");
+    CHECK(reading_payload({PointValue(RawJson{"[1]"}), time, "overridden", true}, true) ==
+          R"({"value":[1],)" + member +
+              R"(,"quality":"uncertain","error":"overridden","alarm":true,"gap":true})");
     CHECK(result_payload(Outcome::Written, PointValue(true), "7", time) ==
           R"({"result":"written","value":true,)" + member + R"(,"id":7})");
     CHECK(status_payload("", time) == R"({"state":"online",)" + member + "}");
 }
 
 }  // namespace
-}  // namespace quorate::broker::connector::modbus
+}  // namespace quorate::broker::connector::gateway

@@ -1,4 +1,4 @@
-#include "broker/connector/modbus/payloads.h"
+#include "broker/connector/gateway/payloads.h"
 
 #include <array>
 
@@ -9,7 +9,7 @@
 #include "broker/connector/template/value_readers.h"
 #include "proto/base/json_text.h"
 
-namespace quorate::broker::connector::modbus {
+namespace quorate::broker::connector::gateway {
 namespace {
 
 using Json = nlohmann::json;
@@ -46,7 +46,7 @@ std::string error_member(std::string_view cause) {
 
 }  // namespace
 
-CommandPayload parse_command(std::string_view payload) {
+CommandPayload parse_command(std::string_view payload, bool takes_null) {
     if (payload.size() > kCommandBytesMax)
         return {{}, bad_command("the command is larger than 1024 bytes")};
     // The tree keeps only the last of two equal keys, so they are counted while parsing.
@@ -62,6 +62,8 @@ CommandPayload parse_command(std::string_view payload) {
         if (const std::optional<bool> word = read_boolean(payload)) return {{}, PointValue(*word)};
         return {{}, bad_command("the command is not valid JSON")};
     }
+    if (takes_null && json.is_null())
+        return {{}, bad_command(R"(null is taken only in an object: {"value":null})")};
     if (!json.is_object()) return {{}, scalar_of(json)};
     std::string id;
     if (const auto found = json.find("id"); found != json.end()) {
@@ -72,17 +74,21 @@ CommandPayload parse_command(std::string_view payload) {
     const auto value = json.find("value");
     if (value == json.end() || keys != (id.empty() ? 1U : 2U))
         return {id, bad_command("a command has the key value, an optional id, and nothing else")};
+    if (takes_null && value->is_null()) return {id, null_value()};
     return {id, scalar_of(*value)};
 }
 
-std::string reading_payload(const Result<PointValue>& value, Milliseconds time, bool gap) {
-    const std::string_view last = gap ? R"(,"gap":true)" : "";
-    if (!value.ok()) {
-        return fmt::format(R"({{"value":null,{},"quality":"bad",{}{}}})", time_member(time),
-                           error_member(value.error().message), last);
+std::string reading_payload(const Sample& sample, bool gap) {
+    const bool ok = sample.value.ok();
+    std::string quality = R"("good")";
+    if (!ok) {
+        quality = R"("bad",)" + error_member(sample.value.error().message);
+    } else if (!sample.uncertain.empty()) {
+        quality = R"("uncertain",)" + error_member(sample.uncertain);
     }
-    return fmt::format(R"({{"value":{},{},"quality":"good"{}}})", value_text(*value),
-                       time_member(time), last);
+    return fmt::format(R"({{"value":{},{},"quality":{}{}{}}})",
+                       ok ? value_text(*sample.value) : "null", time_member(sample.time), quality,
+                       sample.alarm ? R"(,"alarm":true)" : "", gap ? R"(,"gap":true)" : "");
 }
 
 std::string result_payload(Outcome outcome, const Result<PointValue>& value, std::string_view id,
@@ -99,4 +105,4 @@ std::string status_payload(std::string_view cause, Milliseconds time) {
     return fmt::format(R"({{"state":"offline",{},{}}})", time_member(time), error_member(cause));
 }
 
-}  // namespace quorate::broker::connector::modbus
+}  // namespace quorate::broker::connector::gateway

@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "broker/connector/modbus/point.h"
+#include "broker/connector/gateway/point_value.h"
 
-namespace quorate::broker::connector::modbus {
+namespace quorate::broker::connector::gateway {
 
 inline constexpr std::size_t kCommandBytesMax = 1024;
 inline constexpr std::string_view kWillPayload = R"({"state":"offline"})";
@@ -20,8 +20,15 @@ struct CommandPayload {
     Result<PointValue> value;
 };
 // A number, a string, true or false, alone or as {"value": ..., "id": ...}; or a bare word that
-// read_boolean() takes.
-[[nodiscard]] CommandPayload parse_command(std::string_view payload);
+// read_boolean() takes. With `takes_null` also {"value": null}, which gives null_value().
+[[nodiscard]] CommandPayload parse_command(std::string_view payload, bool takes_null = false);
+
+struct Sample {
+    Result<PointValue> value;  // an error means bad quality
+    Milliseconds time{0};      // since the Unix epoch
+    std::string uncertain{};   // why the value is in doubt; empty: it is not
+    bool alarm = false;
+};
 
 enum class Outcome : uint8_t {
     Written,
@@ -32,12 +39,11 @@ enum class Outcome : uint8_t {
 };
 
 // Times are since the Unix epoch.
-[[nodiscard]] std::string reading_payload(const Result<PointValue>& value, Milliseconds time,
-                                          bool gap);
+[[nodiscard]] std::string reading_payload(const Sample& sample, bool gap);
 // `value`: an error for every outcome but Written.
 [[nodiscard]] std::string result_payload(Outcome outcome, const Result<PointValue>& value,
                                          std::string_view id, Milliseconds time);
 // An empty cause means online.
 [[nodiscard]] std::string status_payload(std::string_view cause, Milliseconds time);
 
-}  // namespace quorate::broker::connector::modbus
+}  // namespace quorate::broker::connector::gateway
