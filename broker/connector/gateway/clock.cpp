@@ -5,8 +5,7 @@
 namespace quorate::broker::connector::gateway {
 
 Now system_now() {
-    const auto steady = std::chrono::steady_clock::now().time_since_epoch();
-    return {std::chrono::duration_cast<Milliseconds>(steady), SystemClock().wall()};
+    return {std::chrono::duration_cast<Milliseconds>(SystemClock().now()), SystemClock().wall()};
 }
 
 }  // namespace quorate::broker::connector::gateway
