@@ -2,7 +2,18 @@
 # service, its configuration and the manual. Files: deploy/debian/.
 
 set(debian "${PROJECT_SOURCE_DIR}/deploy/debian")
-install(TARGETS quorate quoratectl RUNTIME DESTINATION bin)
+if(QUORATE_OPEN62541_UNPACKED AND TARGET quorate-without-opcua)
+    install(PROGRAMS "$<TARGET_FILE:quorate-without-opcua>" DESTINATION bin RENAME quorate)
+    install(CODE "
+        if(CMAKE_INSTALL_DO_STRIP)
+            execute_process(COMMAND \"${CMAKE_STRIP}\"
+                            \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/bin/quorate\"
+                            COMMAND_ERROR_IS_FATAL ANY)
+        endif()")
+else()
+    install(TARGETS quorate RUNTIME DESTINATION bin)
+endif()
+install(TARGETS quoratectl RUNTIME DESTINATION bin)
 # The quickstart does not build it.
 install(TARGETS quorate-bench RUNTIME DESTINATION bin OPTIONAL)
 install(FILES "${PROJECT_SOURCE_DIR}/README.md" DESTINATION share/doc/quorate)
