@@ -1,6 +1,7 @@
 #include "broker/ctl/certificates.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <cerrno>
 #include <cstdio>
@@ -80,7 +81,7 @@ Status check_certificate_request(const CertificateRequest& request) {
         return invalid("the validity must be positive and at most 100 years");
     if (listener && request.hosts.empty())
         return invalid("a listener certificate needs at least one host (--host)");
-    if (!node && !listener && !request.hosts.empty())
+    if (!node && !listener && request.kind != CertificateKind::Opcua && !request.hosts.empty())
         return invalid("only node and listener certificates have hosts");
     for (const std::string& host : request.hosts) {
         if (is_ip_address(host) || is_dns_name(host)) continue;
@@ -107,6 +108,7 @@ std::string alternative_names(const CertificateRequest& request) {
     const auto add = [&](const std::string& name) {
         if (std::ranges::find(names, name) == names.end()) names.push_back(name);
     };
+    if (request.kind == CertificateKind::Opcua) add("URI:urn:quorate:" + request.name);
     for (const std::string& host : request.hosts)
         add((is_ip_address(host) ? "IP:" : "DNS:") + host);
     if (request.kind == CertificateKind::Node) {
@@ -164,10 +166,18 @@ bool add_extensions(const CertificateRequest& request, X509* certificate, X509* 
     const char* use = "serverAuth,clientAuth";
     if (request.kind == CertificateKind::Listener) use = "serverAuth";
     if (request.kind == CertificateKind::Admin) use = "clientAuth";
+    const char* key_use = "critical,digitalSignature";
+    const char* authority = "keyid,issuer";
+    if (request.kind == CertificateKind::Opcua) {
+        // OPC UA asks for keyCertSign in a self-signed certificate, although it is no CA.
+        key_use =
+            "critical,digitalSignature,nonRepudiation,keyEncipherment,dataEncipherment,keyCertSign";
+        authority = "keyid:always,issuer:always";
+    }
     const std::string names = alternative_names(request);
-    return add(NID_authority_key_identifier, "keyid,issuer") &&
-           add(NID_basic_constraints, "critical,CA:FALSE") &&
-           add(NID_key_usage, "critical,digitalSignature") && add(NID_ext_key_usage, use) &&
+    return add(NID_authority_key_identifier, authority) &&
+           add(NID_basic_constraints, "critical,CA:FALSE") && add(NID_key_usage, key_use) &&
+           add(NID_ext_key_usage, use) &&
            (names.empty() || add(NID_subject_alt_name, names.c_str()));
 }
 
@@ -176,27 +186,55 @@ std::string new_ca_name() {
     return fmt::format("Quorate CA {:08x}", std::random_device()());
 }
 
-// Self-signed if `ca` is empty. Sets the expiry in `files`.
+bool set_subject(const CertificateRequest& request, X509* certificate) {
+    const auto add = [certificate](int nid, const std::string& text) {
+        return X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), nid, MBSTRING_ASC,
+                                          reinterpret_cast<const unsigned char*>(text.c_str()), -1,
+                                          -1, 0) == 1;
+    };
+    if (request.kind == CertificateKind::Ca) return add(NID_commonName, new_ca_name());
+    // OPC UA requires an organization.
+    return (request.kind != CertificateKind::Opcua || add(NID_organizationName, "Quorate")) &&
+           add(NID_commonName, request.name.substr(0, kCommonNameMax));
+}
+
+EVP_PKEY* new_private_key(CertificateKind kind) {
+    if (kind != CertificateKind::Opcua) return EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256");
+    // The three security policies take 2048 to 4096 bits, and small controllers only the least.
+    return EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", std::size_t{2048});
+}
+
+std::chrono::seconds validity_of(const CertificateRequest& request) {
+    if (request.validity.count() > 0) return request.validity;
+    if (request.kind == CertificateKind::Ca) return 10 * kCertificateYear;
+    // Each server has to be made to trust its successor.
+    return (request.kind == CertificateKind::Opcua ? 5 : 1) * kCertificateYear;
+}
+
+bool set_fingerprint(const X509* certificate, const EVP_MD* hash, std::string& out) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+    unsigned size = 0;
+    if (X509_digest(certificate, hash, digest.data(), &size) != 1) return false;
+    out = fmt::format("{:02X}", fmt::join(digest.begin(), digest.begin() + size, ""));
+    return true;
+}
+
+// Self-signed if `ca` is empty. Sets the expiry and the fingerprints in `files`.
 Result<KeyPair> issue_key_pair(const CertificateRequest& request, const KeyPair& ca,
                                CertificateFiles& files) {
     KeyPair made;
     made.certificate.reset(X509_new());
-    made.key.reset(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+    made.key.reset(new_private_key(request.kind));
     const OpenSslPtr<BIGNUM, BN_free> serial(BN_new());
-    const bool root = !ca.certificate;
-    const KeyPair& signer = root ? made : ca;
+    const KeyPair& signer = ca.certificate ? ca : made;
     X509* const certificate = made.certificate.get();
     X509* const issuer = signer.certificate.get();
-    const std::string name = root ? new_ca_name() : request.name.substr(0, kCommonNameMax);
-    const std::chrono::seconds usual = (root ? 10 : 1) * kCertificateYear;
-    const long seconds = (request.validity.count() > 0 ? request.validity : usual).count();
+    const long seconds = validity_of(request).count();
     bool ok = certificate != nullptr && made.key && serial &&
               X509_set_version(certificate, X509_VERSION_3) == 1 &&
               BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
               BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr &&
-              X509_NAME_add_entry_by_NID(
-                  X509_get_subject_name(certificate), NID_commonName, MBSTRING_ASC,
-                  reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0) == 1 &&
+              set_subject(request, certificate) &&
               X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
               X509_set_pubkey(certificate, made.key.get()) == 1 &&
               X509_gmtime_adj(X509_getm_notBefore(certificate), -kClockSkew_s) != nullptr &&
@@ -207,7 +245,9 @@ Result<KeyPair> issue_key_pair(const CertificateRequest& request, const KeyPair&
     std::tm expires{};
     ok = ok && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &expires) == 1 &&
          add_extensions(request, certificate, issuer) &&
-         X509_sign(certificate, signer.key.get(), EVP_sha256()) > 0;
+         X509_sign(certificate, signer.key.get(), EVP_sha256()) > 0 &&
+         set_fingerprint(certificate, EVP_sha1(), files.sha1) &&
+         set_fingerprint(certificate, EVP_sha256(), files.sha256);
     if (!ok) {
         const char* reason = ERR_reason_error_string(ERR_peek_last_error());
         ERR_clear_error();
@@ -284,7 +324,10 @@ Status write_key_pair(const KeyPair& pair, const CertificateRequest& request,
         if (::lstat(path.c_str(), &status) != 0) continue;
         if (S_ISDIR(status.st_mode)) return Error{ErrorCode::Io, path + " is a directory"};
         if (force) continue;
-        return Error{ErrorCode::AlreadyExists, path + " already exists; use --force to replace it"};
+        const char* const remedy = request.kind == CertificateKind::Opcua
+                                       ? "servers may trust it, so choose another name or --dir"
+                                       : "use --force to replace it";
+        return Error{ErrorCode::AlreadyExists, path + " already exists; " + remedy};
     }
     const auto encode_key = [&](BIO* out) {
         return PEM_write_bio_PrivateKey(out, pair.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
@@ -310,13 +353,14 @@ Result<CertificateFiles> create_certificate(const CertificateRequest& request) {
     if (const Status valid = check_certificate_request(request); !valid) return valid.error();
     const std::filesystem::path directory = request.directory.empty() ? "." : request.directory;
     const bool root = request.kind == CertificateKind::Ca;
+    const bool self_signed = root || request.kind == CertificateKind::Opcua;
     std::error_code error;
-    if (root) std::filesystem::create_directories(directory, error);
+    if (self_signed) std::filesystem::create_directories(directory, error);
     if (error) {
         return Error{ErrorCode::Io, fmt::format("cannot create the directory {}: {}",
                                                 directory.string(), error.message())};
     }
-    const Result<KeyPair> ca = root ? Result<KeyPair>(KeyPair()) : read_ca(directory);
+    const Result<KeyPair> ca = self_signed ? Result<KeyPair>(KeyPair()) : read_ca(directory);
     if (!ca) return ca.error();
     const std::string stem = directory / (root ? "ca" : request.name);
     CertificateFiles files{stem + ".crt", stem + ".key", "", false};

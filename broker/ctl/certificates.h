@@ -5,6 +5,9 @@
 //     Node      NAME.crt, NAME.key  server, client   quorate:///name/NAME, hosts, loopback
 //     Listener  NAME.crt, NAME.key  server           hosts
 //     Admin     NAME.crt, NAME.key  client           -
+//     Opcua     NAME.crt, NAME.key  server, client   urn:quorate:NAME, hosts
+//
+// Opcua is a self-signed application instance certificate (OPC UA Part 6 §6.2.2), and needs no CA.
 //
 // Links accept only a certificate with the URI. The admin API accepts every client certificate of
 // admin.tls.ca, so also a node's if one CA signs both.
@@ -21,14 +24,14 @@
 
 namespace quorate::ctl {
 
-enum class CertificateKind : uint8_t { Ca, Node, Listener, Admin };
+enum class CertificateKind : uint8_t { Ca, Node, Listener, Admin, Opcua };
 
 struct CertificateRequest {
     CertificateKind kind = CertificateKind::Ca;
     std::string name;                  // ignored for Ca
-    std::vector<std::string> hosts;    // DNS names or IP addresses; Node and Listener only
-    std::string directory = ".";       // Ca creates it if it is missing
-    std::chrono::seconds validity{0};  // 0: ten years for Ca, otherwise one year
+    std::vector<std::string> hosts;    // DNS names or IP addresses; not for Ca and Admin
+    std::string directory = ".";       // Ca and Opcua create it if it is missing
+    std::chrono::seconds validity{0};  // 0: ten years for Ca, five for Opcua, otherwise one
     bool force = false;                // replace existing files
 };
 
@@ -38,6 +41,8 @@ struct CertificateFiles {
     std::string expires;              // RFC 3339
     bool shortened = false;           // it expires with the CA, earlier than requested
     std::vector<std::string> kept{};  // the new paths of a replaced CA's files
+    std::string sha1{};               // fingerprints, as upper-case hexadecimal digits
+    std::string sha256{};
 };
 
 // InvalidArgument: a bad request. NotFound: the directory has no CA. AlreadyExists: a file exists

@@ -29,6 +29,13 @@ std::vector<std::string> certificate_usage(const CertificateRequest& asked,
                 "Options of the node:",
                 fmt::format("  listeners: [{{url: \"tls://0.0.0.0:8883\", tls: {{{}}}}}]", pair),
                 "MQTT clients need " + ca + " as their CA."};
+        case CertificateKind::Opcua:
+            return {
+                "In the connector's definition, with the same files on every node that may run it:",
+                fmt::format("  security: {{{}, trust: SERVER.crt}}", pair),
+                "The OPC UA server has to trust the certificate. If it takes only DER:",
+                fmt::format("  openssl x509 -in {} -outform der -out {}.der", files.certificate,
+                            asked.name)};
         case CertificateKind::Admin:
             break;
     }
@@ -51,6 +58,11 @@ Answer<ExitCode> issue_certificate(AdminClient& /*client*/, const Request& reque
     if (!made.ok()) return refusal_of(made.error());
     Json json{{"certificate", made->certificate}, {"key", made->key}, {"not_after", made->expires}};
     if (!made->kept.empty()) json["kept"] = made->kept;
+    if (Kind == CertificateKind::Opcua) {
+        json["application_uri"] = "urn:quorate:" + asked.name;
+        json["sha1_thumbprint"] = made->sha1;
+        json["sha256_fingerprint"] = made->sha256;
+    }
     const ExitCode code = tell_json(
         request, json, {{}, fields_in(json, request.output).rows, {made->certificate, made->key}});
     if (request.output.for_people())
@@ -93,6 +105,17 @@ void add_cert_commands(CommandTable& table) {
               "mqtt --host mqtt.example.com --valid-for 90d", name, host, dir, valid, force);
     table.add("cert admin", issue_certificate<CertificateKind::Admin>,
               "Issue an administrator's client certificate.", "alice", name, dir, valid, force);
+    table.add(
+        "cert opcua", issue_certificate<CertificateKind::Opcua>,
+        "Create a self-signed certificate for OPC UA connectors. Its application URI is "
+        "urn:quorate:NAME. It needs no CA, and never replaces a file.",
+        "quorate --dir .", name,
+        Flag{"--host", &to.words, "HOST",
+             "A DNS name or IP address of a node, for servers that check it; may be repeated"},
+        Flag{"--dir", &to.file, "DIR", "Directory of the new files (default: certs)",
+             check_not_empty},
+        Flag{"--valid-for", &to.seconds, "DURATION",
+             "Lifetime, such as 90d (default: five years)"});
 }
 
 }  // namespace quorate::ctl
