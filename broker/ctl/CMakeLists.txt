@@ -1,7 +1,7 @@
 # quoratectl: the administration tool. All but main() is a library, for the unit tests.
 quorate_library(quorate_ctl
     SOURCES admin_client.cpp broker_stream.cpp certificates.cpp checks.cpp command.cpp command_line.cpp
-            contexts.cpp durations.cpp files.cpp history_output.cpp history_pages.cpp
+            browse_output.cpp contexts.cpp durations.cpp files.cpp history_output.cpp history_pages.cpp
             json_path.cpp manual.cpp output.cpp programs.cpp
             progress.cpp replies.cpp shards.cpp text.cpp traffic_rows.cpp waiting.cpp
             commands/acl.cpp commands/api.cpp commands/audit.cpp commands/backup.cpp

@@ -47,8 +47,9 @@ struct Command {
     const char* examples = "";
     Handler handler = nullptr;
     std::vector<Flag> flags{};
-    bool group = false;    // it takes a further word
-    bool lasting = false;  // the default timeout is an hour
+    bool group = false;                                  // it takes a further word
+    bool lasting = false;                                // the default timeout is an hour
+    std::optional<std::chrono::milliseconds> timeout{};  // another default
 
     [[nodiscard]] std::string path() const {
         return names.empty() ? "" : parent + (parent.empty() ? "" : " ") + names.front();

@@ -376,7 +376,7 @@ std::string finish_request(Request& request, const Command& command, const Typed
     request.headers = !typed.no_headers;
     request.output = *output_of(typed.form);
     if (request.wait || request.follow || command.lasting) request.timeout = kWaitFor;
-    request.timeout = typed.timeout.value_or(request.timeout);
+    request.timeout = typed.timeout.value_or(command.timeout.value_or(request.timeout));
     request.endpoint.servers = split(typed.servers, ',');
     if (command.parent == "check") {
         request.output.check = command.names.front();

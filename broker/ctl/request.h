@@ -141,6 +141,13 @@ struct SampleMessage {
     std::vector<std::string> user_properties;  // NAME=VALUE
 };
 
+// What `connector browse` lists.
+struct BrowseSelection {
+    std::string from;
+    uint32_t depth = 0;  // 0: all
+    bool points = false;
+};
+
 class AdminClient;
 struct Request;
 // Runs a command and prints its result. The caller prints a Refusal.
@@ -175,6 +182,7 @@ struct Request {
     HistorySelection history;
     ReplayTarget replay;
     SampleMessage sample;
+    BrowseSelection browse;
     bool force = false;
     bool wait = false;        // until the order is carried out
     bool yes = false;         // what cannot be taken back is not asked about

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/ctl/browse_output.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 
@@ -179,6 +180,21 @@ Answer<ExitCode> change_connector(const char* method, AdminClient& client, const
     return send_connector_change(client, request, method, asked);
 }
 
+// Each once, and without an indent, so that it can be copied into a file.
+void print_untrusted_certificates(const v1::ConnectorTestReply& reply) {
+    std::vector<std::string> printed;
+    for (const v1::ConnectorTestReply::Entry& each : reply.results()) {
+        const std::string& pem = each.untrusted_certificate();
+        if (pem.empty() || std::ranges::count(printed, pem) > 0) continue;
+        printed.push_back(pem);
+        print(fmt::format(
+            "\nThe far side of {} sent this certificate, which is not trusted. Compare its "
+            "fingerprint\nwith the one that the server shows, before you save it as the file of "
+            "security.trust.\n{}{}",
+            escaped(each.name()), escaped_lines(pem), pem.ends_with('\n') ? "" : "\n"));
+    }
+}
+
 Answer<ExitCode> test_connectors(AdminClient& client, const Request& request) {
     v1::ConnectorTestRequest asked;
     asked.set_name(request.name);
@@ -195,8 +211,40 @@ Answer<ExitCode> test_connectors(AdminClient& client, const Request& request) {
         return *refusal;
     }
     const ExitCode code = tell_list(request, reply, {"name", "node", "ok", "detail"});
+    if (request.output.for_people()) print_untrusted_certificates(reply);
     const bool passed = std::ranges::all_of(reply.results(), &v1::ConnectorTestReply::Entry::ok);
     return passed ? code : ExitCode::Failure;
+}
+
+Answer<ExitCode> browse_connector(AdminClient& client, const Request& request) {
+    v1::ConnectorBrowseRequest asked;
+    asked.set_name(request.name);
+    asked.set_from(request.browse.from);
+    asked.set_depth(request.browse.depth);
+    if (request.name.empty() || !request.file.empty()) {
+        if (auto refusal = read_definitions_into(request, asked)) return *refusal;
+    }
+    v1::ConnectorBrowseReply reply;
+    Progress progress(request, "waiting for the far side");
+    if (auto refusal =
+            client.call({"Connectors.ConnectorBrowse", {}, {}, {}, &progress}, asked, reply)) {
+        if (refusal->code == ExitCode::NotFound && asked.text().empty())
+            refusal->text += "; to browse with a file, use --file";
+        // The far side has failed, for which `connector test` has this code too.
+        if (refusal->code == ExitCode::Conflict) refusal->code = ExitCode::Failure;
+        return *refusal;
+    }
+    const std::string text =
+        request.browse.points
+            ? points_yaml(reply)
+            : shown(reply, browse_rows(reply, request.output), request.output, request.headers);
+    if (!print(text)) return ExitCode::Failure;
+    if (!reply.incomplete().empty()) {
+        return Refusal{ExitCode::Partial, "the list is incomplete: " + reply.incomplete() +
+                                              ". List a part of it with --from or --depth"};
+    }
+    if (request.browse.points && text.empty()) remark("nothing that was found can be a point");
+    return ExitCode::Ok;
 }
 
 std::optional<Refusal> read_sample_into(const Request& request, v1::ConnectorTryRequest& asked) {
@@ -258,6 +306,27 @@ Answer<ExitCode> try_connector(AdminClient& client, const Request& request) {
 
 const char* check_user_property(const std::string& text) {
     return text.find('=') == std::string::npos ? "NAME=VALUE" : nullptr;
+}
+
+void add_browse_command(CommandTable& table) {
+    Request& to = table.to;
+    Command& browse = table.add(
+        "connector browse", browse_connector,
+        "List what an OPC UA server or BACnet devices offer. It runs on a node that may run the "
+        "connector, whose definition needs no points. It stops at 10,000 entries or 30 s, and then "
+        "exits with 7. --timeout defaults to 1m.",
+        "press -f press.yaml --from 'nsu=urn:press;s=Oven' --depth 3\n"
+        "floor3 -f floor3.yaml --from ahu1 --points",
+        Flag{"[NAME]", &to.name, "", "A stored connector, or with --file one of that file",
+             check_not_empty},
+        Flag{"-f,--file", &to.file, "FILE",
+             "Definitions to use instead of a stored one (default without NAME: standard input)",
+             check_not_empty},
+        Flag{"--from", &to.browse.from, "ADDRESS",
+             "List what is below this address of an earlier list (default: the top)"},
+        Flag{"--depth", &to.browse.depth, "NUMBER", "Number of levels; 0 lists all (default: 0)"},
+        Flag{"--points", &to.browse.points, "", "Print only YAML for the definition's `points`"});
+    browse.timeout = std::chrono::minutes(1);
 }
 
 void add_try_command(CommandTable& table) {
@@ -328,6 +397,7 @@ void add_connector_commands(CommandTable& table) {
              "Definitions to check instead of a stored one (default without NAME: standard input)",
              check_not_empty},
         Flag{"--all-nodes", &to.all, "", "Check from every node that may run it"});
+    add_browse_command(table);
     add_try_command(table);
     table.add_lasting("connector pause",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorPause")),
