@@ -20,6 +20,7 @@ quorate_library(quorate_admin
             overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
             overview/node_problems.cpp overview/problems.cpp services/overview_service.cpp
             histories/history_source.cpp histories/recorded_message.cpp histories/replay_step.cpp
+            services/browse_calls.cpp services/connector_choice.cpp
             services/connector_trial.cpp services/history_service.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_metrics quorate_runtime quorate_link quorate_auth quorate_base

@@ -42,6 +42,7 @@ struct ConnectorEntry {
     std::vector<std::string> allowed_nodes;
     std::string error;
     bool makes_records = false;  // it is a sink or a rule
+    bool can_browse = false;
     std::string dead_letter_topic{};
     std::optional<HistoryDefinition> history{};
 };
@@ -68,6 +69,9 @@ struct ConnectorTrial {
     std::vector<std::string> warnings;
 };
 
+// Browsing and testing help to find the points of a gateway, so they take one that has none.
+enum class GatewayPoints : uint8_t { Required, Optional };
+
 class ConnectorTarget {
   public:
     virtual ~ConnectorTarget() = default;
@@ -87,8 +91,9 @@ class ConnectorTarget {
     // The names of the nodes that should run its partitions; empty: no serving node may.
     [[nodiscard]] virtual std::vector<std::string> placement(const ConnectorEntry& entry) const = 0;
     // Stores nothing. `file` is for errors.
-    [[nodiscard]] virtual Result<std::vector<ConnectorEntry>> parse(
-        std::string_view text, std::string_view file) const = 0;
+    [[nodiscard]] virtual Result<std::vector<ConnectorEntry>> parse(std::string_view text,
+                                                                    std::string_view file,
+                                                                    GatewayPoints points) const = 0;
     // With the connector `name` of the definitions in `text`. Publishes and stores nothing.
     [[nodiscard]] virtual Result<ConnectorTrial> try_message(std::string_view text,
                                                              const std::string& name,

@@ -82,6 +82,7 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
     "Connectors/ConnectorPut",
     "Connectors/ConnectorTest",
     "Connectors/ConnectorTry",
+    "Connectors/ConnectorBrowse",
     "Connectors/ConnectorPause",
     "Connectors/ConnectorResume",
     "Connectors/ConnectorRemove",

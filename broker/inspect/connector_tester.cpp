@@ -1,5 +1,6 @@
 #include "broker/inspect/connector_tester.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <quorate/v1/connectors.pb.h>
@@ -13,20 +14,35 @@
 namespace quorate::broker {
 namespace {
 
-constexpr std::size_t kTestDetailBytesMax = 1024;
+// Holds what a gateway says of its bad points and of those that it has not checked.
+constexpr std::size_t kTestDetailBytesMax = 2048;
+constexpr std::size_t kTestCertificateBytesMax = std::size_t{64} << 10U;
+
+std::string test_detail(const std::string& text) {
+    return connector::printable(text, kTestDetailBytesMax) +
+           (text.size() > kTestDetailBytesMax ? "..." : "");
+}
+
+// A part of a certificate would be of no use, so it is shown whole or not at all.
+bool is_showable_pem(const std::string& text) {
+    return text.size() <= kTestCertificateBytesMax &&
+           std::ranges::all_of(text, [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); });
+}
 
 std::string test_answer(const connector::Definition& definition, NodeId self,
-                        const Result<std::string>& found) {
+                        const connector::TestReport& report) {
+    const Result<std::string>& found = report.found;
     v1::ConnectorTestReply out;
     v1::ConnectorTestReply::Entry& result = *out.add_results();
     result.set_name(definition.settings.name);
     result.set_node(self.value());
     result.set_ok(found.ok());
-    std::string detail =
-        connector::printable(found.ok() ? *found : found.error().message, kTestDetailBytesMax);
+    std::string detail = test_detail(found.ok() ? *found : found.error().message);
     for (const std::string& warning : definition.warnings)
-        detail += "; warning: " + connector::printable(warning, kTestDetailBytesMax);
+        detail += "; warning: " + test_detail(warning);
     result.set_detail(detail);
+    if (is_showable_pem(report.untrusted_certificate))
+        result.set_untrusted_certificate(report.untrusted_certificate);
     return out.SerializeAsString();
 }
 
@@ -49,13 +65,14 @@ void ConnectorTester::start(std::string text, NodeId self, const cluster::Broker
 
 void ConnectorTester::run(const std::string& text, NodeId self, connector::Interrupt& interrupt,
                           const cluster::BrokerReply& reply) const {
-    const auto read = connector::read_definitions({text, "definition"}, connector::all_kinds());
+    const auto read = connector::read_definitions(
+        {.bytes = text, .file = "definition", .needs_points = false}, connector::all_kinds());
     if (!read.ok()) return reply(read.error());
     if (read->size() != 1)
         return reply(Error{ErrorCode::InvalidArgument, "expected one connector"});
     const connector::Definition& definition = read->front();
     auto found = std::async(std::launch::async,
-                            [&] { return definition.driver->test(secrets_, interrupt); });
+                            [&] { return definition.driver->report_test(secrets_, interrupt); });
     if (found.wait_for(kWithin) == std::future_status::ready)
         return reply(test_answer(definition, self, found.get()));
     // The driver may take another second, which the answer does not wait for.
@@ -63,7 +80,7 @@ void ConnectorTester::run(const std::string& text, NodeId self, connector::Inter
     const Error late{
         ErrorCode::Unavailable,
         fmt::format("{} did not answer within {} s", definition.driver->target(), kWithin.count())};
-    reply(test_answer(definition, self, late));
+    reply(test_answer(definition, self, {late}));
 }
 
 void ConnectorTester::stop() {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/manager.h"
 #include "broker/inspect/client_history_reader.h"
 #include "broker/inspect/client_reader.h"
@@ -96,12 +97,14 @@ bool is_for_monitor(const std::string& bytes) {
 Inspector::Inspector(Parts parts)
     : parts_(std::move(parts)),
       loops_(parts_.loops, kWithin),
-      tester_(parts_.connectors.secrets()) {}
+      tester_(parts_.connectors.secrets()),
+      browser_(parts_.connectors.secrets(), connector::all_kinds(), {}) {}
 
 void Inspector::stop() {
     threads_.stop();
     monitor_thread_.stop();
     tester_.stop();
+    browser_.stop();
 }
 
 void Inspector::ask(std::string question, cluster::BrokerReply reply) {
@@ -116,6 +119,7 @@ void Inspector::dispatch(const std::string& bytes, const cluster::BrokerReply& r
     v1::NodeQuestion question;
     if (!question.ParseFromString(bytes))
         return reply(Error{ErrorCode::InvalidArgument, "malformed admin request"});
+    if (question.has_connector_browse()) return browser_.ask(question.connector_browse(), reply);
     if (question.about_case() != v1::NodeQuestion::kConnectorTest) return reply(answer(question));
     tester_.start(question.connector_test(), node_of(parts_.cluster.incarnation()), reply);
 }

@@ -16,6 +16,7 @@
 #include "broker/auth/work_pool.h"
 #include "broker/frontend/front_end.h"
 #include "broker/inspect/client_finder.h"
+#include "broker/inspect/connector_browser.h"
 #include "broker/inspect/connector_reader.h"
 #include "broker/inspect/connector_tester.h"
 #include "broker/inspect/loop_visit.h"
@@ -74,6 +75,7 @@ class Inspector {
     ClientFinder finder_{parts_.cluster, parts_.loops, parts_.listeners};
     TopReader top_{parts_.loops};
     ConnectorTester tester_;
+    ConnectorBrowser browser_;
     // Keeps slow questions from making this node look unresponsive in the overview.
     WorkPool monitor_thread_{1, kWaitingMax};
     WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest

@@ -22,6 +22,7 @@ void add_definition(const connector::Definition& definition, ConnectorEntry& out
     for (const std::string& node : definition.settings.nodes)
         out.allowed_nodes.push_back(readable(node));
     out.makes_records = definition.driver->makes_records();
+    out.can_browse = definition.driver->can_browse();
     out.dead_letter_topic = definition.settings.dead_letter;
     if (definition.driver->history_readers() == nullptr) return;
     const cluster::QueueLimits& limits = definition.settings.queue;
@@ -140,9 +141,11 @@ class ManagedConnectors final : public ConnectorTarget {
         return out;
     }
 
-    Result<std::vector<ConnectorEntry>> parse(std::string_view text,
-                                              std::string_view file) const override {
-        const auto definitions = connector::read_definitions({text, file}, connector::all_kinds());
+    Result<std::vector<ConnectorEntry>> parse(std::string_view text, std::string_view file,
+                                              GatewayPoints points) const override {
+        const auto definitions = connector::read_definitions(
+            {.bytes = text, .file = file, .needs_points = points == GatewayPoints::Required},
+            connector::all_kinds());
         if (!definitions.ok()) return definitions.error();
         std::vector<ConnectorEntry> out;
         for (const connector::Definition& definition : *definitions) {

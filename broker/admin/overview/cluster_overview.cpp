@@ -357,8 +357,9 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
     const auto saturated = std::ranges::count_if(connector.partitions(), [](const auto& each) {
         return each.saturated_seconds() >= kConnectorSaturatedSeconds;
     });
-    // Modbus has no partitions.
-    if (saturated > 0 && sum.kind() != "modbus") {
+    // A gateway has no partitions.
+    const bool gateway = sum.kind() == "modbus" || sum.kind() == "opcua" || sum.kind() == "bacnet";
+    if (saturated > 0 && !gateway) {
         add(ProblemKind::ConnectorSaturated,
             fmt::format("cannot keep up although its remote system takes messages: the backlog "
                         "of {} does not shrink",

@@ -6,12 +6,13 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
 #include "broker/admin/histories/history_source.h"
+#include "broker/admin/services/browse_calls.h"
 #include "broker/admin/services/change_wait.h"
+#include "broker/admin/services/connector_choice.h"
 #include "broker/admin/services/connector_trial.h"
 #include "broker/admin/services/dead_letter_calls.h"
 #include "broker/admin/services/gathering.h"
@@ -63,12 +64,6 @@ void add_failed_test(v1::ConnectorTestReply& reply, const std::string& name,
     result.set_detail(detail);
 }
 
-std::string why_unplaced(const ConnectorEntry& entry) {
-    if (entry.allowed_nodes.empty()) return "no node is serving";
-    return fmt::format("none of its nodes ({:.512}) is running and undrained",
-                       fmt::format("{}", fmt::join(entry.allowed_nodes, ", ")));
-}
-
 std::string source_name(const std::string& file) {
     return file.empty() ? "definition" : file;
 }
@@ -86,7 +81,7 @@ v1::ConnectorChangeReply::Entry& add_change(v1::ConnectorChangeReply& reply,
 class ConnectorService final : public v1::Connectors::Service {
   public:
     ConnectorService(const AdminTarget& target, const AdminGate& gate)
-        : target_(target), gate_(gate), nodes_(target.nodes) {}
+        : target_(target), gate_(gate), nodes_(target.nodes), browses_(target) {}
 
     grpc::Status ConnectorList(grpc::ServerContext* context, const v1::ConnectorListRequest*,
                                v1::ConnectorListReply* reply) override {
@@ -129,6 +124,21 @@ class ConnectorService final : public v1::Connectors::Service {
         return gate_.perform(
             *context, AdminRole::Admin, "connector test", audited.on,
             [&] { return test(*context, *request, *reply, audited); }, audited.change);
+    }
+    grpc::Status ConnectorBrowse(grpc::ServerContext* context,
+                                 const v1::ConnectorBrowseRequest* request,
+                                 v1::ConnectorBrowseReply* reply) override {
+        Audited audited{request->name()};
+        const auto act = [&] {
+            const Result<ConnectorEntry> entry = chosen_connector(
+                store(),
+                {request->name(), request->text(), request->file(), GatewayPoints::Optional});
+            if (!entry.ok()) return connector_refusal(entry.error());
+            audited.note({*entry});
+            return browses_.browse(*context, *entry, *request, *reply);
+        };
+        return gate_.perform(*context, AdminRole::Admin, "connector browse", audited.on, act,
+                             audited.change);
     }
     // The audit log gets the definition, and nothing of the message.
     grpc::Status ConnectorTry(grpc::ServerContext* context, const v1::ConnectorTryRequest* request,
@@ -314,7 +324,7 @@ class ConnectorService final : public v1::Connectors::Service {
                      v1::ConnectorChangeReply& reply, Audited& audited) const {
         const ChangeWait wait(context);
         const std::string file = source_name(request.file());
-        const auto entries = store().parse(request.text(), file);
+        const auto entries = store().parse(request.text(), file, GatewayPoints::Required);
         if (!entries.ok()) return connector_refusal(entries.error());
         audited.note(*entries);
         for (const ConnectorEntry& entry : *entries) {
@@ -443,7 +453,8 @@ class ConnectorService final : public v1::Connectors::Service {
             if (auto entry = store().find(request.name())) entries.push_back(std::move(*entry));
             return entries;
         }
-        auto parsed = store().parse(request.text(), source_name(request.file()));
+        auto parsed =
+            store().parse(request.text(), source_name(request.file()), GatewayPoints::Optional);
         if (parsed.ok() && !request.name().empty())
             std::erase_if(*parsed, [&](const auto& each) { return each.name != request.name(); });
         return parsed;
@@ -485,6 +496,7 @@ class ConnectorService final : public v1::Connectors::Service {
     const AdminTarget& target_;
     const AdminGate& gate_;
     const NodeAsker nodes_;
+    BrowseCalls browses_;
 };
 
 }  // namespace

@@ -1,11 +1,8 @@
 #include "broker/admin/services/connector_trial.h"
 
-#include <algorithm>
-
 #include <quorate/v1/connectors.pb.h>
 
-#include <fmt/format.h>
-
+#include "broker/admin/services/connector_choice.h"
 #include "proto/base/environment.h"
 #include "proto/mqtt/origin.h"
 #include "proto/mqtt/properties.h"
@@ -43,31 +40,12 @@ Result<mqtt::Message> trial_sample(const v1::ConnectorTryRequest& request) {
     return out;
 }
 
-Result<ConnectorEntry> entry_to_try(const ConnectorTarget& connectors,
-                                    const v1::ConnectorTryRequest& request) {
-    const std::string& name = request.name();
-    const Error absent{ErrorCode::NotFound, fmt::format("connector \"{:.256}\" not found", name)};
-    if (request.text().empty() && !name.empty()) {
-        std::optional<ConnectorEntry> entry = connectors.find(name);
-        if (!entry) return absent;
-        return std::move(*entry);
-    }
-    const auto parsed =
-        connectors.parse(request.text(), request.file().empty() ? "definition" : request.file());
-    if (!parsed.ok()) return parsed.error();
-    if (name.empty() && parsed->size() == 1) return parsed->front();
-    if (name.empty())
-        return Error{ErrorCode::InvalidArgument, "the file has several connectors; name one"};
-    const auto found = std::ranges::find(*parsed, name, &ConnectorEntry::name);
-    if (found == parsed->end()) return absent;
-    return *found;
-}
-
 }  // namespace
 
 Status try_connector(const ConnectorTarget& connectors, const v1::ConnectorTryRequest& request,
                      v1::ConnectorTryReply& reply, ConnectorEntry& tried) {
-    Result<ConnectorEntry> entry = entry_to_try(connectors, request);
+    Result<ConnectorEntry> entry =
+        chosen_connector(connectors, {request.name(), request.text(), request.file()});
     if (!entry.ok()) return entry.error();
     tried = std::move(entry).value();
     const Result<mqtt::Message> sample = trial_sample(request);
