@@ -12,6 +12,7 @@ RUN apt-get update \
     && deploy/build-librdkafka.sh "$(pkg-config --variable=libdir rdkafka)"
 COPY . .
 RUN cmake -S . -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DQUORATE_TESTS=OFF \
+        -DQUORATE_OPCUA=ON \
     && cmake --build /build --target quorate quoratectl
 RUN deploy/image-root.sh /build/bin /image \
     && install -d -o 10001 -g 10001 -m 700 /image/var/lib/quorate

@@ -7,17 +7,20 @@
 #
 # valijson, a header library, is unpacked into build-tools/ instead: its package depends on Qt.
 # Prometheus, for the tests, is unpacked there too: installed, it would run as a service.
+# Debian 12 has no open62541, so Debian 13's is unpacked there, for the tests only.
 #
 # Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
 # containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS). On Debian 12, which has
 # no python3-aioquic, it puts conda-forge's into build-tools/aioquic/ (or QUORATE_AIOQUIC_TOOLS),
-# with an OpenSSL that has a QUIC client.
+# with an OpenSSL that has a QUIC client. conda-forge's asyncua, an OPC UA server, goes into
+# build-tools/asyncua/ (or QUORATE_ASYNCUA_TOOLS).
 #
 # Does nothing, and needs neither root nor network, where everything is installed already. Messages
 # go to standard error. Exit codes: 0 all is there, 1 something is missing and cannot be installed.
 set -euo pipefail
 
 say() { printf 'install-deps: %s\n' "$*" >&2; }
+on_debian_12() { grep -qs '^12\.' /etc/debian_version; }
 
 # One requirement a word: a package, or alternatives "a|b" of which the first that exists is
 # installed, or "cmd:NAME=PACKAGE" for a command that may come from elsewhere. In
@@ -32,6 +35,7 @@ build_requirements=(
     libpq-dev librdkafka-dev libsqlite3-dev libnghttp2-dev
     libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev libjs-chart.js
 )
+on_debian_12 || build_requirements+=(libopen62541-1.4-dev)
 quick_requirements=(
     catch2 mold cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
     python3-grpcio python3-protobuf
@@ -59,6 +63,8 @@ kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$project/build-kubernetes}
 open62541_unpacked=(libopen62541-1.4 libopen62541-1.4-dev libmbedcrypto16 libmbedx509-7)
 aioquic_from_conda=('python=3.11' 'aioquic=1.3' 'openssl>=3.5')
 aioquic_tools=${QUORATE_AIOQUIC_TOOLS:-$project/build-tools/aioquic}
+asyncua_from_conda=('python=3.11' 'asyncua=2.1')
+asyncua_tools=${QUORATE_ASYNCUA_TOOLS:-$project/build-tools/asyncua}
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
@@ -135,7 +141,7 @@ has_prometheus() (
 # Debian 13 has promtool in a package of its own.
 unpack_prometheus() (
     local archive packages=(prometheus)
-    grep -qs '^12\.' /etc/debian_version || packages+=(promtool)
+    on_debian_12 || packages+=(promtool)
     mkdir -p "$project/build-tools" && cd "$project/build-tools" &&
         rm -rf prometheus prometheus.new && mkdir prometheus.new && cd prometheus.new &&
         apt-get download -q -o APT::Sandbox::User="$(id -un)" "${packages[@]}" || exit 1
@@ -183,16 +189,16 @@ install_kubernetes_tools() (
     echo "${kubernetes_from_conda[*]} ${kubernetes_unpacked[*]}" >../installed
 )
 
-has_aioquic() {
-    installed python3-aioquic || grep -qsxF "${aioquic_from_conda[*]}" "$aioquic_tools/installed"
-}
-
-install_aioquic() (
-    say "installing: aioquic"
-    mkdir -p "$aioquic_tools" && cd "$aioquic_tools" && rm -rf installed conda &&
-        micromamba create -y -q -p "$PWD/conda" --override-channels -c conda-forge \
-            "${aioquic_from_conda[@]}" &&
-        echo "${aioquic_from_conda[*]}" >installed
+# usage: provide_from_conda NAME FOLDER PACKAGE...
+provide_from_conda() (
+    local name=$1 folder=$2
+    shift 2
+    if ! command -v micromamba >/dev/null || grep -qsxF "$*" "$folder/installed"; then exit 0; fi
+    say "installing: $name"
+    mkdir -p "$folder" && cd "$folder" && rm -rf installed conda &&
+        micromamba create -y -q -p "$PWD/conda" --override-channels -c conda-forge "$@" >&2 &&
+        echo "$*" >installed && exit 0
+    say "could not install $name into $folder; tests that need it are skipped"
 )
 
 tools=()
@@ -209,11 +215,12 @@ case "${1:-}" in
             optional+=("${kubernetes_requirements[@]}")
             has_kubernetes_tools || tools=(kubernetes)
         fi
-        if ! grep -qs '^12\.' /etc/debian_version; then
+        if ! on_debian_12; then
             optional+=(python3-aioquic)
-        elif command -v micromamba >/dev/null && ! has_aioquic && ! install_aioquic >&2; then
-            say "could not install aioquic into $aioquic_tools; tests that need it are skipped"
+        elif ! installed python3-aioquic; then
+            provide_from_conda aioquic "$aioquic_tools" "${aioquic_from_conda[@]}"
         fi
+        provide_from_conda asyncua "$asyncua_tools" "${asyncua_from_conda[@]}"
         ;;
     *) say "expected no argument, --quick-tests or --tests, got $1"; exit 2 ;;
 esac
@@ -224,6 +231,10 @@ mapfile -t wanted < <(missing_packages ${optional[@]+"${optional[@]}"})
 # The package lists are usually good enough, and then this needs no root.
 has_valijson || unpack_valijson >/dev/null 2>&1 || missing+=(libvalijson-dev)
 [ -z "${1:-}" ] || has_prometheus || unpack_prometheus >/dev/null 2>&1 || tools+=(prometheus)
+# For the quick tests too, so that one build serves all suites.
+if [ -n "${1:-}" ] && on_debian_12; then
+    has_open62541 || unpack_open62541 >/dev/null 2>&1 || tools+=(open62541)
+fi
 if [ ${#missing[@]} -eq 0 ] && [ ${#wanted[@]} -eq 0 ] && [ ${#tools[@]} -eq 0 ]; then exit 0; fi
 if [ ${#as_root[@]} -ne 0 ] && ! command -v sudo >/dev/null; then
     say "missing: ${missing[*]} ${wanted[*]} ${tools[*]}; run this as root or install sudo"
@@ -249,6 +260,9 @@ if [ ${#wanted[@]} -gt 0 ] && ! apt_install "${wanted[@]}"; then
 fi
 if [[ ${tools[*]} == *prometheus* ]] && ! unpack_prometheus >&2; then
     say "could not unpack Prometheus into $project/build-tools; tests that need it are skipped"
+fi
+if [[ ${tools[*]} == *open62541* ]] && ! unpack_open62541 >&2; then
+    say "could not unpack open62541 into $project/build-tools; the tests of OPC UA are skipped"
 fi
 if [[ ${tools[*]} == *kubernetes* ]] && ! install_kubernetes_tools >&2; then
     say "could not install Kubernetes into $kubernetes_tools; tests that need it are skipped"

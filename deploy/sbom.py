@@ -15,8 +15,9 @@ import urllib.parse
 # Compiled in, so the loader does not know of them.
 HEADERS = ("boost/beast.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "valijson/validator.hpp")
 EMBEDDED = ("/usr/share/javascript/chart.js/chart.min.js",)
+TOOLS = (pathlib.Path(__file__).resolve().parent.parent / "build-tools").resolve()
 # Versions of the packages that install-deps.sh has unpacked instead of installing them.
-UNPACKED = pathlib.Path(__file__).resolve().parent.parent.glob("build-tools/*.version")
+UNPACKED = TOOLS.glob("*.version")
 
 
 def output(*command):
@@ -24,9 +25,15 @@ def output(*command):
 
 
 def components(program):
-    libraries = re.findall(r"=> (/\S+)", output("ldd", program))
-    # dpkg knows some below /lib and some below /usr/lib.
-    files = ["*" + os.path.realpath(path).removeprefix("/usr") for path in libraries]
+    files = []
+    for path in re.findall(r"=> (/\S+)", output("ldd", program)):
+        library = pathlib.Path(path).resolve()
+        if library.is_relative_to(TOOLS):  # open62541 and its mbedTLS, in a build for the tests
+            name, version = library.name.split(".so.")
+            yield {"type": "library", "name": name, "version": version}
+        else:
+            # dpkg knows some below /lib and some below /usr/lib.
+            files.append("*" + str(library).removeprefix("/usr"))
     files += ["/usr/include/" + header for header in HEADERS
               if os.path.exists("/usr/include/" + header)]
     files += filter(os.path.exists, EMBEDDED)

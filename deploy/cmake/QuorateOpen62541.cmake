@@ -55,6 +55,6 @@ block(PROPAGATE QUORATE_OPEN62541_UNPACKED)
             "QUORATE_OPCUA is ${QUORATE_OPCUA}, but open62541 1.4 was not found. On Debian 13, run "
             "deploy/install-deps.sh, which installs libopen62541-1.4-dev. Debian 12 has no such "
             "package: use the container image, or, for tests only, run deploy/install-deps.sh "
-            "--tests and set QUORATE_TESTS=ON. -DQUORATE_OPCUA=AUTO builds without it.")
+            "--quick-tests and set QUORATE_TESTS=ON. -DQUORATE_OPCUA=AUTO builds without it.")
     endif()
 endblock()

@@ -51,7 +51,7 @@ listeners:
 #log:
 #  file: /var/log/quorate/quorate.log
 
-# For MQTT bridges, PostgreSQL, Kafka, HTTP and Modbus, see
+# For MQTT bridges, PostgreSQL, Kafka, HTTP, Modbus, OPC UA and BACnet, see
 # /usr/share/doc/quorate/docs/connectors.md
 
 # For three or more nodes, see /usr/share/doc/quorate/docs/cluster.md

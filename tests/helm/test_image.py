@@ -74,6 +74,10 @@ class Image(unittest.TestCase):
         self.assertEqual(steps[0], "debian:13 AS build")
         self.assertRegex(" ".join(steps), r"&& deploy/build-librdkafka\.sh .*image-root\.sh")
 
+    def test_its_build_fails_rather_than_lack_opc_ua(self):
+        self.assertIn("-DQUORATE_OPCUA=ON", next(
+            text for _, text in instructions() if text.startswith("cmake")))
+
     def test_it_runs_as_a_user_without_rights_and_its_ports_are_those_of_the_chart(self):
         last = {word: text for word, text in instructions()}
         self.assertEqual(last["USER"], "10001:10001")

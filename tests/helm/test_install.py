@@ -34,6 +34,11 @@ class Install(unittest.TestCase):
         self.assertIn(f"ExecStart={self.program} --config {self.prefix}/etc/quorate/quorate.yaml\n",
                       (self.prefix / "lib/systemd/system/quorate.service").read_text())
 
+    def test_no_program_needs_a_library_of_the_checkout(self):
+        for program in (self.prefix / "bin").iterdir():
+            self.assertNotRegex(output("readelf", "--dynamic", program), "RPATH|RUNPATH")
+            self.assertNotRegex(output("ldd", program), "not found|build-tools")
+
     def test_installations_at_the_same_time_keep_their_own_paths(self):
         def unit_of(prefix):
             output("cmake", "--install", BUILD, "--prefix", prefix)

@@ -36,6 +36,7 @@ export DEBIAN_FRONTEND=noninteractive
 rm -rf /run/systemd/system
 dpkg -i package.deb
 quorate --config /etc/quorate/quorate.yaml --check-config
+test "$(ldd /usr/bin/quorate /usr/bin/quoratectl | grep -c -e build-tools -e 'not found')" = 0
 test -L /etc/systemd/system/multi-user.target.wants/quorate.service
 sed -i '/^#log:/,+1s/^#//' /etc/quorate/quorate.yaml
 install -d -o quorate -g quorate /run/quorate

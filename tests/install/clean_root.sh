@@ -107,6 +107,7 @@ from_package() {
     inside "$root" quorate --config /etc/quorate/quorate.yaml --check-config
     apt_install "$root" mosquitto-clients
     isolated "$root" /srv/checks/main_job.sh /usr/bin/quorate
+    isolated "$root" /srv/checks/opcua.sh /usr/bin/quorate
     # The systemd of Debian 13 does not start on a host with cgroup v1.
     if [ "$suite" != bookworm ] || ! command -v systemd-nspawn >/dev/null; then return; fi
     say "the service under systemd"

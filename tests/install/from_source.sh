@@ -25,4 +25,5 @@ cmake --install build --prefix /opt/quorate >/dev/null
 cd /
 mv /srv/quorate /srv/hidden
 "$checks/main_job.sh" /opt/quorate/bin/quorate
+"$checks/opcua.sh" /opt/quorate/bin/quorate
 mv /srv/hidden /srv/quorate
