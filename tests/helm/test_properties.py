@@ -95,6 +95,16 @@ class Single(chart.ChartCase):
         volume = next(each for each in pod["volumes"] if each["name"] == mount["name"])
         self.assertEqual(volume["secret"], {"secretName": "history-db", "defaultMode": 0o440})
 
+    def test_gateways_get_their_certificates_and_may_reach_their_devices(self):
+        values = values_of("gateways")
+        objects, _, _, pod = nodes_of(values)
+        self.assertEqual(chart.server_config(objects)["connectors"], values["connectors"])
+        self.assertIn("instance: 4194302\n", chart.server_files(objects)["quorate.yaml"])
+        files = values["connectors"]["press"]["opcua"]["security"].values()
+        self.assertLessEqual(set(map(os.path.dirname, files)),
+                             {each["mountPath"] for each in pod["containers"][0]["volumeMounts"]})
+        self.assertEqual(chart.one(objects, "NetworkPolicy")["spec"]["policyTypes"], ["Ingress"])
+
     def test_without_connectors_the_configuration_has_no_such_key(self):
         # None: reused values of a chart without them, and --set connectors.a=null.
         for connectors in ({}, None, {"a": None}):

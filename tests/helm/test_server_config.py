@@ -10,6 +10,7 @@ import yaml
 
 import chart
 from lib.broker import command_line
+from lib.build_options import NO_OPCUA, has_opcua
 from lib.certs import Certificates, make_leaf
 from lib.users import hashed
 from test_render import VALUES, values_of
@@ -53,6 +54,8 @@ class ServerConfig(chart.ChartCase):
                     "--set", f"limits.memory_high_water={memory_limit(objects)}",
                     env={"QUORATE_NODE__NAME": "q-0", "QUORATE_CLUSTER__ADVERTISE": "q-0.q:7400"})
                 with self.subTest(values=name):
+                    if "opcua:" in config and not has_opcua():
+                        self.skipTest(NO_OPCUA)
                     self.assertEqual(done.returncode, 0, done.stdout + config)
 
     def test_the_nodes_of_the_compose_file_pass_it_and_are_each_others_seeds(self):

@@ -75,6 +75,8 @@ BAD = (
     ({"connectors": {"a": {"mqtt": {}, "out": [], "queue": "1GiB"}}}, "connectors.a.queue.bytes"),
     ({"connectors": {"a": {"republish": {}}}}, "connectors.a.queue.bytes: required"),
     ({"connectors": {"a": {"history": {"age": "1d"}}}}, "connectors.a.history.bytes: required"),
+    ({"connectors": {"a": {"opcua": {"url": "x"}}}}, "connectors.a.opcua.security: required"),
+    ({"connectors": {"a": {"opcua": {}, "bacnet": {}}}}, "connectors.a: needs exactly one of"),
     ({"connectorSecrets": ["../users"]}, "connectorSecrets.0"),
     ({"connectorSecrets": ["a", "a"]}, "connectorSecrets"),
     ({"terminationGracePeriodSeconds": 10}, "terminationGracePeriodSeconds"),

@@ -131,13 +131,16 @@
 {{- $out := dict -}}
 {{- range $name, $each := .Values.connectors -}}
 {{- if kindIs "map" $each -}}
-{{- $kinds := pick $each "mqtt" "http" "kafka" "modbus" "postgres" "republish" "history" -}}
+{{- $kinds := pick $each "mqtt" "http" "kafka" "modbus" "opcua" "bacnet" "postgres" "republish" "history" -}}
 {{- if ne (len $kinds) 1 -}}
-{{- fail (printf "connectors.%s: needs exactly one of the keys mqtt, http, kafka, modbus, postgres, republish and history" $name) -}}
+{{- fail (printf "connectors.%s: needs exactly one of the keys mqtt, http, kafka, modbus, opcua, bacnet, postgres, republish and history" $name) -}}
 {{- end -}}
 {{- $limited := and (kindIs "map" $each.queue) (get $each.queue "bytes") -}}
 {{- if and (pick $each "http" "kafka" "postgres" "republish" "out") (not $limited) -}}
 {{- fail (printf "connectors.%s.queue.bytes: required, to limit the disk space that messages take while the far side is down" $name) -}}
+{{- end -}}
+{{- if and (hasKey $each "opcua") (not (and (kindIs "map" $each.opcua) (get $each.opcua "security"))) -}}
+{{- fail (printf "connectors.%s.opcua.security: required; give cert, key and trust, or none" $name) -}}
 {{- end -}}
 {{- if hasKey $each "history" -}}
 {{- range $key := list "age" "bytes" -}}
