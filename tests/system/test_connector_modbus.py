@@ -240,7 +240,7 @@ class Manual(ModbusCase):
         del result["time"]
         self.assertEqual(result, {"result": "written", "value": 900, "id": "job-17"})
 
-        with open(os.path.join(ROOT, "docs/connectors/modbus.md"), encoding="utf-8") as page:
+        with open(os.path.join(ROOT, "docs/connectors/gateways.md"), encoding="utf-8") as page:
             rules = re.findall(r"^```yaml\n(rules:.*?)^```", page.read(), re.S | re.M)[0]
         node = self.nodes[0]
         code, _, err = node.ctl("acl", "put", "press", "-f", self.file("acl.yaml", rules))
