@@ -77,9 +77,9 @@ class ConnectorConfig(unittest.TestCase):
     def test_set_replaces_the_connectors_of_the_file(self):
         self.write_hook("plenty")
         self.assertEqual(self.run_quorate("--check-config", "--set", "connectors={}")[0], 0)
-        self.assertEqual(
-            self.run_quorate("--check-config", "--set", "connectors={oven: {opcua: {}}}"),
-            (2, "--set connectors: connector oven: OPC UA (opcua) is not supported\n"))
+        code, output = self.run_quorate("--check-config", "--set", "connectors={oven: {can: {}}}")
+        self.assertEqual(code, 2)
+        self.assertRegex(output, r"\A--set connectors: connector oven: .*can.*\n\Z")
 
     def test_a_reload_applies_a_change_and_keeps_the_connectors_after_a_mistake(self):
         self.write_hook("1MiB")

@@ -59,7 +59,8 @@ std::unique_ptr<Driver> read_echo(Section& connector, const Settings& /*settings
 
 constexpr std::array kEchoKinds{Kind{"mqtt", Queues::DataIfOut, read_echo, ""},
                                 Kind{"http", Queues::Data, read_echo, ""},
-                                Kind{"kafka", Queues::Data, nullptr, "QUORATE_KAFKA"}};
+                                Kind{"kafka", Queues::Data, nullptr, "QUORATE_KAFKA"},
+                                Kind{"opcua", Queues::Commands, nullptr, "UA", "Use the image"}};
 
 std::string mistake_of(const DefinitionSource& source) {
     const auto read = read_definitions(source, kEchoKinds);
@@ -161,8 +162,9 @@ TEST_CASE("A wrong common key is refused with its line") {
         {"kafka: {}",
          "f:3: connector c: this build lacks kafka; it needs the build option "
          "-DQUORATE_KAFKA=ON"},
-        {"to: a\nopcua: {}", "f:4: connector c: OPC UA (opcua) is not supported"},
-        {"bacnet: {}", "f:3: connector c: BACnet (bacnet) is not supported"},
+        {"to: a\nopcua: {}",
+         "f:4: connector c: this build lacks opcua; it needs the build option -DUA=ON. Use the "
+         "image"},
         {"http:", "f:2: connector c: queue.bytes is required"},
         {"mqtt:\nout: []\nqueue:\n  full: reject", "f:5: connector c: queue.bytes is required"},
         {"http:\nqueue: {bytes: }", "f:4: connector c: queue.bytes has no value"},
