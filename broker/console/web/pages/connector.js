@@ -8,10 +8,11 @@ import { href } from "../lib/page.js";
 import { badge, card, facts, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
 import { muted } from "./client_parts.js";
 import { editButton, pauseButton, removeButton, testButton } from "./connector_actions.js";
+import { BROWSED_KINDS, BrowseBox } from "./connector_browse.js";
 import { historyFigures } from "./connector_history.js";
 import { LETTERS_SHOWN, lettersCard, skipButton } from "./connector_letters.js";
-import { age, connectorState, isFailing, isHistory, kindName, lag, lastError, queueFigure }
-  from "./connector_parts.js";
+import { age, connectorState, isFailing, isGateway, isHistory, kindName, lag, lastError, queueFigure,
+  untrustedCertificates } from "./connector_parts.js";
 import { TryBox } from "./connector_try.js";
 import { HistoryView } from "./history_view.js";
 import { ifFound, liveRegion } from "./live_region.js";
@@ -26,7 +27,7 @@ function notices(connector, rows) {
   const advice = (/** @type {string} */ alert) =>
     h("a", { href: href("runbook", { alert }) }, "What to do");
   const stopped = state === "stopped";
-  const saturated = connector.kind !== "modbus" &&
+  const saturated = !isGateway(connector) &&
     rows.some((row) => Number(row.saturated_seconds) >= SATURATED_SECONDS);
   return [
     stopped && notice("critical", "No node runs this connector, or one of its partitions. ",
@@ -108,7 +109,8 @@ function testResults({ results, missing }) {
         (ok ? badge("ok", "Passed") : badge("critical", "Failed")) },
       { title: "Detail", cell: ({ detail }) => literal(detail) },
     ],
-    rows: results, key: ({ node, detail }) => `${node} ${detail}`, empty: "No node answered." }));
+    rows: results, key: ({ node, detail }) => `${node} ${detail}`, empty: "No node answered." }),
+  untrustedCertificates(results));
 }
 
 /** @param {v1.Connector} connector */
@@ -156,6 +158,9 @@ function detailsView(connector, reply, letters, history) {
 function toolsOf(name, kind, signal) {
   if (kind === "history") {
     return [new HistoryView({ names: [name], topic: "", title: "Recorded messages" }, signal).element];
+  }
+  if (BROWSED_KINDS.includes(kind)) {
+    return [card({ title: "Find points" }, new BrowseBox(() => ({ name, text: "" })).element)];
   }
   if (!TRIED_KINDS.includes(kind)) return [];
   return [card({ title: "Try a message" }, new TryBox(() => ({ name, text: "" })).element)];

@@ -7,6 +7,8 @@ import { quoratectl, withInput } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { field, notice } from "../lib/widgets.js";
+import { BROWSED_KINDS, BrowseBox } from "./connector_browse.js";
+import { untrustedCertificates } from "./connector_parts.js";
 import { TryBox } from "./connector_try.js";
 
 export const EXAMPLE = `connectors:
@@ -40,12 +42,28 @@ async function farSideTest(text) {
       ...results.map(({ name, node, ok, detail }) => notice(ok ? "ok" : "critical",
         `The test of ${name} ${ok ? "passed" : "failed"}${node ? ` on ${nodeName(node)}` : ""}` +
         (detail ? `: ${detail}` : "."))),
+      ...untrustedCertificates(results),
       ...missing.map(({ node, why }) =>
         notice("critical", `${nodeName(node)} did not run the test: ${why}`))] };
   } catch (error) {
     return { passed: false,
       shown: [notice("critical", `The test did not run: ${messageOf(error)}`)] };
   }
+}
+
+/**
+ * Shown while the editor's text names a kind that can be browsed.
+ * @param {HTMLTextAreaElement} yaml @param {() => {name: string, text: string}} edited
+ */
+function browseSection(yaml, edited) {
+  const section = h("details", {}, h("summary", {}, "Find points"), new BrowseBox(edited).element);
+  const namesKind = new RegExp(`\\b(${BROWSED_KINDS.join("|")})["']?\\s*:`);
+  const offer = () => {
+    section.hidden = !namesKind.test(yaml.value);
+  };
+  yaml.addEventListener("input", offer);
+  offer();
+  return section;
 }
 
 /**
@@ -66,8 +84,9 @@ export function editButton(stored, done) {
       throw new Error(`Line ${line}: ${cause}${source ? `\n${source}` : ""}`);
     };
     // The text may define it under another name.
-    const trial = new TryBox(() => ({ text: yaml.value,
-      name: stored && yaml.value.includes(`  ${stored.name}:`) ? stored.name : "" }));
+    const edited = () => ({ text: yaml.value,
+      name: stored && yaml.value.includes(`  ${stored.name}:`) ? stored.name : "" });
+    const trial = new TryBox(edited);
     yaml.addEventListener("input", () => trial.clear());
     let failed = false;
     return {
@@ -75,7 +94,8 @@ export function editButton(stored, done) {
       confirm: "Save",
       fields: [field("Definition", yaml,
         "YAML. Passwords, tokens and keys are named by file, never written here."),
-      h("details", {}, h("summary", {}, "Try it with a sample message"), trial.element)],
+      h("details", {}, h("summary", {}, "Try it with a sample message"), trial.element),
+      browseSection(yaml, edited)],
       command: () => withInput(quoratectl("connector put"), yaml.value),
       previewOnRequest: true,
       previewHint: "Start a dry run first. It tests the far side, and sends no message.",

@@ -1,6 +1,6 @@
-// How the state, lag and last error of a connector or of one of its partitions are shown.
+// How the state, lag, last error and test of a connector or of one of its partitions are shown.
 
-import { h, literal } from "../lib/dom.js";
+import { block, h, literal } from "../lib/dom.js";
 import { count, dateTime, duration } from "../lib/format.js";
 import { badge } from "../lib/widgets.js";
 import { muted } from "./client_parts.js";
@@ -12,7 +12,8 @@ const TONES = new Map([["running", "ok"], ["starting", "info"], ["connecting", "
   ["paused", "neutral"], ["removing", "neutral"], ["retrying", "critical"],
   ["stopped", "critical"]]);
 const KINDS = new Map([["mqtt", "MQTT bridge"], ["postgres", "PostgreSQL"], ["kafka", "Kafka"],
-  ["http", "HTTP"], ["modbus", "Modbus TCP"], ["republish", "Rule"], ["history", "History"]]);
+  ["http", "HTTP"], ["modbus", "Modbus TCP"], ["opcua", "OPC UA"], ["bacnet", "BACnet/IP"],
+  ["republish", "Rule"], ["history", "History"]]);
 
 /** @param {Reported} reported */
 export function connectorState({ state }) {
@@ -22,6 +23,11 @@ export function connectorState({ state }) {
 /** It has no queue and no far side. @param {Reported} reported */
 export function isHistory(reported) {
   return "kind" in reported && reported.kind === "history";
+}
+
+/** It has no partitions. @param {v1.Connector} connector */
+export function isGateway({ kind }) {
+  return ["modbus", "opcua", "bacnet"].includes(kind);
 }
 
 /** @param {v1.Connector} connector */
@@ -62,4 +68,26 @@ export function lastError(reported) {
   if (!error) return muted("none");
   return h("div", { class: `last-error ${isFailing(reported) ? "critical" : "muted"}` },
     h("div", {}, literal(error)), at && h("small", {}, dateTime(at)));
+}
+
+/** Lines for a file, and a button that copies them. @param {string} text @param {string} label */
+export function copyableBlock(text, label) {
+  /** @param {{currentTarget: HTMLButtonElement}} event */
+  const copy = async ({ currentTarget: button }) => {
+    await navigator.clipboard.writeText(text);
+    button.textContent = "Copied";
+    button.onblur = () => (button.textContent = label);
+  };
+  return h("div", { class: "stack copyable" }, block(text),
+    h("button", { type: "button", class: "small", onclick: copy }, label));
+}
+
+/** Each once, also if several nodes got it. @param {v1.ConnectorTestReply_Entry[]} results */
+export function untrustedCertificates(results) {
+  const senders = new Map(results.map(({ name, untrusted_certificate: pem }) => [pem, name]));
+  return [...senders].filter(([pem]) => pem).map(([pem, name]) => h("div", { class: "stack" },
+    h("p", {}, `The far side of ${name} sent this certificate, which is not trusted. Compare its ` +
+      "fingerprint with the one that the server shows, before you save it as the file of " +
+      "security.trust."),
+    copyableBlock(pem, "Copy certificate")));
 }

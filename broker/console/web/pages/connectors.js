@@ -29,8 +29,8 @@ const COLUMNS = [
 function introduction() {
   return card({ title: "No connectors yet" },
     h("p", {}, "A connector sends messages to another MQTT broker, PostgreSQL, Kafka or a " +
-      "webhook, or polls Modbus devices. A rule reshapes messages, and a history records them. " +
-      "This definition posts alarms to a webhook:"),
+      "webhook, or reads Modbus, OPC UA and BACnet devices. A rule reshapes messages, and a " +
+      "history records them. This definition posts alarms to a webhook:"),
     block(EXAMPLE),
     h("p", {}, "Choose Add connector to adapt it, or save it in a file and run:"),
     commandLine(quoratectl("connector put", ["connectors.yaml"])));
