@@ -109,6 +109,26 @@ CertificateRequest request_for(CertificateKind kind, const std::string& name,
     return {kind, name, hosts, "", {}, false};
 }
 
+TEST_CASE("an OPC UA certificate is a self-signed application instance certificate", "[ctl]") {
+    const test::TempDir parent;
+    const CertificateRequest request{CertificateKind::Opcua, "press", {"n1.example.com"},
+                                     parent.path() + "/new", {},      false};
+    const auto files = create_certificate(request);
+    REQUIRE(files.ok());
+    CHECK(key_matches(*files));
+    const Certificate made = read_certificate(files->certificate);
+    CHECK(X509_self_signed(made.get(), 1) == 1);
+    CHECK((X509_get_extension_flags(made.get()) & EXFLAG_CA) == 0);
+    CHECK(EVP_PKEY_is_a(X509_get0_pubkey(made.get()), "RSA") == 1);
+    CHECK(EVP_PKEY_get_bits(X509_get0_pubkey(made.get())) == 2048);
+    CHECK(X509_get_key_usage(made.get()) ==
+          (KU_DIGITAL_SIGNATURE | KU_NON_REPUDIATION | KU_KEY_ENCIPHERMENT | KU_DATA_ENCIPHERMENT |
+           KU_KEY_CERT_SIGN));
+    CHECK(X509_get_extended_key_usage(made.get()) == (XKU_SSL_SERVER | XKU_SSL_CLIENT));
+    CHECK(uris_in(made) == std::vector<std::string>{"urn:quorate:press"});
+    CHECK(has_host(made, "n1.example.com"));
+}
+
 TEST_CASE("a node certificate serves links in both directions and the admin port", "[ctl]") {
     const TestCa ca;
     const CertificateFiles files =
