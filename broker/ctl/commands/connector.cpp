@@ -240,8 +240,10 @@ Answer<ExitCode> browse_connector(AdminClient& client, const Request& request) {
             : shown(reply, browse_rows(reply, request.output), request.output, request.headers);
     if (!print(text)) return ExitCode::Failure;
     if (!reply.incomplete().empty()) {
-        return Refusal{ExitCode::Partial, "the list is incomplete: " + reply.incomplete() +
-                                              ". List a part of it with --from or --depth"};
+        const bool limited = reply.incomplete().starts_with("it has reached");
+        return Refusal{ExitCode::Partial,
+                       "the list is incomplete: " + reply.incomplete() +
+                           (limited ? ". List a part with --from or --depth" : "")};
     }
     if (request.browse.points && text.empty()) remark("nothing that was found can be a point");
     return ExitCode::Ok;

@@ -24,6 +24,15 @@ import { notice, toast } from "./widgets.js";
 
 const PREVIEW_DELAY_MS = 400;
 
+/** A failed dry run that has more to show than its message. */
+export class PreviewError extends Error {
+  /** @param {string} message @param {Node[]} more */
+  constructor(message, more) {
+    super(message);
+    this.more = more;
+  }
+}
+
 class ActionDialog {
   #command = h("div");
   #result = h("div", { class: "stack result", "aria-live": "polite" });
@@ -89,7 +98,8 @@ class ActionDialog {
     }
     const [valid, shown] = await preview().then(
       (content) => /** @type {const} */ ([true, content]),
-      (error) => /** @type {const} */ ([false, notice("critical", messageOf(error))]));
+      (error) => /** @type {const} */ ([false, [notice("critical", messageOf(error)),
+        ...(error instanceof PreviewError ? error.more : [])]]));
     if (edition !== this.#edition) return;
     update(this.#result, shown);
     this.confirm.disabled = !valid;

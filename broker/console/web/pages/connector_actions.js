@@ -1,6 +1,6 @@
 // What an administrator can do to connectors.
 
-import { actionButton } from "../lib/action.js";
+import { PreviewError, actionButton } from "../lib/action.js";
 import { call, messageOf } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
 import { quoratectl, withInput } from "../lib/command.js";
@@ -38,7 +38,7 @@ function plannedChange({ name, change }, edited) {
 async function farSideTest(text) {
   try {
     const { results, missing } = await call("Connectors/ConnectorTest", { text });
-    return { passed: missing.length === 0 && results.every(({ ok }) => ok), shown: [
+    return { ran: true, passed: missing.length === 0 && results.every(({ ok }) => ok), shown: [
       ...results.map(({ name, node, ok, detail }) => notice(ok ? "ok" : "critical",
         `The test of ${name} ${ok ? "passed" : "failed"}${node ? ` on ${nodeName(node)}` : ""}` +
         (detail ? `: ${detail}` : "."))),
@@ -46,7 +46,7 @@ async function farSideTest(text) {
       ...missing.map(({ node, why }) =>
         notice("critical", `${nodeName(node)} did not run the test: ${why}`))] };
   } catch (error) {
-    return { passed: false,
+    return { ran: false, passed: false,
       shown: [notice("critical", `The test did not run: ${messageOf(error)}`)] };
   }
 }
@@ -88,6 +88,7 @@ export function editButton(stored, done) {
       name: stored && yaml.value.includes(`  ${stored.name}:`) ? stored.name : "" });
     const trial = new TryBox(edited);
     yaml.addEventListener("input", () => trial.clear());
+    const browse = browseSection(yaml, edited);
     let failed = false;
     return {
       title: stored ? `Edit ${stored.name}` : "Add a connector",
@@ -95,14 +96,19 @@ export function editButton(stored, done) {
       fields: [field("Definition", yaml,
         "YAML. Passwords, tokens and keys are named by file, never written here."),
       h("details", {}, h("summary", {}, "Try it with a sample message"), trial.element),
-      browseSection(yaml, edited)],
+      browse],
       command: () => withInput(quoratectl("connector put"), yaml.value),
       previewOnRequest: true,
       previewHint: "Start a dry run first. It tests the far side, and sends no message.",
       preview: async () => {
         const text = yaml.value;
-        // What may not be saved is not tested either.
-        const reply = await put(true).catch(withLine);
+        // What may not be saved is not tested either, but for a gateway that has no points yet:
+        // it has to trust its far side before they can be browsed.
+        const reply = await put(true).catch(withLine).catch(async (error) => {
+          if (browse.hidden) throw error;
+          const { ran, shown } = await farSideTest(text);
+          throw ran ? new PreviewError(messageOf(error), shown) : error;
+        });
         const { passed, shown } = await farSideTest(text);
         failed = !passed;
         return [shown, reply.connectors.map((entry) => plannedChange(entry, stored?.name)),
