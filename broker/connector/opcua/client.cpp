@@ -1,0 +1,270 @@
+#include "broker/connector/opcua/client.h"
+
+#include <algorithm>
+#include <iterator>
+#include <mutex>
+
+#include <open62541/client.h>
+#include <open62541/client_config_default.h>
+#include <open62541/plugin/securitypolicy_default.h>
+
+#include <fmt/format.h>
+
+#include "broker/connector/opcua/codec.h"
+
+namespace quorate::broker::connector::opcua {
+namespace {
+
+// A server has few sessions, and a holder that dies keeps one for so long.
+constexpr UA_UInt32 kSessionTimeoutMs = 30'000;
+// Anyone can answer on a channel without a session.
+constexpr UA_UInt32 kDiscoveryBytesMax = 1U << 20U;
+constexpr std::size_t kPoliciesMax = 3;
+
+UA_Logger* silent_logger() {
+    static UA_Logger logger{[](void*, UA_LogLevel, UA_LogCategory, const char*, va_list) {},
+                            nullptr, nullptr};
+    return &logger;
+}
+
+UA_String alias_of(const std::string& text) {
+    return {text.size(), reinterpret_cast<UA_Byte*>(const_cast<char*>(text.data()))};
+}
+
+void assign(UA_String& target, const std::string& text) {
+    const UA_String source = alias_of(text);
+    UA_String_clear(&target);
+    if (!text.empty()) UA_String_copy(&source, &target);
+}
+
+UA_StatusCode add_policy(Policy policy, const Identity& identity, UA_SecurityPolicy*& list,
+                         std::size_t& size) {
+    // mbedTLS fills its global tables at their first use.
+    static std::mutex mutex;
+    const std::lock_guard lock(mutex);
+    if (list == nullptr)
+        list = static_cast<UA_SecurityPolicy*>(UA_calloc(kPoliciesMax, sizeof(UA_SecurityPolicy)));
+    if (list == nullptr) return UA_STATUSCODE_BADOUTOFMEMORY;
+    const auto make = policy == Policy::Basic256Sha256 ? UA_SecurityPolicy_Basic256Sha256
+                      : policy == Policy::Aes128Sha256RsaOaep
+                          ? UA_SecurityPolicy_Aes128Sha256RsaOaep
+                          : UA_SecurityPolicy_Aes256Sha256RsaPss;
+    const UA_StatusCode status =
+        policy == Policy::None
+            ? UA_SecurityPolicy_None(&list[size], UA_BYTESTRING_NULL, silent_logger())
+            : make(&list[size], alias_of(identity.certificate), alias_of(identity.key),
+                   silent_logger());
+    if (status == UA_STATUSCODE_GOOD) ++size;
+    return status;
+}
+
+UA_StatusCode add_policies(UA_ClientConfig& config, const Login& login) {
+    const Policy token = login.endpoint.token_policy;
+    std::vector<Policy> policies{Policy::None, login.security.policy, token};
+    std::ranges::sort(policies);
+    policies.erase(std::unique(policies.begin(), policies.end()), policies.end());
+    for (const Policy policy : policies) {
+        const UA_StatusCode status = add_policy(policy, login.identity, config.securityPolicies,
+                                                config.securityPoliciesSize);
+        if (status != UA_STATUSCODE_GOOD) return status;
+    }
+    if (token == Policy::None) return UA_STATUSCODE_GOOD;
+    return add_policy(token, login.identity, config.authSecurityPolicies,
+                      config.authSecurityPoliciesSize);
+}
+
+// The library then takes only this certificate, policy, mode and kind of login.
+UA_StatusCode set_endpoint(UA_ClientConfig& config, const std::string& url, const Login& login) {
+    UA_EndpointDescription& endpoint = config.endpoint;
+    assign(config.endpointUrl, url);
+    assign(endpoint.endpointUrl, url);
+    assign(endpoint.serverCertificate, login.endpoint.certificate);
+    assign(endpoint.securityPolicyUri, policy_uri(login.security.policy));
+    endpoint.securityMode = static_cast<UA_MessageSecurityMode>(login.security.mode);
+    // It filters the result of FindServers. If no server passes, the library keeps the URL.
+    assign(config.applicationUri, "urn:quorate:no-such-server");
+    UA_UserTokenPolicy* token = UA_UserTokenPolicy_new();
+    if (token == nullptr) return UA_STATUSCODE_BADOUTOFMEMORY;
+    endpoint.userIdentityTokens = token;
+    endpoint.userIdentityTokensSize = 1;
+    assign(token->policyId, login.endpoint.token_id);
+    assign(token->securityPolicyUri, policy_uri(login.endpoint.token_policy));
+    if (login.user.empty()) return UA_STATUSCODE_GOOD;
+    token->tokenType = UA_USERTOKENTYPE_USERNAME;
+    return UA_ClientConfig_setAuthenticationUsername(&config, login.user.c_str(),
+                                                     login.password.c_str());
+}
+
+UA_StatusCode fill_config(UA_ClientConfig& config, const std::string& url, const Login& login) {
+    if (const UA_StatusCode status = add_policies(config, login); status != UA_STATUSCODE_GOOD)
+        return status;
+    assign(config.clientDescription.applicationUri,
+           login.identity.uri.empty() ? "urn:quorate" : login.identity.uri);
+    assign(config.clientDescription.productUri, "urn:quorate");
+    assign(config.clientDescription.applicationName.text, "Quorate");
+    if (const UA_StatusCode status = UA_ClientConfig_setDefault(&config);
+        status != UA_STATUSCODE_GOOD)
+        return status;
+    config.timeout = 0;  // a reply after the library's time-out would end the channel
+    config.requestedSessionTimeout = kSessionTimeoutMs;
+    config.noReconnect = true;
+    config.noNewSession = true;
+    config.localConnectionConfig.localMaxMessageSize =
+        config.noSession ? kDiscoveryBytesMax : Client::kMessageBytesMax;
+    return set_endpoint(config, url, login);
+}
+
+}  // namespace
+
+Client::~Client() {
+    // With a channel, deleting would wait for the server.
+    abort();
+    if (client_ != nullptr) UA_Client_delete(client_);
+}
+
+Status Client::configure(const std::string& url, const Login* login) {
+    const Error no_memory{ErrorCode::Unavailable, "cannot set up the client: out of memory"};
+    UA_ClientConfig initial{};
+    initial.logging = silent_logger();
+    initial.noSession = login == nullptr;
+    client_ = UA_Client_newWithConfig(&initial);
+    if (client_ == nullptr) return no_memory;
+    UA_ClientConfig& config = *UA_Client_getConfig(client_);
+    config.eventLoop = UA_EventLoop_new_POSIX(config.logging);
+    if (config.eventLoop == nullptr) return no_memory;
+    config.eventLoop->registerEventSource(config.eventLoop, transport_.event_source());
+    const UA_StatusCode status = fill_config(config, url, login != nullptr ? *login : Login{});
+    if (status == UA_STATUSCODE_GOOD) return {};
+    return Error{ErrorCode::InvalidArgument,
+                 "cannot use the connector's certificate and key: " + status_code(status).name};
+}
+
+void Client::start(UniqueFd socket) {
+    loss_.reset();
+    replies_.clear();
+    stage_ = Stage::Hello;
+    transport_.adopt(std::move(socket));
+    if (const UA_StatusCode status = __UA_Client_connect(client_, true);
+        status != UA_STATUSCODE_GOOD) {
+        loss_ = Loss{status_code(status).name};
+        abort();
+    }
+}
+
+void Client::serve() {
+    if (loss_) return;
+    transport_.serve();
+    note_progress();
+    for (Pending& part : std::exchange(parts_, {}))
+        submit(std::move(part));
+    if (pending_.size() > kUnansweredMax)
+        loss_ = Loss{fmt::format("the server has left {} requests unanswered", kUnansweredMax)};
+    if (!loss_) note_loss();
+    if (loss_) abort();
+}
+
+void Client::note_progress() {
+    UA_SecureChannelState channel{};
+    UA_SessionState session{};
+    UA_Client_getState(client_, &channel, &session, nullptr);
+    if (channel == UA_SECURECHANNELSTATE_OPN_SENT) stage_ = Stage::OpeningChannel;
+    if (channel != UA_SECURECHANNELSTATE_OPEN) return;
+    stage_ = std::max(stage_, session == UA_SESSIONSTATE_ACTIVATED            ? Stage::Active
+                              : session == UA_SESSIONSTATE_ACTIVATE_REQUESTED ? Stage::Activating
+                                                                              : Stage::ChannelOpen);
+}
+
+void Client::note_loss() {
+    UA_StatusCode status = UA_STATUSCODE_GOOD;
+    UA_Client_getState(client_, nullptr, nullptr, &status);
+    if (status == UA_STATUSCODE_GOOD && transport_.fd() >= 0) return;
+    // The library has no other status for a channel that has closed without an error message.
+    if (status != UA_STATUSCODE_GOOD && status != UA_STATUSCODE_BADNOTCONNECTED) {
+        loss_ = Loss{status_code(status).name};
+    } else if (!transport_.error().empty()) {
+        loss_ = Loss{transport_.error()};
+    } else {
+        loss_ = Loss{fmt::format("an answer of the server is invalid or larger than {} MiB",
+                                 kMessageBytesMax >> 20U),
+                     stage_ == Stage::Active};
+        // The library calls back with its own status before it closes the channel.
+        if (!replies_.empty() && (replies_.back().status.bits == UA_STATUSCODE_BADDECODINGERROR ||
+                                  replies_.back().status.bits == UA_STATUSCODE_BADENCODINGERROR))
+            replies_.back().undecodable = true;
+    }
+}
+
+void Client::abort() {
+    if (!loss_) loss_ = Loss{"the connection is closed"};
+    transport_.abort();
+    pending_.clear();
+    parts_.clear();
+}
+
+void Client::close_channel() {
+    if (loss_) return;
+    UA_Client_disconnectSecureChannelAsync(client_);
+    transport_.serve();
+    abort();
+}
+
+bool Client::can_send() const {
+    return !loss_ && !transport_.closing() && transport_.flushed();
+}
+
+uint64_t Client::send(Request request) {
+    submit({++last_ticket_, std::move(request)});
+    return last_ticket_;
+}
+
+void Client::submit(Pending pending) {
+    if (loss_) return;
+    if (Read* read = std::get_if<Read>(&pending.request)) {
+        std::ranges::move(pending.rest, std::back_inserter(read->items));
+        const std::size_t size = std::min(read->items.size(), facts_.reads_max);
+        pending.rest.assign(read->items.begin() + static_cast<std::ptrdiff_t>(size),
+                            read->items.end());
+        read->items.resize(size);
+    }
+    UA_StatusCode status = UA_STATUSCODE_GOOD;
+    UA_UInt32 id = 0;
+    encode_request(pending.request,
+                   [&](void* request, const UA_DataType& type, const UA_DataType& response_type) {
+                       status = __UA_Client_AsyncService(client_, request, &type, on_response,
+                                                         &response_type, this, &id);
+                   });
+    if (status == UA_STATUSCODE_GOOD) {
+        pending_.emplace(id, std::move(pending));
+    } else if (transport_.fd() >= 0 && !transport_.closing()) {
+        loss_ = Loss{"cannot send a request: " + status_code(status).name};
+    }
+}
+
+void Client::on_response(UA_Client* /*client*/, void* self, uint32_t id, void* response) noexcept {
+    Client& client = *static_cast<Client*>(self);
+    auto found = client.pending_.extract(id);
+    // The library also calls it for each request that a closed channel leaves unanswered.
+    if (!found || client.transport_.closing()) return;
+    Reply reply = decode_response(found.mapped().request, response);
+    client.complete(std::move(found.mapped()), std::move(reply));
+}
+
+void Client::complete(Pending pending, Reply reply) {
+    if (Read* read = std::get_if<Read>(&pending.request)) {
+        // Many servers do not declare their limit.
+        if (reply.status.bits == UA_STATUSCODE_BADTOOMANYOPERATIONS && read->items.size() > 1) {
+            facts_.reads_max = std::min(facts_.reads_max, read->items.size() / 2);
+            return parts_.push_back(std::move(pending));
+        }
+        if (!reply.status.bad()) {
+            std::ranges::move(reply.values, std::back_inserter(pending.values));
+            read->items.clear();
+            if (!pending.rest.empty()) return parts_.push_back(std::move(pending));
+            reply.values = std::move(pending.values);
+        }
+    }
+    reply.ticket = pending.ticket;
+    replies_.push_back(std::move(reply));
+}
+
+}  // namespace quorate::broker::connector::opcua
