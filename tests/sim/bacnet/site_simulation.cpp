@@ -1,0 +1,297 @@
+#include "tests/sim/bacnet/site_simulation.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "broker/connector/bacnet/gateway.h"
+#include "tests/sim/bacnet/model_device.h"
+#include "tests/unit/connector_gateway/fake_broker.h"
+
+namespace quorate::sim {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace bacnet;
+namespace connector = broker::connector;
+
+constexpr uint32_t kDirect = 4;
+constexpr uint32_t kAnswering = 7;
+constexpr uint32_t kSiteDevices = 12;
+constexpr uint32_t kWithSilentObject = 3;
+constexpr uint32_t kStranger = 31;  // takes the address of device 0
+constexpr Milliseconds kFaultsEnd = 60s;
+constexpr Milliseconds kSettled = 100s;
+constexpr Milliseconds kSiteEnd = 115s;
+constexpr Milliseconds kMaxAge = 5s;
+
+// The number that follows `key` in a payload.
+uint64_t number_after(const std::string& payload, const std::string& key) {
+    return std::stoull(payload.substr(payload.find(key) + key.size()));
+}
+
+class SiteWorld final : public Link {
+  public:
+    SiteWorld(uint64_t seed, bool reuses_ids)
+        : random_(seed),
+          reuses_ids_(reuses_ids),
+          fixed_port_(seed % 2 == 0),
+          ids_(fixed_port_, seed) {
+        site_.table = {"site", {}, false, true, true};
+        site_.every = seed % 3 == 0 ? 150ms : 1s;
+        site_.timeout = 1s;
+        for (uint32_t number = 0; number < kSiteDevices; ++number)
+            add_device(number);
+        for (std::size_t point = 0; point < site_.points.size(); ++point)
+            reading_topics_[point] = site_.table.reading_topic(point);
+    }
+
+    SiteOutcome run();
+
+    std::optional<Result<Endpoint>> address_of(std::size_t device) override {
+        return Result<Endpoint>(Endpoint{1, site_.devices[device].port});
+    }
+    bool take_id(Milliseconds now, Milliseconds timeout, Transaction& transaction) override {
+        if (!reuses_ids_) return ids_.take(now, timeout, transaction);
+        transaction.invoke_id = static_cast<uint8_t>(random_.below(4));
+        return true;
+    }
+    void settle_id(Milliseconds now, const Transaction& transaction, bool read) override {
+        if (!reuses_ids_) ids_.settle(now, transaction, read);
+    }
+    Status send(const Transaction& transaction, std::string_view datagram,
+                Milliseconds /*send_by*/) override;
+
+  private:
+    struct Command {
+        uint32_t device = 0;
+        Milliseconds at{0};
+        bool fenced = false;
+        bool sent = false;
+        bool executed = false;
+    };
+
+    [[nodiscard]] Now now() const { return {now_, now_}; }
+    [[nodiscard]] bool fault(uint64_t percent) {
+        return now_ < kFaultsEnd && random_.chance(percent, 100);
+    }
+    [[nodiscard]] Milliseconds up_to(Milliseconds limit) {
+        return 1ms + Milliseconds(random_.below(static_cast<uint64_t>(limit.count())));
+    }
+    void after(Milliseconds delay, std::function<void()> event) {
+        events_.emplace(now_ + delay, std::move(event));
+    }
+    void expect(bool holds, const char* violation) {
+        if (!holds) outcome_.violations.insert(violation);
+    }
+
+    void add_device(uint32_t number);
+    void restart();
+    void disturb();
+    void send_command();
+    void serve_broker();
+    void deliver(Datagram answer);
+    void check_reading(std::size_t point, const std::string& payload);
+    void check_result(const std::string& payload);
+    void check_pace();
+
+    Random random_;
+    const bool reuses_ids_;
+    const bool fixed_port_;
+    InvokeIds ids_;
+    Site site_;
+    std::vector<ModelDevice> devices_;
+    std::vector<Milliseconds> off_until_;
+    Milliseconds reassigned_at_{0};
+    connector::gateway::FakeBroker broker_;
+    std::optional<Gateway> gateway_;
+    uint64_t attachment_ = 0;
+    Milliseconds now_{1};
+    std::multimap<Milliseconds, std::function<void()>> events_;
+    std::map<uint64_t, Command> commands_;         // by value, which is also the packet ID
+    std::map<std::size_t, Milliseconds> good_at_;  // by point
+    std::map<std::size_t, std::string> reading_topics_;
+    SiteOutcome outcome_;
+};
+
+void SiteWorld::add_device(uint32_t number) {
+    Device& device = site_.devices.emplace_back(Device{std::to_string(number), "host"});
+    device.port = static_cast<uint16_t>(std::min(number, kDirect));
+    if (number >= kDirect) device.route = {2001, to_big_endian(number, 1)};
+    device.instance = number;
+    std::vector<uint32_t> objects{0, 1, ModelDevice::kMissingObject, 2};
+    if (number == kWithSilentObject) objects.push_back(ModelDevice::kSilentObject);
+    for (const uint32_t object : objects) {
+        device.points.push_back(site_.points.size());
+        site_.points.push_back({{{ObjectType::PositiveIntegerValue, object}},
+                                WriteRule{{kMaxAge}, DataType::Unsigned}});
+        site_.table.points.push_back(
+            {device.name + "/" + std::to_string(object), 0, kMaxAge, number});
+    }
+    devices_.push_back({number, device.route, number == 0 || random_.chance(2, 3),
+                        random_.chance(1, 2) ? 1476U : 80U});
+    off_until_.push_back(number < kAnswering ? 0ms : connector::gateway::kNever);
+}
+
+void SiteWorld::restart() {
+    ++attachment_;
+    broker_.fences.clear();
+    broker_.acknowledged.clear();
+    gateway_.emplace(broker_.parts(), site_, *this, random_.next());
+}
+
+void SiteWorld::disturb() {
+    devices_[0].instance = 0;
+    if (now_ >= kFaultsEnd) return;
+    if (fault(15)) restart();
+    if (fault(50)) off_until_[random_.below(kAnswering)] = now_ + up_to(6s);
+    if (fault(15)) {
+        devices_[0].instance = kStranger;
+        reassigned_at_ = now_;
+    }
+    after(up_to(8s), [this] { disturb(); });
+}
+
+void SiteWorld::send_command() {
+    const uint64_t value = commands_.size() + 1;
+    const auto device = static_cast<uint32_t>(random_.below(kAnswering));
+    commands_[value] = {device, now_};
+    const std::string text = std::to_string(value);
+    gateway_->on_event(now(), broker_.command(now(), "site/" + std::to_string(device) + "/0/set",
+                                              R"({"value":)" + text + R"(,"id":)" + text + "}"));
+    if (now_ < kSiteEnd - 2 * kMaxAge)
+        after(up_to(now_ < kFaultsEnd ? 200ms : 2000ms), [this] { send_command(); });
+}
+
+Status SiteWorld::send(const Transaction& transaction, std::string_view datagram,
+                       Milliseconds /*send_by*/) {
+    if (fault(1)) return Error{ErrorCode::Io, "cannot send"};
+    const std::size_t number = transaction.route.network == 0
+                                   ? transaction.to.port
+                                   : from_big_endian(transaction.route.mac);
+    const SentRequest sent = parse_bacnet_request(datagram);
+    const ModelDevice& device = devices_[number];
+    const bool arrives = now_ >= off_until_[number] && !fault(5);
+    if (const auto value = decode_number(sent.request.value, DataType::Unsigned)) {
+        Command& command = commands_.at(*value);
+        expect(!std::exchange(command.sent, true), "a write is sent twice");
+        expect(command.fenced, "a write is sent before its fence");
+        expect(now_ - command.at <= kMaxAge, "a write is sent too late");
+        expect(command.device == number && sent.request.references[0].object.instance == 0 &&
+                   (device.instance == number || now_ - reassigned_at_ < 2s),
+               "a write goes to the wrong place");
+        command.executed = arrives && *value % ModelDevice::kRefusedValue != 0;
+    }
+    if (auto answer = arrives ? device.answer(sent, now_.count()) : std::nullopt)
+        deliver({transaction.to, transaction.socket, std::move(*answer)});
+    return {};
+}
+
+void SiteWorld::deliver(Datagram answer) {
+    if (fault(5)) return;
+    if (fault(3)) answer.bytes.resize(random_.below(answer.bytes.size()));
+    const auto arrive = [this, answer] { gateway_->on_datagram(now(), answer); };
+    after(up_to(fault(5) ? 30'000ms : 20ms), arrive);
+    while (fault(50))
+        after(up_to(fault(50) ? 50'000ms : 100ms), arrive);
+}
+
+void SiteWorld::serve_broker() {
+    if (!broker_.fences.empty()) {
+        const uint64_t token = std::exchange(broker_.fences, {}).back();
+        after(up_to(fault(2) ? 6000ms : 10ms),
+              [this, token, of = attachment_, covered = broker_.acknowledged.size()] {
+                  if (of != attachment_) return;
+                  for (std::size_t i = 0; i < covered; ++i)
+                      commands_.at(broker_.acknowledged[i]).fenced = true;
+                  gateway_->on_event(now(), connector::Fenced{token});
+              });
+    }
+    if (broker_.unanswered.empty()) return;
+    for (const uint64_t token : std::exchange(broker_.unanswered, {}))
+        gateway_->on_event(now(), connector::Published{token});
+    for (const auto& [point, topic] : reading_topics_) {
+        for (const std::string& payload : broker_.take(topic))
+            check_reading(point, payload);
+    }
+}
+
+void SiteWorld::check_reading(std::size_t point, const std::string& payload) {
+    const auto device = static_cast<uint32_t>(site_.table.points[point].device);
+    const uint32_t object = site_.points[point].reference.object.instance;
+    if (payload.find(R"("good")") == std::string::npos) {
+        const bool paced = fixed_port_ && payload.find("overdue") != std::string::npos;
+        expect(now_ < kSettled || paced || device >= kAnswering ||
+                   object >= ModelDevice::kMissingObject,
+               "a sound point is not good");
+        return;
+    }
+    const uint64_t value = number_after(payload, R"("value":)");
+    expect((value & 0xffU) == ModelDevice::value_of(device, object, 0),
+           "a value is under the wrong point");
+    const std::size_t seconds = payload.find(R"(Z",)") - 6;  // of 00:MM:SS.mmm
+    const auto field = [&payload](std::size_t at) { return std::stoll(payload.substr(at, 3)); };
+    const Milliseconds time(field(seconds - 3) * 60'000 + field(seconds) * 1000 +
+                            field(seconds + 3));
+    expect(time - Milliseconds(value >> 8U) <= site_.timeout, "an old value is good");
+    good_at_[point] = now_;
+}
+
+void SiteWorld::check_result(const std::string& payload) {
+    const uint64_t id = number_after(payload, R"("id":)");
+    const Command& command = commands_.at(id);
+    const bool written = payload.starts_with(R"({"result":"written")");
+    const bool unknown = payload.starts_with(R"({"result":"unknown")");
+    expect(unknown || written == command.executed, "a result is wrong");
+    expect(command.at < kSettled || written || id % ModelDevice::kRefusedValue == 0,
+           "a command is not written");
+    outcome_.written += written ? 1 : 0;
+    outcome_.unknown += unknown ? 1 : 0;
+}
+
+void SiteWorld::check_pace() {
+    for (const auto& [point, topic] : reading_topics_) {
+        const std::size_t device = site_.table.points[point].device;
+        if (device >= kAnswering ||
+            site_.points[point].reference.object.instance >= ModelDevice::kMissingObject)
+            continue;
+        Milliseconds limit = site_.every + 200ms;
+        if (device >= kDirect) limit += 700ms;
+        if (device == kWithSilentObject) limit += site_.timeout;
+        // A round of requests and a few writes, at the pace of a port that is short of IDs.
+        if (fixed_port_) limit += 16 * InvokeIds::kPace;
+        expect(now_ - good_at_[point] <= limit, "a sound point is delayed");
+    }
+    after(100ms, [this] { check_pace(); });
+}
+
+SiteOutcome SiteWorld::run() {
+    restart();
+    disturb();
+    send_command();
+    after(kSettled, [this] { check_pace(); });
+    for (std::size_t steps = 0; now_ < kSiteEnd; ++steps) {
+        Milliseconds next = now_ + gateway_->step(now());
+        serve_broker();
+        if (!events_.empty()) next = std::min(next, events_.begin()->first);
+        now_ = std::max(now_, next);
+        if (!events_.empty() && events_.begin()->first <= now_)
+            events_.extract(events_.begin()).mapped()();
+        if (steps == 500'000) return {{"the gateway spins"}};
+    }
+    for (std::size_t point = 0; point < site_.points.size(); ++point) {
+        for (const std::string& payload : broker_.take(site_.table.result_topic(point)))
+            check_result(payload);
+    }
+    return outcome_;
+}
+
+}  // namespace
+
+SiteOutcome simulate_site(uint64_t seed, bool reuses_ids) {
+    return SiteWorld(seed, reuses_ids).run();
+}
+
+}  // namespace quorate::sim

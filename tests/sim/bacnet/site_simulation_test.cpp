@@ -1,0 +1,27 @@
+#include "tests/sim/bacnet/site_simulation.h"
+
+#include "tests/unit/catch.h"
+
+namespace quorate::sim {
+namespace {
+
+TEST_CASE("BACnet readings and results are true, no write is repeated, and silence delays little") {
+    for (uint64_t seed = 1; seed <= 18; ++seed) {
+        const SiteOutcome outcome = simulate_site(seed);
+        CAPTURE(seed, outcome.violations);
+        CHECK(outcome.violations.empty());
+        CHECK(outcome.written > 100);
+        CHECK(outcome.unknown > 0);
+    }
+}
+
+TEST_CASE("a BACnet client that reuses invoke IDs early is caught") {
+    std::set<std::string> violations;
+    for (uint64_t seed = 1; seed <= 40 && !violations.contains("a result is wrong"); ++seed)
+        violations.merge(simulate_site(seed, true).violations);
+    CHECK(violations.contains("a result is wrong"));
+    CHECK(violations.contains("an old value is good"));
+}
+
+}  // namespace
+}  // namespace quorate::sim
