@@ -230,7 +230,6 @@ Status verify_server(const std::string& chain, const ServerSettings& settings,
                      const Secrets& secrets, std::string& untrusted) {
     const SecuritySettings& security = settings.security;
     const Result<pem::Bundle> trusted = read_certificates(secrets.path(security.trust));
-    if (!trusted.ok()) return trusted.error();
     const Result<pem::Bundle> lists =
         security.crl.empty() ? pem::Bundle{} : read_revocations(secrets.path(security.crl));
     if (!lists.ok()) return lists.error();
@@ -244,6 +243,9 @@ Status verify_server(const std::string& chain, const ServerSettings& settings,
     std::string fault = pem::period_of(*leaf).fault();
     if (!fault.empty()) {
         fault = "it " + fault;
+    } else if (!trusted.ok()) {
+        unknown = true;  // as at the first contact
+        fault = trusted.error().message;
     } else if (std::ranges::any_of(trusted->certificates, is_leaf)) {
         fault = revocation_fault(leaf, *lists, false);
     } else {
