@@ -80,7 +80,7 @@ class OpcuaServer:
         self.call("set", name, values, status, time)
 
     def state(self) -> Any:
-        """sessions and items; and since start(): writes, logins, uris and requests by service."""
+        """connections, sessions and items; since start(): writes, logins, uris and requests."""
         return self.call("state")
 
     def writes(self) -> list[tuple[str, Any]]:

@@ -165,6 +165,10 @@ class Plant:
         references[:] = [each for each in references if each.NodeId != gone]
         del self.inner.aspace._nodes[gone]
 
+    async def replace(self, name: str, value: Any) -> None:
+        await self.remove(name)
+        await self.add(name, self.kinds[name], value)
+
     async def link(self, source: str, target: str) -> None:
         await self.node(source).add_reference(self.node(target), ua.ObjectIds.Organizes)
 
@@ -194,7 +198,8 @@ class Plant:
                    for each in self.inner.subscription_service.subscriptions.values())
 
     async def state(self) -> Any:
-        return {**self.seen, "sessions": len(self.sessions()), "items": self.item_count()}
+        return {**self.seen, "sessions": len(self.sessions()), "items": self.item_count(),
+                "connections": len(self.listener.clients) if self.listener else 0}
 
     def get_user(self, _server: Any, username: Any = None, password: Any = None, **_: Any) -> Any:
         users = self.options.get("users")

@@ -1,0 +1,63 @@
+"""docs/connectors/opcua-postgresql.md runs as written, apart from the two addresses."""
+
+import os
+import re
+import shlex
+import subprocess
+import unittest
+from pathlib import Path
+
+from lib.broker import ROOT
+from lib.connectors import manual_example
+from lib.manual import commands
+from lib.opcua_case import OpcuaCase
+from lib.postgres import Postgres
+from lib.wait import wait_until
+
+PAGE = "connectors/opcua-postgresql.md"
+PLANT = {"Force": ("Double", 12.5), "Oven.Heat": ("Float", 180.5), "Door": ("Boolean", True)}
+
+
+class Manual(OpcuaCase):
+    def follow(self, command: str) -> None:
+        ctl = f'quoratectl() {{ {shlex.join(self.nodes[0].ctl_command())} "$@"; }}\n'
+        done = subprocess.run(["bash", "-c", ctl + command], cwd=self.nodes[0].home, text=True,
+                              capture_output=True, check=False)
+        status = re.search(r"# exits with (\d+)$", command)
+        self.assertEqual(done.returncode, int(status[1]) if status else 0,
+                         f"{command}\n{done.stdout}{done.stderr}")
+
+    def test_readings_become_rows(self) -> None:
+        database, home = Postgres(), Path(self.nodes[0].home)
+        self.addCleanup(database.close)
+        text = Path(ROOT, "docs", PAGE).read_text(encoding="utf-8")
+        create, query = re.findall(r"^```sql\n(.*?)^```", text, re.S | re.M)
+        database.sql(create)
+        (home / "pg.dsn").write_text(database.dsn() + "\n", encoding="utf-8")
+        (home / "press.password").write_text("s3cret\n", encoding="utf-8")
+        (home / "plant.yaml").write_text(
+            manual_example(PAGE).replace("opc.tcp://press.example.com:4840", self.server.url),
+            encoding="utf-8")
+        options = {"certificate": self.server.certificate(os.path.join(self.folder, "press")),
+                   "policies": ["Basic256Sha256_SignAndEncrypt"], "users": {"quorate": "s3cret"},
+                   "trusts": str(home / "quorate.crt")}
+        self.server.start(PLANT, **options)
+        for command in commands(f"docs/{PAGE}"):
+            self.follow(command)
+
+        def await_rows(*expected: str) -> None:
+            def rows() -> list[str]:
+                return [re.sub(r"\|[^|]*", "", row, count=1) for row in database.sql(query).split("\n")]
+            wait_until(lambda: rows() == [*expected], lambda: f"{rows()} {self.show('archive')}")
+        await_rows("door|1|good|t", "force|12.5|good|t", "heat|180.5|good|t")
+        self.server.set("Force", 14, time="2026-03-02T08:15:00.120Z")
+        await_rows("door|1|good|t", "force|14|good|f", "heat|180.5|good|t")
+        self.assertEqual(database.sql("SELECT time FROM readings WHERE value = 14"),
+                         "2026-03-02 08:15:00.12+00")
+        self.server.stop()
+        await_rows("door||bad|f", "force||bad|f", "heat||bad|f")
+        self.assertEqual(self.metric("dead_lettered_total", "archive"), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
