@@ -46,3 +46,9 @@ set_source_files_properties(raft/main.cpp PROPERTIES
 # What a link between two nodes costs; see link/README.md.
 quorate_executable(link_bench SOURCES link/link_bench.cpp
                    DEPS quorate_link quorate_jemalloc fmt::fmt CLI11::CLI11)
+
+# The server of opcua.py. asyncua is too slow for its load.
+if(TARGET quorate_open62541)
+    quorate_executable(opcua_load_server SOURCES opcua_load_server.cpp
+                       DEPS quorate_base quorate_open62541)
+endif()
