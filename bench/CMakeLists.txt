@@ -47,7 +47,7 @@ set_source_files_properties(raft/main.cpp PROPERTIES
 quorate_executable(link_bench SOURCES link/link_bench.cpp
                    DEPS quorate_link quorate_jemalloc fmt::fmt CLI11::CLI11)
 
-# The server of opcua.py. asyncua is too slow for its load.
+# The server of opcua.py.
 if(TARGET quorate_open62541)
     quorate_executable(opcua_load_server SOURCES opcua_load_server.cpp
                        DEPS quorate_base quorate_open62541)

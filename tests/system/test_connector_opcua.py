@@ -63,8 +63,8 @@ class Opcua(OpcuaCase):
                 (5, 0, (5, "good", None, True)), (6, 0, (6, "good", None, None)),
                 (7, OVERFLOW, (7, "good", None, True))):
             self.server.set("a", value, status=status)
-            reading = watcher.next("a")
-            self.assertEqual(tuple(map(reading.get, ("value", "quality", "error", "gap"))), expected)
+            found = map(watcher.next("a").get, ("value", "quality", "error", "gap"))
+            self.assertEqual(tuple(found), expected)
 
     def test_a_burst_of_queued_values_arrives_whole(self) -> None:
         self.server.start({"a": ("Int32", 0), "b": ("Int32", 0)})
@@ -128,7 +128,8 @@ class Opcua(OpcuaCase):
         self.assert_test(1, ["cannot connect"], points("a"))
 
     def test_mistakes_and_warnings(self) -> None:
-        for change, cause in (({"url": "http://plc"}, "url must be"), ({"security": "auto"}, "none"),
+        for change, cause in (({"url": "http://plc"}, "url must be"),
+                              ({"security": "auto"}, "none"),
                               ({"user": "u", "password_file": "p"}, "plain_password"),
                               ({"password": "p"}, "password_file"), ({"points": []}, "from 1"),
                               ({"points": [{"name": "a", "node": "Force"}]}, "node must be"),

@@ -1,5 +1,6 @@
 """The OPC UA connector against servers that fail in part or whole."""
 
+import json
 import unittest
 
 from lib.opcua_case import WRITE, OpcuaCase, points
@@ -134,6 +135,28 @@ class Faults(OpcuaCase):
         wait_until(lambda: self.server.state()["requests"].get("GetEndpoints"), "it waits")
         self.assertEqual(watcher.command("a", 5)["result"], "expired")
         self.assertEqual(self.server.state()["requests"]["GetEndpoints"], 1)
+
+
+class FullQueue(OpcuaCase):
+    options = {"mqtt.max_queued_messages": 4, "mqtt.queue_full": "reject"}
+
+    def test_the_last_value_follows_refusals_and_the_session_is_served_meanwhile(self) -> None:
+        self.server.start(TWO)
+        definition = self.definition(points("a", queue=100))
+        topic, session = f"{definition['to']}/a", {"session_expiry": 3600}
+        offline = self.client("offline", clean=False, props=session)
+        offline.subscribe(topic, qos=1)
+        offline.close()
+        self.put({"d": definition})
+        wait_until(lambda: self.metric("received_total", "d") == 1, "the first reading")
+        self.server.set("a", *range(2, 30))
+        self.server.set("a", 99)
+        wait_until(lambda: self.metric("dropped_total", "d") > 26, "it is refused, and repeated")
+        reader = self.client("offline", clean=False, props=session)
+        while (reading := json.loads(reader.message().payload))["value"] != 99:
+            pass
+        self.assertTrue(reading["gap"])
+        self.assertEqual(self.server.state()["requests"]["CreateSession"], 1)
 
 
 if __name__ == "__main__":

@@ -47,7 +47,9 @@ class Manual(OpcuaCase):
 
         def await_rows(*expected: str) -> None:
             def rows() -> list[str]:
-                return [re.sub(r"\|[^|]*", "", row, count=1) for row in database.sql(query).split("\n")]
+                """Without their times."""
+                found = database.sql(query).split("\n")
+                return [re.sub(r"\|[^|]*", "", row, count=1) for row in found]
             wait_until(lambda: rows() == [*expected], lambda: f"{rows()} {self.show('archive')}")
         await_rows("door|1|good|t", "force|12.5|good|t", "heat|180.5|good|t")
         self.server.set("Force", 14, time="2026-03-02T08:15:00.120Z")

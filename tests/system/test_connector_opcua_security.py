@@ -98,6 +98,16 @@ class Security(OpcuaCase):
         self.assertNotIn("CreateSession", self.server.state()["requests"])
         self.accepted(trust="neighbour.crt")
 
+    def test_a_server_that_sends_its_chain(self) -> None:
+        middle = self.server.certificate(self.path("middle"), issuer=self.path("ca"), kind="ca")
+        self.server.certificate(self.path("below"), issuer=middle)
+        self.start("below", chain=f"{middle}.der")
+        for trust in ("ca.crt", "middle.crt", "below.crt"):
+            self.accepted(trust=trust)
+        self.refused("the connector refused", trust="other-ca.crt")
+        self.start(bad_signature=True)
+        self.refused("the connector refused the server's signature")
+
     def test_revocation(self) -> None:
         self.start("issued")
         for name, issuer, revoked, days in (

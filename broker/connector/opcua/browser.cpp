@@ -81,7 +81,8 @@ class Walk {
     Listing& listing_;
     const uint32_t depth_;
     const bool from_top_;
-    std::set<NodeId> seen_;
+    std::set<NodeId> listed_;
+    std::set<NodeId> entered_;
     std::size_t held_bytes_ = 0;
 };
 
@@ -98,7 +99,7 @@ void Walk::hold(std::vector<Child>& found, std::vector<Child>& kept) {
 }
 
 Result<std::vector<Child>> Walk::children_of(const NodeId& node) {
-    seen_.insert(node);
+    entered_.insert(node);
     std::vector<Child> children;
     Result<Reply> reply = source_.call(Browse{{node}, kPageChildren});
     for (std::size_t page = 1;; ++page) {
@@ -165,9 +166,9 @@ void Walk::read(std::span<Visit> visits) {
 bool Walk::add(Visit& visit, uint32_t level) {
     const NodeId& node = visit.child.node;
     // References can form cycles, and a node can have several parents.
-    const bool repeated = !seen_.insert(node).second;
-    if (repeated) visit.entry.point_keys.clear();
-    const bool enters = !repeated && level != depth_ && !(from_top_ && node.index == 0);
+    if (!listed_.insert(node).second) visit.entry.point_keys.clear();
+    const bool enters = level != depth_ && !(from_top_ && level == 1 && node.index == 0) &&
+                        entered_.insert(node).second;
     if (enters && !visit.children) {
         Result<std::vector<Child>> children = children_of(node);
         if (children.ok()) {

@@ -106,12 +106,38 @@ UA_StatusCode fill_config(UA_ClientConfig& config, const std::string& url, const
         status != UA_STATUSCODE_GOOD)
         return status;
     config.timeout = 0;  // a reply after the library's time-out would end the channel
-    config.requestedSessionTimeout = kSessionTimeoutMs;
     config.noReconnect = true;
     config.noNewSession = true;
-    config.localConnectionConfig.localMaxMessageSize =
-        config.noSession ? kDiscoveryBytesMax : Client::kMessageBytesMax;
     return set_endpoint(config, url, login);
+}
+
+// Null: the channel has no security.
+const UA_SecurityPolicy* channel_policy(const UA_ClientConfig& config) {
+    if (config.endpoint.securityMode == UA_MESSAGESECURITYMODE_NONE) return nullptr;
+    // add_policies() has added it.
+    const UA_SecurityPolicy* policy = config.securityPolicies;
+    while (!UA_String_equal(&policy->policyUri, &config.endpoint.securityPolicyUri))
+        ++policy;
+    return policy;
+}
+
+// OPC 10000-4 §5.6.2: the server signs our certificate and nonce.
+bool is_signed_by_server(const UA_ClientConfig& config, const std::string& nonce,
+                         const UA_ByteString& signature) {
+    const UA_SecurityPolicy* policy = channel_policy(config);
+    if (policy == nullptr) return true;
+    const UA_ByteString& own = policy->localCertificate;
+    const std::string text = std::string(reinterpret_cast<char*>(own.data), own.length) + nonce;
+    const UA_ByteString data = alias_of(text);
+    void* context = nullptr;
+    if (policy->channelModule.newContext(policy, &config.endpoint.serverCertificate, &context) !=
+        UA_STATUSCODE_GOOD)
+        return false;
+    const auto& algorithm = policy->asymmetricModule.cryptoModule.signatureAlgorithm;
+    const bool valid = signature.length == algorithm.getRemoteSignatureSize(context) &&
+                       algorithm.verify(context, &data, &signature) == UA_STATUSCODE_GOOD;
+    policy->channelModule.deleteContext(context);
+    return valid;
 }
 
 }  // namespace
@@ -126,7 +152,8 @@ Status Client::configure(const std::string& url, const Login* login) {
     const Error no_memory{ErrorCode::Unavailable, "cannot set up the client: out of memory"};
     UA_ClientConfig initial{};
     initial.logging = silent_logger();
-    initial.noSession = login == nullptr;
+    initial.noSession = true;  // see request_session()
+    needs_session_ = login != nullptr;
     client_ = UA_Client_newWithConfig(&initial);
     if (client_ == nullptr) return no_memory;
     UA_ClientConfig& config = *UA_Client_getConfig(client_);
@@ -134,6 +161,8 @@ Status Client::configure(const std::string& url, const Login* login) {
     if (config.eventLoop == nullptr) return no_memory;
     config.eventLoop->registerEventSource(config.eventLoop, transport_.event_source());
     const UA_StatusCode status = fill_config(config, url, login != nullptr ? *login : Login{});
+    config.localConnectionConfig.localMaxMessageSize =
+        needs_session_ ? kMessageBytesMax : kDiscoveryBytesMax;
     if (status == UA_STATUSCODE_GOOD) return {};
     return Error{ErrorCode::InvalidArgument,
                  "cannot use the connector's certificate and key: " + status_code(status).name};
@@ -155,12 +184,58 @@ void Client::serve() {
     if (loss_) return;
     transport_.serve();
     note_progress();
+    if (stage_ == Stage::ChannelOpen && can_send() && std::exchange(needs_session_, false))
+        request_session();
     for (Pending& part : std::exchange(parts_, {}))
         submit(std::move(part));
     if (pending_.size() > kUnansweredMax)
         loss_ = Loss{fmt::format("the server has left {} requests unanswered", kUnansweredMax)};
     if (!loss_) note_loss();
     if (loss_) abort();
+}
+
+// The library's own request fails if the server sends its CA's certificate along with its own.
+void Client::request_session() {
+    constexpr std::size_t kNonceBytes = 32;
+    const UA_ClientConfig& config = *UA_Client_getConfig(client_);
+    UA_CreateSessionRequest request{};
+    request.clientDescription = config.clientDescription;
+    request.endpointUrl = config.endpointUrl;
+    request.sessionName = config.clientDescription.applicationName.text;
+    request.requestedSessionTimeout = kSessionTimeoutMs;
+    request.maxResponseMessageSize = kMessageBytesMax;
+    UA_StatusCode status = UA_STATUSCODE_GOOD;
+    if (const UA_SecurityPolicy* policy = channel_policy(config)) {
+        nonce_.resize(kNonceBytes);
+        request.clientNonce = alias_of(nonce_);
+        request.clientCertificate = policy->localCertificate;
+        status = policy->symmetricModule.generateNonce(policy->policyContext, &request.clientNonce);
+    }
+    if (status == UA_STATUSCODE_GOOD) {
+        status = __UA_Client_AsyncService(client_, &request,
+                                          &UA_TYPES[UA_TYPES_CREATESESSIONREQUEST], on_session,
+                                          &UA_TYPES[UA_TYPES_CREATESESSIONRESPONSE], this, nullptr);
+    }
+    if (status != UA_STATUSCODE_GOOD)
+        loss_ = Loss{"cannot ask for a session: " + status_code(status).name};
+}
+
+void Client::on_session(UA_Client* client, void* self, uint32_t /*id*/, void* response) noexcept {
+    Client& owner = *static_cast<Client*>(self);
+    if (owner.transport_.closing()) return;
+    const auto& created = *static_cast<const UA_CreateSessionResponse*>(response);
+    UA_ClientConfig& config = *UA_Client_getConfig(client);
+    UA_StatusCode status = created.responseHeader.serviceResult;
+    if (status == UA_STATUSCODE_GOOD) {
+        if (!is_signed_by_server(config, owner.nonce_, created.serverSignature.signature)) {
+            owner.loss_ = Loss{"the connector refused the server's signature of the session"};
+            return;
+        }
+        status = UA_Client_activateSessionAsync(client, created.authenticationToken,
+                                                created.serverNonce);
+        config.noSession = false;  // so that another start() activates it again
+    }
+    if (status != UA_STATUSCODE_GOOD) owner.loss_ = Loss{status_code(status).name};
 }
 
 void Client::note_progress() {

@@ -73,6 +73,8 @@ class Client final : public Services {
     };
 
     static void on_response(UA_Client* client, void* self, uint32_t id, void* response) noexcept;
+    static void on_session(UA_Client* client, void* self, uint32_t id, void* response) noexcept;
+    void request_session();
     void submit(Pending pending);
     void complete(Pending pending, Reply reply);
     void note_progress();
@@ -81,6 +83,8 @@ class Client final : public Services {
     Transport transport_;
     UA_Client* client_ = nullptr;
     Stage stage_ = Stage::Hello;
+    bool needs_session_ = false;  // it has not asked for it yet
+    std::string nonce_;           // of that request
     ServerFacts facts_;
     uint64_t last_ticket_ = 0;
     std::map<uint32_t, Pending> pending_;  // by the library's request ID

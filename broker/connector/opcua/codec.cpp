@@ -118,7 +118,7 @@ Result<PointValue> scalar_value(const UA_DataType& type, const void* data) {
         case UA_DATATYPEKIND_BOOLEAN:
             return PointValue(as<UA_Byte>(data) != 0);
         case UA_DATATYPEKIND_SBYTE:
-            return PointValue(int64_t{as<UA_SByte>(data)});
+            return PointValue(int64_t{as<UA_SByte>(data)});  // NOLINT: it is a number
         case UA_DATATYPEKIND_BYTE:
             return PointValue(uint64_t{as<UA_Byte>(data)});
         case UA_DATATYPEKIND_INT16:

@@ -49,7 +49,9 @@ std::string explain_refusal(Client::Stage stage, const Login* login, const std::
                            login->user.empty() ? "anonymous login" : "login of " + login->user,
                            cause);
     }
-    return "the server refused the session: " + cause;
+    return (cause.starts_with("Bad") ? "the server refused the session: "
+                                     : "cannot open a session: ") +
+           cause;
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 """What the tests of the OPC UA connector share."""
 
+import atexit
+import functools
 import json
 from typing import Any
 
@@ -14,15 +16,21 @@ def points(*names: str, **keys: Any) -> list[Any]:
     return [{"name": name, "node": node(name), **keys} for name in names]
 
 
+@functools.cache
+def shared_server() -> OpcuaServer:
+    server = OpcuaServer()
+    atexit.register(server.close)
+    return server
+
+
 class OpcuaCase(ConnectorCase):
-    """One server for the class. The connector is `d`, with a prefix of each test's own."""
+    """The connector is `d`, with a prefix of each test's own."""
 
     server: OpcuaServer
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.server = OpcuaServer()
-        cls.addClassCleanup(cls.server.close)
+        cls.server = shared_server()
         super().setUpClass()
 
     def definition(self, listed: list[Any], **keys: Any) -> Any:

@@ -100,6 +100,8 @@ class Plant:
             inner.register_server(ua.RegisteredServer(
                 ServerUri=endpoint.Server.ApplicationUri, ServerNames=[ua.LocalizedText("press")],
                 DiscoveryUrls=[endpoint.EndpointUrl]))
+            if "chain" in options:
+                endpoint.ServerCertificate += Path(options["chain"]).read_bytes()
             for token in endpoint.UserIdentityTokens if options.get("plain_tokens") else ():
                 token.SecurityPolicyUri = NONE
         self.listener = BinaryServer(inner, "127.0.0.1", port, server.limits)
@@ -266,13 +268,19 @@ class Faults:
                 response.Results = [ua.StatusCode(getattr(ua.StatusCodes, status))]
         if isinstance(response, ua.OpenSecureChannelResponse) and "channel_ms" in options:
             response.Parameters.SecurityToken.RevisedLifetime = options["channel_ms"]
+        if isinstance(response, ua.CreateSessionResponse):
+            if "chain" in options:
+                response.Parameters.ServerCertificate += Path(options["chain"]).read_bytes()
+            if options.get("bad_signature"):
+                response.Parameters.ServerSignature.Signature = bytes(256)
         if isinstance(response, ua.BrowseResponse) and options.get("endless_browse"):
             for result in response.Results:
                 result.ContinuationPoint = b"more"
         response.ResponseHeader.RequestHandle = handle
         data = struct_to_binary(response).replace(GARBLED, b"\x3f" + GARBLED[1:])
         if HUGE in data:
-            data = data.replace(HUGE, b"\x0c" + HUGE_BYTES.to_bytes(4, "little") + bytes(HUGE_BYTES))
+            head = b"\x0c" + HUGE_BYTES.to_bytes(4, "little")
+            data = data.replace(HUGE, head + bytes(HUGE_BYTES))
         processor._transport.write(processor._connection.message_to_binary(
             data, message_type=kind, request_id=sequence.RequestId))
 
