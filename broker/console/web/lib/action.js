@@ -33,6 +33,11 @@ export class PreviewError extends Error {
   }
 }
 
+/** @param {unknown} error */
+function failureView(error) {
+  return [notice("critical", messageOf(error)), ...(error instanceof PreviewError ? error.more : [])];
+}
+
 class ActionDialog {
   #command = h("div");
   #result = h("div", { class: "stack result", "aria-live": "polite" });
@@ -98,8 +103,7 @@ class ActionDialog {
     }
     const [valid, shown] = await preview().then(
       (content) => /** @type {const} */ ([true, content]),
-      (error) => /** @type {const} */ ([false, [notice("critical", messageOf(error)),
-        ...(error instanceof PreviewError ? error.more : [])]]));
+      (error) => /** @type {const} */ ([false, failureView(error)]));
     if (edition !== this.#edition) return;
     update(this.#result, shown);
     this.confirm.disabled = !valid;
