@@ -245,10 +245,10 @@ Scalar scalar_of(const Write& write, const UA_DataType& type) {
     return {.bits64 = bits};
 }
 
-UA_ReadValueId read_id_of(const ReadItem& item) {
+UA_ReadValueId borrow_read_id(const NodeId& node, Attribute attribute) {
     UA_ReadValueId out{};
-    out.nodeId = borrow_node(item.node);
-    out.attributeId = static_cast<UA_UInt32>(item.attribute);
+    out.nodeId = borrow_node(node);
+    out.attributeId = static_cast<UA_UInt32>(attribute);
     return out;
 }
 
@@ -256,8 +256,10 @@ struct RequestEncoder {
     const Submit& submit;
 
     void operator()(const Read& read) const {
-        std::vector<UA_ReadValueId> ids(read.items.size());
-        std::ranges::transform(read.items, ids.begin(), read_id_of);
+        std::vector<UA_ReadValueId> ids;
+        ids.reserve(read.items.size());
+        for (const ReadItem& item : read.items)
+            ids.push_back(borrow_read_id(item.node, item.attribute));
         UA_ReadRequest out{{},
                            static_cast<double>(read.max_age.count()),
                            UA_TIMESTAMPSTORETURN_BOTH,
@@ -291,7 +293,7 @@ struct RequestEncoder {
         items.reserve(wanted.items.size());
         for (const MonitoredItem& item : wanted.items) {
             items.push_back(
-                {read_id_of({item.node}),
+                {borrow_read_id(item.node, Attribute::Value),
                  UA_MONITORINGMODE_REPORTING,
                  {item.handle, static_cast<double>(item.sample.count()), {}, item.queue, true}});
         }
