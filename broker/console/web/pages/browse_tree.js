@@ -20,7 +20,8 @@ function treeItem(level, className) {
 
 /** @param {string} className @param {string} text */
 function cell(className, text) {
-  return h("span", { class: className }, literal(shortened(text, TEXT_LENGTH)));
+  const shown = literal(shortened(text, TEXT_LENGTH));
+  return h("span", { class: className, title: shown.textContent ?? "" }, shown);
 }
 
 /** An entry with its children. The root has no entry. */
@@ -46,7 +47,8 @@ class Branch {
     const { name, address, type, value, unit, error, writable } = entry;
     this.row.append(h("span", { class: "twisty", "aria-hidden": "true" }),
       h("span", { class: "tick", "aria-hidden": "true" }), cell("name", name || address),
-      error ? cell("value failed", error) : cell("value", `${value} ${unit}`.trim()),
+      cell(error ? "value failed" : "value",
+        [error, value && `${value} ${unit}`.trim()].filter(Boolean).join(": ")),
       h("span", { class: "kind optional" }, literal(shortened(type, TEXT_LENGTH)),
         writable && ", writable"),
       cell("address optional", address));
