@@ -37,7 +37,7 @@ def gateway(options: argparse.Namespace, numbers: list[int]) -> Iterator[tuple[N
         folder = stack.enter_context(tempfile.TemporaryDirectory())
         node = stack.enter_context(running(Nodes(options.quorate, 1)))
         for name in ("server", "client"):
-            subprocess.run(node.ctl_command("cert", "opcua", name), cwd=folder, check=True,
+            subprocess.run(node.ctl_command("cert", "opcua", name, "--dir", folder), check=True,
                            stdout=subprocess.DEVNULL)
         port, = free_ports(1)
         server = stack.enter_context(subprocess.Popen(

@@ -28,7 +28,7 @@ UA_StatusCode read_clock(UA_Server* /*server*/, const UA_NodeId* /*session*/, vo
 }
 
 UA_StatusCode add_variable(UA_Server* server, uint32_t number) {
-    std::string name = "v" + std::to_string(number);
+    std::string name = std::to_string(number);
     return UA_Server_addDataSourceVariableNode(
         server, UA_NODEID_NUMERIC(1, number), UA_NODEID_NUMERIC(0, UA_NS0ID_OBJECTSFOLDER),
         UA_NODEID_NUMERIC(0, UA_NS0ID_ORGANIZES), UA_QUALIFIEDNAME(1, name.data()),
@@ -67,7 +67,8 @@ int main(int count, char** words) {
     UA_CertificateVerification_AcceptAll(&config.secureChannelPKI);
     UA_CertificateVerification_AcceptAll(&config.sessionPKI);
     UA_String_clear(&config.serverUrls[0]);
-    config.serverUrls[0] = UA_STRING_ALLOC(("opc.tcp://127.0.0.1:" + std::to_string(port)).c_str());
+    config.serverUrls[0] =
+        UA_STRING_ALLOC(std::string("opc.tcp://127.0.0.1:").append(words[1]).c_str());
     UA_String_clear(&config.applicationDescription.applicationUri);
     config.applicationDescription.applicationUri = UA_STRING_ALLOC(words[5]);
     UA_Server* server = UA_Server_newWithConfig(&config);

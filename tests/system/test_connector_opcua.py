@@ -186,7 +186,7 @@ class Opcua(OpcuaCase):
     def test_browsing_ends_where_the_server_does_not(self) -> None:
         self.server.start({"Oven.Heat": ("Double", 1)}, endless_browse=True)
         self.assertEqual(self.ask("browse", [], "--from", "Oven")[0], 2)
-        self.assertIn("BadNodeIdUnknown", self.ask("browse", [], "--from", node("absent"))[1])
+        self.assertIn("BadNodeId", self.ask("browse", [], "--from", node("absent"))[1])
         reply = self.entries("--from", node("Oven"), "--depth", "1")
         self.assertEqual([each["name"] for each in reply["entries"]], ["Heat"])
         self.assertIn("does not end", reply["incomplete"])

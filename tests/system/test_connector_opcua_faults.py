@@ -50,6 +50,7 @@ class Faults(OpcuaCase):
         self.server.start(TWO)
         watcher = self.watch(points("a"), timeout="2s", verify_every="1h")
         watcher.next("a")
+        self.assert_stays_good(watcher, "a", 2)
         for value, how in enumerate(("skip", "status", "stop"), 10):
             self.server.call("break_subscriptions", how)
             self.server.set("a", value)

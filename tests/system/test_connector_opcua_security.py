@@ -25,7 +25,7 @@ class Security(OpcuaCase):
     def setUpClass(cls) -> None:
         super().setUpClass()
         cls.keys = cls.enterClassContext(tempfile.TemporaryDirectory())
-        subprocess.run([*cls.nodes[0].ctl_command(), "cert", "opcua", "own"], cwd=cls.keys,
+        subprocess.run([*cls.nodes[0].ctl_command(), "cert", "opcua", "own", "--dir", cls.keys],
                        check=True, stdout=subprocess.DEVNULL)
         for name in ("ca", "other-ca"):
             cls.server.certificate(cls.path(name), kind="ca")

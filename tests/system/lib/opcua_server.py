@@ -125,7 +125,7 @@ class Plant:
         """With a shift, another namespace has the usual index, and nodes of the same names."""
         space = self.inner.aspace
         for node in [node for node in space.keys() if node.NamespaceIndex > 1]:
-            del space._nodes[node]
+            self.forget(node)
         objects = space[ua.NodeId(ua.ObjectIds.ObjectsFolder)]
         objects.references[:] = [each for each in objects.references
                                  if each.NodeId.NamespaceIndex <= 1]
@@ -150,7 +150,7 @@ class Plant:
             parent = folder
         data_type = more.get("data_type")
         made = await parent.add_variable(
-            self.node(name).nodeid, path[-1], variant_of(kind, value),
+            self.node(name).nodeid, ua.QualifiedName(path[-1]), variant_of(kind, value),
             datatype=data_type and ua.NodeId(getattr(ua.ObjectIds, data_type)))
         await made.set_writable(not more.get("read_only"))
         if "unit" in more:
@@ -165,14 +165,20 @@ class Plant:
         parent = await self.node(name).get_parent()
         references = self.inner.aspace[parent.nodeid].references
         references[:] = [each for each in references if each.NodeId != gone]
-        del self.inner.aspace._nodes[gone]
+        self.forget(gone)
+
+    def forget(self, node: Any) -> None:
+        space = self.inner.aspace
+        for attribute in space._nodes.pop(node).attributes.values():
+            for handle in attribute.datachange_callbacks:
+                del space._handle_to_attribute_map[handle]
 
     async def replace(self, name: str, value: Any) -> None:
         await self.remove(name)
         await self.add(name, self.kinds[name], value)
 
     async def link(self, source: str, target: str) -> None:
-        await self.node(source).add_reference(self.node(target), ua.ObjectIds.Organizes)
+        await self.node(source).add_reference(self.node(target), ua.ObjectIds.HasComponent)
 
     async def set(self, name: str, values: list[Any], status: int, time: str | None) -> None:
         for value in values:
