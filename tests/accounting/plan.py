@@ -92,11 +92,13 @@ class Plan:
     volume: int = 0  # bytes of each node's file system; 0 for no limit
     memory: int = 0  # bytes of each node's memory cgroup; 0 for none
     presence: bool = False  # client events are on
+    operator: Reader | None = None  # of a gateway; None for no gateway
 
     def __str__(self):
         lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders, "
                  f"volume {self.volume // MIB} MiB, memory {self.memory // MIB} MiB, "
-                 f"client events {'on' if self.presence else 'off'}"]
+                 f"client events {'on' if self.presence else 'off'}, "
+                 f"{'a' if self.operator else 'no'} gateway"]
         for each in self.subscriptions:
             lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
         return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
@@ -289,5 +291,8 @@ def draw(seed, nodes=None):
     plan = Plan(seed, nodes, 250 if flood else 30, tuple(subscriptions), tuple(sources),
                 draw_events(Dice(f"{seed} events"), nodes, victims),
                 presence=Dice(f"{seed} presence").chance(2 / 3))
+    if (gateway_dice := Dice(f"{seed} gateway")).chance(0.5):
+        plan = dataclasses.replace(plan, operator=Reader(
+            "operator", durable=True, node=gateway_dice.randint(1, nodes)))
     plan = with_limits(plan, Dice(f"{seed} limits"), homes, victims)
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

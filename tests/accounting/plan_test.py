@@ -103,6 +103,10 @@ class Plans(unittest.TestCase):
         self.assertEqual({each.kind for plan in drawn for each in plan.subscriptions},
                          {*plans.RECEIVERS, "hoard", "fleet", "rule", "history"})
 
+    def test_a_fixed_seed_kills_a_node_and_one_drains_a_node_beside_a_gateway(self):
+        self.assertLessEqual({"kill", "drain"}, {each.kind for plan, _ in fixed_seeds()
+                                                 if plan.operator for each in plan.events})
+
     def test_about_half_of_the_clusters_have_a_spread_group_and_no_single_node(self):
         for nodes, expected in ((1, range(1)), (3, range(80, 121)), (5, range(80, 121))):
             self.assertIn(sum(spread_group(plans.draw(seed, nodes)) for seed in range(200)),

@@ -70,10 +70,12 @@ def passes(plan, options):
     acknowledged = sum(each.acknowledged for each in trial.history.messages.values())
     spread = "" if trial.in_parts is None else f", a spread group with {trial.in_parts} in parts"
     events = f", {len(trial.presence.monitor.events)} client events" if plan.presence else ""
+    writes = "".join(f", {len(each.writes())} of {each.commanded} commands written"
+                     for each in trial.operators)
     print(f"seed {plan.seed} {'failed' if findings else 'passed'} in "
           f"{time.monotonic() - began:.0f} s: {plan.nodes} nodes, "
           f"{' and '.join(each.kind for each in plan.events)}, {acknowledged} acknowledged, "
-          f"{trial.history.deliveries()} deliveries{spread}{events}", flush=True)
+          f"{trial.history.deliveries()} deliveries{spread}{events}{writes}", flush=True)
     return not findings
 
 

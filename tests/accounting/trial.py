@@ -7,6 +7,7 @@ import bystanders
 from checker import Checker
 from deployment import Site
 from events import EVENTS
+from gateway import Operator
 from history import History
 from lib.nodes import CTL
 from lib.shared_group import group_status, queued_in_parts
@@ -34,7 +35,9 @@ class Trial:
         self.readers = [reader for each in plan.subscriptions
                         for reader in readers_of(each, self.site, self.stage)]
         self.publishers = [Publisher(each, self.site) for each in plan.sources]
-        self.presence = PresenceCheck(self.site, self.readers + self.publishers)
+        self.operators = [Operator(plan.operator, self.site)] if plan.operator else []
+        self.actors = self.readers + self.publishers + self.operators
+        self.presence = PresenceCheck(self.site, self.actors)
         self.in_parts = None  # messages in the parts of the spread group, before the events
 
     def run(self):
@@ -44,6 +47,8 @@ class Trial:
             self.disturb()
             self.deliver()
             findings = self.checker.findings(time.monotonic())
+            for each in self.operators:
+                findings += each.findings(self.patience)
             if self.plan.presence:
                 findings += self.presence.findings(self.patience)
             return self.faults() + findings
@@ -51,15 +56,16 @@ class Trial:
             return self.faults() + [f"aborted: {traceback.format_exc()}"]
         finally:
             self.note("end")
-            actors = self.readers + self.publishers
-            for each in actors:
+            for each in self.actors:
                 each.stopping = True
             self.presence.monitor.stop()
             self.site.stop()
-            for each in actors:
+            for each in self.actors:
                 if each.ident:
                     each.join()
                 each.close()
+            for each in self.operators:
+                each.station.close()
 
     def faults(self):
         return self.history.faults + self.site.out_of_memory()
@@ -78,6 +84,8 @@ class Trial:
         for each in self.readers:
             each.start()
         self.await_readers()
+        for each in self.operators:
+            each.begin()
         for each in self.publishers:
             each.start()
         spreading = next((each for each in self.publishers if each.spec.spreads), None)
