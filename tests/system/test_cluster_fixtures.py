@@ -10,6 +10,7 @@ from lib.feature_level import level_of_build, level_of_cluster
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
+from lib.fixture_gateways import GatewayChecks
 from lib.fixture_history import HistoryChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
@@ -92,6 +93,10 @@ class ThreeNodesOfLevel13(EventChecks, ThreeNodesOfLevel12):
 
 class ThreeNodesOfLevel14(HistoryChecks, ThreeNodesOfLevel13):
     release = "level14"
+
+
+class ThreeNodesOfLevel15(GatewayChecks, ThreeNodesOfLevel14):
+    release = "level15"
 
 
 if __name__ == "__main__":

@@ -6,10 +6,12 @@ import unittest
 
 from lib import fixture_case
 from lib.broker import Broker
+from lib.build_options import without_opcua
 from lib.case import quorate_only
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
+from lib.fixture_gateways import GatewayChecks
 from lib.fixture_history import HistoryChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
@@ -144,6 +146,19 @@ class OneNodeOfLevel14(HistoryChecks, OneNodeOfLevel13):
 
 class BackupOfLevel14(HistoryChecks, BackupOfLevel13):
     release = "level14"
+
+
+class OneNodeOfLevel15(GatewayChecks, OneNodeOfLevel14):
+    release = "level15"
+
+
+class BackupOfLevel15WithoutOpcUa(GatewayChecks, BackupOfLevel14):
+    release = "level15"
+
+    @staticmethod
+    def configure(node: Broker) -> None:
+        BackupOfLevel14.configure(node)
+        node.binary = without_opcua()
 
 
 if __name__ == "__main__":

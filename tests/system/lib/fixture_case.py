@@ -32,6 +32,7 @@ class FixtureCase(unittest.TestCase):
     packet_ids: dict[str, dict[str, list[int]]]
     maxDiff = None
     has_origins = False  # from level 13 on, messages are stored with their time and sender
+    more_retained: tuple[str, ...] = ()  # topics beside those of fixture_state.py
 
     @staticmethod
     def configure(node: Broker) -> None:
@@ -181,7 +182,8 @@ class FixtureCase(unittest.TestCase):
 
     def test_retained_messages_have_their_last_values(self) -> None:
         listed = [each["topic"] for each in self.ask("retained", "list")["retained"]]
-        self.assertCountEqual(listed, [topic for part in PARTS for topic in state.retained(part)])
+        self.assertCountEqual(listed, [*self.more_retained, *(
+            topic for part in PARTS for topic in state.retained(part))])
         for part in PARTS:
             expected = state.retained(part)
             self.assert_origin("retained", "get", next(iter(expected)))

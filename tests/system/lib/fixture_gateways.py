@@ -28,7 +28,8 @@ def definition(part: str, kind: str) -> dict[str, Any]:
         "opcua": {"url": f"opc.tcp://{address}", "security": "none", "points": [
             {"name": "speed", "node": "nsu=urn:press;s=Speed", "write": write}]},
         "bacnet": {"devices": [{"name": "ahu", "address": address, "instance": 1001, "points": [
-            {"name": "setpoint", "object": "analog-value:3", "write": {**write, "priority": 10}}]}]}}
+            {"name": "setpoint", "object": "analog-value:3",
+             "write": {**write, "priority": 10}}]}]}}
     return {"to": f"{part}/{kind}", kind: settings[kind]}
 
 
@@ -46,6 +47,8 @@ def write(ctl: str, node: Broker, part: str) -> None:
 
 class GatewayChecks:
     """Mix it into a FixtureCase of level 15 or later."""
+
+    more_retained = tuple(f"{part}/{kind}/status" for part in PARTS for kind in POINTS)
 
     def assert_judges_its_command(self: Any, name: str) -> None:
         await_paused(CTL, self.nodes[0], name, 1)
