@@ -44,7 +44,7 @@ std::optional<Reply> reply_in(std::string_view datagram, const Request& request)
     if (reply && reply->ok() && request.service != Service::WhoIs) {
         const std::size_t values =
             request.service == Service::WriteProperty ? 0 : request.references.size();
-        if (frame->payload[1] != kInvokeId ||
+        if (frame->payload[1] != char{kInvokeId} ||
             frame->payload[2] != static_cast<char>(request.service) ||
             reply->values.size() != values)
             std::abort();

@@ -1,6 +1,7 @@
 #include "broker/connector/bacnet/device_reader.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -50,6 +51,12 @@ Milliseconds DeviceReader::due(Milliseconds doubt_at) const {
     return first;
 }
 
+bool DeviceReader::doubts(Milliseconds now, Milliseconds doubt_at) const {
+    return down_ || (answers() && std::ranges::any_of(batches_, [&](const Batch& batch) {
+                         return batch.silent && now >= due_of(batch, doubt_at);
+                     }));
+}
+
 std::vector<std::size_t> DeviceReader::asked_points() const {
     return asked_ == Stage::Poll ? batches_[asked_batch_].points : std::vector<std::size_t>();
 }
@@ -59,7 +66,8 @@ Call DeviceReader::next(Milliseconds now, Milliseconds doubt_at, bool check) {
     asked_ = stage_;
     if (stage_ == Stage::Poll) {
         const auto first = std::ranges::min_element(batches_, {}, [&](const Batch& batch) {
-            return std::pair(due_of(batch, doubt_at), batch.due);
+            // A silent one goes first, or other devices would take each of its rare chances.
+            return std::tuple(now < due_of(batch, doubt_at), !batch.silent, batch.due);
         });
         asked_batch_ = static_cast<std::size_t>(first - batches_.begin());
         // ReadProperty does not show who answers, so each round of the points begins with a check.
@@ -75,7 +83,8 @@ Call DeviceReader::next(Milliseconds now, Milliseconds doubt_at, bool check) {
             return {{Service::ReadProperty, {{{}, Property::ObjectIdentifier}}}, false, down_};
         case Stage::Measure:
             return {{Service::ReadPropertyMultiple,
-                     {identifier, {identifier.object, Property::MaxApduLengthAccepted}}}};
+                     {identifier, {identifier.object, Property::MaxApduLengthAccepted}}},
+                    !up_};
         case Stage::Poll:
             break;
     }
@@ -109,10 +118,11 @@ void DeviceReader::on_reply(Now now, const Reply& reply) {
                                 : fmt::format("the address has no device {}", ours));
     }
     if (!reply.answered()) {
+        recovering_ = false;
         stage_ = Stage::Identify;
         misses_ = 1;
     }
-    if (asked_ == Stage::Measure) return on_measured(now.steady, reply);
+    if (asked_ == Stage::Measure) return on_measured(now, reply);
     polled_ = true;
     const bool plain = batches_[asked_batch_].plain;
     if (plain && reply.answered() && reply.kind != Reply::Kind::Malformed)
@@ -128,22 +138,28 @@ void DeviceReader::on_identified(Now now, const Reply& reply) {
     }
     if (!reply.ok()) {
         stage_ = Stage::Identify;
-        if (down_ || ++misses_ > site_.retries)
+        if (down_ || ++misses_ > std::max(site_.retries, 1U))
             go_down(now,
                     reply.answered() ? "cannot check the instance: " + reply.cause : reply.cause);
         return;
     }
     stage_ = measured_ ? Stage::Poll : Stage::Measure;
+    on_checked(now);
+}
+
+void DeviceReader::on_checked(Now now) {
     checked_at_ = now.steady;
     misses_ = 0;
     plain_reads_ = 0;
     down_ = false;
     backoff_.reset();
-    if (!measured_) observer_.on_device(now, device_, {});
+    if (!std::exchange(up_, true)) observer_.on_device(now, device_, {});
 }
 
 void DeviceReader::go_down(Now now, const std::string& cause) {
     stage_ = Stage::Identify;
+    up_ = false;
+    recovering_ = false;
     down_ = true;
     measured_ = false;
     measure_misses_ = 0;
@@ -158,12 +174,12 @@ void DeviceReader::go_down(Now now, const std::string& cause) {
         observer_.on_sample(now, point, {Error{ErrorCode::Unavailable, named}, now.wall});
 }
 
-void DeviceReader::on_measured(Milliseconds now, const Reply& reply) {
+void DeviceReader::on_measured(Now now, const Reply& reply) {
     if ((!reply.answered() || reply.kind == Reply::Kind::Malformed) && ++measure_misses_ < 2)
         return;
     std::size_t bytes = 0;
     if (reply.ok() && is_ours(reply.values[0])) {
-        checked_at_ = now;
+        on_checked(now);
         bytes = std::clamp<std::size_t>(
             decode_number(reply.values[1], DataType::Unsigned).value_or(kRoutedApduBytes),
             kApduBytesMin, device().route.network != 0 ? kRoutedApduBytes : kApduBytesMax);
@@ -173,7 +189,8 @@ void DeviceReader::on_measured(Milliseconds now, const Reply& reply) {
     // Another device may have answered.
     stage_ = checked_at_ ? Stage::Poll : Stage::Identify;
     // Batches outlast an outage, or an object that hangs the device would never be singled out.
-    if (std::exchange(apdu_bytes_, bytes) != bytes || now >= regroup_at_) regroup(now);
+    if (std::exchange(apdu_bytes_, bytes) != bytes || now.steady >= regroup_at_)
+        regroup(now.steady);
 }
 
 void DeviceReader::regroup(Milliseconds now) {
@@ -201,8 +218,7 @@ void DeviceReader::on_batch_read(Now now, const Reply& reply) {
         stage_ = Stage::Identify;
         return on_batch_failed(now, reply);
     }
-    checked_at_ = now.steady;
-    plain_reads_ = 0;
+    on_checked(now);
     Batch& batch = batches_[asked_batch_];
     std::size_t at = 1;
     for (const std::size_t point : batch.points) {
@@ -223,10 +239,12 @@ void DeviceReader::on_plain_read(Now now, const Reply& reply) {
     } else {
         batch.partial = Sample{decode_value(site_.points[point].reference, encoded), now.wall};
         batch.failing = !encoded.ok();
-        if (batch.partial->value.ok() && has_flags(point) && !batch.flagless) return;
+        // A write between a value and its flags would discard the value, perhaps every time.
+        polled_ = !batch.partial->value.ok() || !has_flags(point) || batch.flagless;
+        if (!polled_) return;
     }
     observer_.on_sample(now, point, std::move(*batch.partial));
-    batch.silent = false;
+    if (std::exchange(batch.silent, false)) recovering_ = true;
     ++plain_reads_;
     finish(now.steady, batch);
 }

@@ -1,9 +1,12 @@
 // Decides what one device is asked, and makes samples of its replies.
 //
-//   Identify ──► Measure ──► Poll        Measure asks for the largest APDU, and shows whether
-//    │  ▲                     │          ReadPropertyMultiple works
-//    ▼  └──── no answer ──────┘
-//   Inquire: which device has the address instead
+//   Measure ──► Poll
+//     ▲ │       ▲ │
+//     │ ▼       │ ▼
+//       Identify ──► Inquire ──► down, and Identify after a back-off
+//
+// Measure, the first stage, reads the instance and the largest APDU, and shows whether
+// ReadPropertyMultiple works. Inquire asks which device has the address instead.
 //
 // Identify follows every missed answer, and so tells a silent device from a silent object. A batch
 // of points that fails is halved, and a single point then falls back to ReadProperty. Each
@@ -39,6 +42,8 @@ class DeviceReader {
 
     // `doubt_at`: see Client.
     [[nodiscard]] Milliseconds due(Milliseconds doubt_at) const;
+    // A doubtful call is due.
+    [[nodiscard]] bool doubts(Milliseconds now, Milliseconds doubt_at) const;
     // The call need not be started. `check` asks for the instance, once polling has had its turn.
     // Requires: it is due, or `check` and answers().
     [[nodiscard]] Call next(Milliseconds now, Milliseconds doubt_at, bool check);
@@ -48,6 +53,8 @@ class DeviceReader {
     void on_write_ended(Milliseconds now, std::size_t point, const Reply& reply);
 
     [[nodiscard]] bool answers() const { return stage_ == Stage::Poll; }
+    // The last silent object that was tried has answered.
+    [[nodiscard]] bool recovering() const { return recovering_; }
     [[nodiscard]] bool down() const { return down_; }
     // Its last answer, at most `age` ago, had the right instance.
     [[nodiscard]] bool checked(Milliseconds now, Milliseconds age) const {
@@ -77,11 +84,12 @@ class DeviceReader {
     [[nodiscard]] Call call_for(const Batch& batch) const;
 
     void on_identified(Now now, const Reply& reply);
-    void on_measured(Milliseconds now, const Reply& reply);
+    void on_measured(Now now, const Reply& reply);
     void on_batch_read(Now now, const Reply& reply);
     void on_plain_read(Now now, const Reply& reply);
     void on_batch_failed(Now now, const Reply& reply);
     void finish(Milliseconds now, Batch& batch);
+    void on_checked(Now now);
     void go_down(Now now, const std::string& cause);
     void regroup(Milliseconds now);
 
@@ -90,10 +98,11 @@ class DeviceReader {
     Backoff backoff_;
     ReadObserver& observer_;
 
-    Stage stage_ = Stage::Identify;
-    Stage asked_ = Stage::Identify;
+    Stage stage_ = Stage::Measure;
+    Stage asked_ = Stage::Measure;
     std::size_t asked_batch_ = 0;
     uint32_t misses_ = 0;  // in a row
+    bool up_ = false;      // at first it is neither
     bool down_ = false;
     Milliseconds retry_at_{0};
     std::optional<Milliseconds> checked_at_;
@@ -106,6 +115,7 @@ class DeviceReader {
     std::vector<Batch> batches_;
     Milliseconds regroup_at_{0};
     Milliseconds doubt_at_{0};
+    bool recovering_ = false;
 };
 
 }  // namespace quorate::broker::connector::bacnet

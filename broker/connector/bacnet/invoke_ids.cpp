@@ -22,8 +22,8 @@ std::optional<uint8_t> InvokeIds::choose(Milliseconds now, const Transaction& tr
          read != peer.reads.end() && read->first.first == transaction.digest; ++read) {
         if (now < read->second) held.set(read->first.second);
     }
-    const std::size_t reserve = transaction.guest && fixed_port_ ? kReserve * 5 / 3 : kReserve;
-    const bool low = kIds - held.count() <= reserve || peer.reads.size() >= kReadsMax;
+    const bool low =
+        kIds - held.count() <= (fixed_port_ ? kReserve : 0) || peer.reads.size() >= kReadsMax;
     const bool early = now < peer.paced_until[transaction.guest ? 1 : 0];
     if (held.all() || (low && (!fixed_port_ || early))) return std::nullopt;
     uint8_t id = peer.last;

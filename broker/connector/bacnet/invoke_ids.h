@@ -28,15 +28,15 @@ struct Transaction {
     uint64_t digest = 0;  // of the request
     uint32_t socket = 0;  // rises with each exchange of the port
     uint8_t invoke_id = 0;
-    bool guest = false;  // of a test or a browse, which leave the reserve to the connectors
+    bool guest = false;  // of a test or a browse, which must not take a connector's turn
 };
 
 class InvokeIds {
   public:
     static constexpr Milliseconds kHold{60'000};
-    // At this pace the reserve lasts until IDs come free.
+    // Guests have half this pace. The reserve lasts for both until IDs come free.
     static constexpr Milliseconds kPace{500};
-    static constexpr std::size_t kReserve = kHold / kPace;
+    static constexpr std::size_t kReserve = kHold / kPace * 3 / 2;
 
     InvokeIds(bool fixed_port, uint64_t seed) : fixed_port_(fixed_port), random_(seed) {}
 

@@ -32,12 +32,14 @@ class Poller {
 
   private:
     [[nodiscard]] Milliseconds due(std::size_t device, const Demand& demand) const;
+    [[nodiscard]] Call call_for(Milliseconds now, std::size_t device, const Demand& demand);
 
     Client& client_;
     std::vector<DeviceReader> readers_;
     uint64_t turns_ = 0;
-    std::vector<uint64_t> last_turns_;  // by device
-    std::vector<bool> jumped_;          // by network: its last turn was out of order
+    std::vector<uint64_t> last_turns_;   // by device
+    std::vector<uint64_t> last_doubts_;  // by device; doubtful calls have an order of their own
+    std::vector<bool> jumped_;           // by network: its last turn was out of order
 };
 
 }  // namespace quorate::broker::connector::bacnet

@@ -23,8 +23,8 @@ constexpr uint32_t kSiteDevices = 12;
 constexpr uint32_t kWithSilentObject = 3;
 constexpr uint32_t kStranger = 31;  // takes the address of device 0
 constexpr Milliseconds kFaultsEnd = 60s;
-constexpr Milliseconds kSettled = 100s;
-constexpr Milliseconds kSiteEnd = 115s;
+constexpr Milliseconds kSettled = 110s;
+constexpr Milliseconds kSiteEnd = 125s;
 constexpr Milliseconds kMaxAge = 5s;
 
 // The number that follows `key` in a payload.
@@ -96,6 +96,7 @@ class SiteWorld final : public Link {
     void check_reading(std::size_t point, const std::string& payload);
     void check_result(const std::string& payload);
     void check_pace();
+    void check_ages();
 
     Random random_;
     const bool reuses_ids_;
@@ -137,6 +138,7 @@ void SiteWorld::add_device(uint32_t number) {
 
 void SiteWorld::restart() {
     ++attachment_;
+    good_at_.clear();  // the will says so
     broker_.fences.clear();
     broker_.acknowledged.clear();
     gateway_.emplace(broker_.parts(), site_, *this, random_.next());
@@ -222,7 +224,10 @@ void SiteWorld::check_reading(std::size_t point, const std::string& payload) {
     const auto device = static_cast<uint32_t>(site_.table.points[point].device);
     const uint32_t object = site_.points[point].reference.object.instance;
     if (payload.find(R"("good")") == std::string::npos) {
-        const bool paced = fixed_port_ && payload.find("overdue") != std::string::npos;
+        const bool overdue = payload.find("overdue") != std::string::npos;
+        const bool paced = fixed_port_ && overdue;
+        outcome_.overdue += overdue ? 1 : 0;
+        if (now_ < kSettled) good_at_.erase(point);
         expect(now_ < kSettled || paced || device >= kAnswering ||
                    object >= ModelDevice::kMissingObject,
                "a sound point is not good");
@@ -262,15 +267,22 @@ void SiteWorld::check_pace() {
         if (device == kWithSilentObject) limit += site_.timeout;
         // A round of requests and a few writes, at the pace of a port that is short of IDs.
         if (fixed_port_) limit += 16 * InvokeIds::kPace;
-        expect(now_ - good_at_[point] <= limit, "a sound point is delayed");
+        if (now_ - good_at_[point] > limit) outcome_.violations.insert(topic + " is delayed");
     }
     after(100ms, [this] { check_pace(); });
+}
+
+void SiteWorld::check_ages() {
+    for (const auto& [point, at] : good_at_)
+        expect(now_ - at <= 2 * site_.every + 4 * site_.timeout + 2s, "an old value stays good");
+    if (now_ + 500ms < kSettled) after(500ms, [this] { check_ages(); });
 }
 
 SiteOutcome SiteWorld::run() {
     restart();
     disturb();
     send_command();
+    check_ages();
     after(kSettled, [this] { check_pace(); });
     for (std::size_t steps = 0; now_ < kSiteEnd; ++steps) {
         Milliseconds next = now_ + gateway_->step(now());

@@ -16,6 +16,7 @@ struct SiteOutcome {
     std::set<std::string> violations;
     std::size_t written = 0;
     std::size_t unknown = 0;
+    std::size_t overdue = 0;  // readings
 };
 
 // With `reuses_ids`, a mutant, invoke IDs are drawn from four.
