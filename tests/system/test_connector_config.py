@@ -79,7 +79,7 @@ class ConnectorConfig(unittest.TestCase):
         self.assertEqual(self.run_quorate("--check-config", "--set", "connectors={}")[0], 0)
         code, output = self.run_quorate("--check-config", "--set", "connectors={oven: {can: {}}}")
         self.assertEqual(code, 2)
-        self.assertRegex(output, r"\A--set connectors: connector oven: .*can.*\n\Z")
+        self.assertRegex(output, r"\A--set connectors: connector oven: it needs one of .*\n\Z")
 
     def test_a_reload_applies_a_change_and_keeps_the_connectors_after_a_mistake(self):
         self.write_hook("1MiB")
