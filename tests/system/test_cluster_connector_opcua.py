@@ -55,10 +55,6 @@ class Failover(OpcuaCase):
         self.assertEqual(self.server.writes(), [("a", 1), ("a", 2), ("a", 3), ("a", 4)])
         self.assertEqual(Watcher(self.client(), "d").next("status")["state"], "online")
 
-    def await_one_session(self) -> None:
-        wait_until(lambda: self.server.state()["connections"] == 1, "the old holder stops",
-                   MOVE_DEADLINE)
-
     def test_its_node_is_killed(self) -> None:
         self.move(lambda holder: holder.kill())
         self.assert_each_written_once()
@@ -68,12 +64,14 @@ class Failover(OpcuaCase):
             holder.process.send_signal(signal.SIGSTOP)
             self.addCleanup(holder.process.send_signal, signal.SIGCONT)
         self.move(pause).process.send_signal(signal.SIGCONT)
-        self.await_one_session()
+        wait_until(lambda: self.server.state()["connections"] == 1, "the old holder stops",
+                   MOVE_DEADLINE)
         self.assert_each_written_once()
 
     def test_its_node_is_cut_off_from_the_cluster_but_not_from_the_server(self) -> None:
         self.move(self.partition.isolate)
-        self.await_one_session()
+        wait_until(lambda: self.server.state()["sessions"] == 1, "the old session is closed",
+                   MOVE_DEADLINE)
         self.assert_each_written_once()
 
     def test_its_node_is_drained(self) -> None:
