@@ -49,6 +49,7 @@ quorate_executable(link_bench SOURCES link/link_bench.cpp
 
 # The server of opcua.py.
 if(TARGET quorate_open62541)
-    quorate_executable(opcua_load_server SOURCES opcua_load_server.cpp
+    quorate_executable(opcua_load_server SOURCES opcua_server/main.cpp
                        DEPS quorate_base quorate_open62541)
+    add_dependencies(quorate-bench opcua_load_server)  # the tests build only the programs
 endif()
