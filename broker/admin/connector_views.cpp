@@ -169,7 +169,12 @@ std::string why_not_in_force(const ConnectorEntry& entry, uint64_t revision,
                              const v1::ConnectorStatusPart& status) {
     for (uint32_t number = 0; number < entry.partitions; ++number) {
         const ConnectorRun* holder = holder_of(entry.name, number, status);
-        if (holder == nullptr) return fmt::format("no node reports partition {}", number);
+        if (holder == nullptr) {
+            const char* const hint =
+                "; if some nodes are built without OPC UA, list the others in `nodes`";
+            return fmt::format("no node reports partition {}{}", number,
+                               entry.kind == "opcua" ? hint : "");
+        }
         if (holder->revision() < revision)
             return fmt::format("partition {} still runs revision {}", number, holder->revision());
         if (holder->subscribed()) continue;

@@ -94,6 +94,9 @@ TEST_CASE("a revision is in force when every partition has subscribed with it", 
     v1::ConnectorStatusPart status;
     report_run(status, 0, 1, "retrying");
     CHECK(why_not_in_force(entry, 2, status) == "no node reports partition 1");
+    ConnectorEntry gateway = entry;
+    gateway.kind = "opcua";
+    CHECK(why_not_in_force(gateway, 2, status).ends_with("list the others in `nodes`"));
     report_run(status, 1, 2, "running").set_revision(1);
     CHECK(why_not_in_force(entry, 2, status) == "partition 1 still runs revision 1");
     auto& successor = report_run(status, 1, 3, "starting");
