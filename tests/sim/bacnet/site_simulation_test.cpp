@@ -20,10 +20,14 @@ TEST_CASE("BACnet readings and results are true, no write is repeated, and silen
 
 TEST_CASE("a BACnet client that reuses invoke IDs early is caught") {
     std::set<std::string> violations;
-    for (uint64_t seed = 1; seed <= 40 && !violations.contains("a result is wrong"); ++seed)
+    const auto caught = [&violations] {
+        return violations.contains("a result is wrong") &&
+               violations.contains("an old value is good");
+    };
+    for (uint64_t seed = 1; seed <= 40 && !caught(); ++seed)
         violations.merge(simulate_site(seed, true).violations);
-    CHECK(violations.contains("a result is wrong"));
-    CHECK(violations.contains("an old value is good"));
+    CAPTURE(violations);
+    CHECK(caught());
 }
 
 }  // namespace
