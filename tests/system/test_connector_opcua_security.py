@@ -60,9 +60,9 @@ class Security(OpcuaCase):
                 self.assert_test(0, ["a = 1"], points("a"), **self.login(),
                                  security=self.security(policy=policy, mode=mode))
                 state = self.server.state()
-                self.assertEqual(state["uris"], ["urn:quorate:own"])
+                self.assertEqual(set(state["uris"]), {"urn:quorate:own"})
                 if mode == "sign":
-                    self.assertEqual(state["logins"], ["encrypted"])
+                    self.assertIn("rsa-oaep", state["logins"][-1])
         security = self.security(policy=POLICIES[-1])
         text = self.assert_test(1, ["refused the login of operator"], points("a"),
                                 security=security, **self.login("mistaken"))
@@ -71,17 +71,25 @@ class Security(OpcuaCase):
     def test_it_never_falls_back(self) -> None:
         self.start(policies=["NoSecurity", "Basic256Sha256_Sign"])
         self.refused("does not offer", "it offers Basic256Sha256 with sign, none")
-        self.start(plain_tokens=True, users=USERS)
         keys = {"security": self.security(mode="sign"), **self.login()}
-        self.assert_test(1, ["wants the password unencrypted"], points("a"), **keys)
-        self.assertNotIn("CreateSession", self.server.state()["requests"])
-        self.assert_test(0, [], points("a"), plain_password=True, **keys)
+        for policy, how in (("None", "unencrypted"), ("Basic128Rsa15", "weakly encrypted")):
+            self.start(token_policy=policy, users=USERS)
+            self.assert_test(1, [f"wants the password {how}"], points("a"), **keys)
+            self.assertNotIn("CreateSession", self.server.state()["requests"])
+            self.assert_test(0, [], points("a"), plain_password=True, **keys)
+
+    def test_a_server_that_names_an_older_policy_for_passwords(self) -> None:
+        for policy, mode, algorithm in (("Basic256", "sign", "rsa-oaep"),
+                                        ("Basic128Rsa15", "sign_and_encrypt", "rsa-1_5")):
+            self.start(token_policy=policy, users=USERS)
+            self.assert_test(0, [], points("a"), security=self.security(mode=mode), **self.login())
+            self.assertEqual(set(self.server.state()["logins"]), {algorithm})
 
     def test_a_password_without_security_is_encrypted_if_the_server_asks(self) -> None:
-        for policies, login in ((["NoSecurity"], "plain"), (["NoSecurity", *ALL], "encrypted")):
+        for policies, login in ((["NoSecurity"], "plain"), (["NoSecurity", *ALL], "rsa-oaep")):
             self.start(policies=policies, users=USERS)
             self.assert_test(0, [], points("a"), plain_password=True, **self.login())
-            self.assertEqual(self.server.state()["logins"], [login])
+            self.assertIn(login, self.server.state()["logins"][-1])
 
     def test_trust_in_a_certificate_or_its_ca(self) -> None:
         self.start("issued")

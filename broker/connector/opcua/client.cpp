@@ -45,7 +45,8 @@ UA_StatusCode add_policy(Policy policy, const Identity& identity, UA_SecurityPol
     if (list == nullptr)
         list = static_cast<UA_SecurityPolicy*>(UA_calloc(kPoliciesMax, sizeof(UA_SecurityPolicy)));
     if (list == nullptr) return UA_STATUSCODE_BADOUTOFMEMORY;
-    const auto make = policy == Policy::Basic256Sha256 ? UA_SecurityPolicy_Basic256Sha256
+    const auto make = policy == Policy::Basic256Sha256  ? UA_SecurityPolicy_Basic256Sha256
+                      : policy == Policy::Basic128Rsa15 ? UA_SecurityPolicy_Basic128Rsa15
                       : policy == Policy::Aes128Sha256RsaOaep
                           ? UA_SecurityPolicy_Aes128Sha256RsaOaep
                           : UA_SecurityPolicy_Aes256Sha256RsaPss;

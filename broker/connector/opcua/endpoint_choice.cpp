@@ -11,9 +11,12 @@
 namespace quorate::broker::connector::opcua {
 namespace {
 
-std::optional<Policy> policy_of(const std::string& uri) {
+std::optional<Policy> token_policy_of(const std::string& uri) {
     using enum Policy;
-    for (const Policy policy : {Basic256Sha256, Aes128Sha256RsaOaep, Aes256Sha256RsaPss, None}) {
+    // Both encrypt a password with RSA-OAEP, and a login names only that algorithm.
+    if (uri == "http://opcfoundation.org/UA/SecurityPolicy#Basic256") return Basic256Sha256;
+    for (const Policy policy :
+         {Basic256Sha256, Aes128Sha256RsaOaep, Aes256Sha256RsaPss, None, Basic128Rsa15}) {
         if (uri == policy_uri(policy)) return policy;
     }
     return std::nullopt;
@@ -39,8 +42,8 @@ Result<EndpointChoice> choose_token(const ServerSettings& settings, const Endpoi
         if (token.kind != kind) continue;
         if (anonymous) return EndpointChoice{endpoint.certificate, token.id};
         const std::string& uri = token.policy.empty() ? endpoint.policy : token.policy;
-        const std::optional<Policy> policy = policy_of(uri);
-        if (policy && *policy != Policy::None)
+        const std::optional<Policy> policy = token_policy_of(uri);
+        if (policy && *policy != Policy::None && *policy != Policy::Basic128Rsa15)
             return EndpointChoice{endpoint.certificate, token.id, *policy};
         if (found.ok()) continue;
         if (!policy) {
@@ -49,11 +52,13 @@ Result<EndpointChoice> choose_token(const ServerSettings& settings, const Endpoi
                                       "not supported",
                                       policy_name(uri))};
         } else if (endpoint.mode == SecurityMode::SignAndEncrypt || settings.plain_password) {
-            found = EndpointChoice{endpoint.certificate, token.id};
+            found = EndpointChoice{endpoint.certificate, token.id, *policy};
         } else {
-            found = Error{ErrorCode::NotAuthorized,
-                          "the server wants the password unencrypted; use the mode "
-                          "sign_and_encrypt, or set plain_password: true"};
+            found =
+                Error{ErrorCode::NotAuthorized,
+                      fmt::format("the server wants the password {}; use the mode "
+                                  "sign_and_encrypt, or set plain_password: true",
+                                  *policy == Policy::None ? "unencrypted" : "weakly encrypted")};
         }
     }
     return found;
@@ -63,7 +68,7 @@ Result<EndpointChoice> choose_token(const ServerSettings& settings, const Endpoi
 
 std::string policy_uri(Policy policy) {
     constexpr std::array kNames{"Basic256Sha256", "Aes128_Sha256_RsaOaep", "Aes256_Sha256_RsaPss",
-                                "None"};
+                                "None", "Basic128Rsa15"};
     return std::string("http://opcfoundation.org/UA/SecurityPolicy#") +
            kNames[static_cast<std::size_t>(policy)];
 }

@@ -13,7 +13,13 @@
 
 namespace quorate::broker::connector::opcua {
 
-enum class Policy : uint8_t { Basic256Sha256, Aes128Sha256RsaOaep, Aes256Sha256RsaPss, None };
+enum class Policy : uint8_t {
+    Basic256Sha256,
+    Aes128Sha256RsaOaep,
+    Aes256Sha256RsaPss,
+    None,
+    Basic128Rsa15,  // only for a password, and too weak to protect it
+};
 
 struct SecuritySettings {
     Policy policy = Policy::None;

@@ -57,7 +57,7 @@ class OpcuaServer:
 
         shift: so many namespaces come before urn:press. advertised: the host of its endpoints.
         certificate: a result of certificate(). policies: names of asyncua's SecurityPolicyType.
-        plain_tokens: it asks for passwords in clear. declared_limit: its operation limits.
+        token_policy: what it asks for passwords. declared_limit: its operation limits.
         chain: a DER file that it sends after its certificate. bad_signature: of its sessions.
         Also those of configure().
         """

@@ -27,7 +27,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 NAMESPACE = "urn:press"
-NONE = "http://opcfoundation.org/UA/SecurityPolicy#None"
+POLICY = "http://opcfoundation.org/UA/SecurityPolicy#"
 # A String with one of these values is replaced on the wire.
 GARBLED, HUGE = b"\x0c\x07\0\0\0GARBLED", b"\x0c\x04\0\0\0HUGE"
 HUGE_BYTES = 17 << 20
@@ -102,8 +102,8 @@ class Plant:
                 DiscoveryUrls=[endpoint.EndpointUrl]))
             if "chain" in options:
                 endpoint.ServerCertificate += Path(options["chain"]).read_bytes()
-            for token in endpoint.UserIdentityTokens if options.get("plain_tokens") else ():
-                token.SecurityPolicyUri = NONE
+            for token in endpoint.UserIdentityTokens if "token_policy" in options else ():
+                token.SecurityPolicyUri = POLICY + options["token_policy"]
         self.listener = BinaryServer(inner, "127.0.0.1", port, server.limits)
         self.listener.set_policies(server._policies)
         await self.listener.start()
@@ -314,8 +314,8 @@ class Faults:
         if refusal := self.refusal(service, given):
             raise ServiceError(getattr(ua.StatusCodes, refusal))
         if service == "ActivateSession" and hasattr(given.UserIdentityToken, "Password"):
-            encrypted = given.UserIdentityToken.EncryptionAlgorithm
-            plant.seen["logins"].append("encrypted" if encrypted else "plain")
+            algorithm = given.UserIdentityToken.EncryptionAlgorithm or "plain"
+            plant.seen["logins"].append(algorithm.rpartition("#")[2])
         for each in getattr(given, "NodesToWrite", ()):
             name = each.NodeId.Identifier
             plant.seen["writes"].append([

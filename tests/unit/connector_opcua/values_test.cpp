@@ -60,7 +60,7 @@ TEST_CASE("a password goes with the token that encrypts it, or on an encrypted c
     settings.security = {Policy::Basic256Sha256, SecurityMode::Sign};
     const auto user = TokenPolicy::Kind::UserName;
     Endpoint endpoint{SecurityMode::Sign, policy_uri(Policy::Basic256Sha256)};
-    endpoint.tokens = {{user, "weak", "x#Basic128Rsa15"},
+    endpoint.tokens = {{user, "unknown", "x#ECC_nistP256"},
                        {user, "plain", policy_uri(Policy::None)}};
     CHECK_FALSE(choose_endpoint(settings, {endpoint}).ok());
     endpoint.tokens.push_back({user, "inherited"});
