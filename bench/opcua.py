@@ -84,7 +84,8 @@ def load(options: argparse.Namespace) -> Iterator[Verdict]:
     rates, nodes, threads, faults = [], [], [], 0
     for _ in range(options.runs):
         with gateway(options, list(range(1, POINTS + 1))) as (node, reader):
-            read_for(reader, SECONDS * options.scale / 10)
+            # The first notification of a changing point has the gap flag too.
+            read_for(reader, max(SECONDS * options.scale / 10, 1))
             before = Sample(node.pids())
             count, faulty = read_for(reader, SECONDS * options.scale)
             after = Sample(node.pids())

@@ -22,6 +22,7 @@ namespace {
 // Of the last moment of the year 9999.
 constexpr UA_DateTime kDateTimeMax = 2'650'467'743'999'999'999;
 constexpr std::size_t kNameBytesMax = 256;
+constexpr double kRevisedMsMax = 48 * 3'600'000.0;
 
 // The library marks an empty array with a pointer that is not null.
 template <typename T>
@@ -401,11 +402,10 @@ struct ResponseDecoder {
         return in.resultsSize == 1;
     }
     bool operator()(const CreateSubscription& wanted) const {
-        constexpr double kKeepAliveMsMax = 48 * 3'600'000.0;
         const auto& in = as<UA_CreateSubscriptionResponse>(response);
         const double keep_alive =
             in.revisedPublishingInterval * std::max(in.revisedMaxKeepAliveCount, 1U);
-        if (!(keep_alive >= 0 && keep_alive <= kKeepAliveMsMax)) return false;
+        if (!(keep_alive >= 0 && keep_alive <= kRevisedMsMax)) return false;
         reply.subscribed = {in.subscriptionId,
                             std::max(Milliseconds(std::lround(keep_alive)), wanted.interval)};
         return true;
@@ -413,7 +413,10 @@ struct ResponseDecoder {
     bool operator()(const CreateItems& wanted) const {
         return results<UA_CreateMonitoredItemsResponse>(
             wanted.items.size(), reply.items, [](const UA_MonitoredItemCreateResult& result) {
-                return CreatedItem{status_code(result.statusCode), result.monitoredItemId};
+                const double sample = result.revisedSamplingInterval;
+                return CreatedItem{
+                    status_code(result.statusCode), result.monitoredItemId,
+                    Milliseconds(sample > 0 ? std::lround(std::min(sample, kRevisedMsMax)) : 0)};
             });
     }
     bool operator()(const Publish& publish) const {

@@ -134,6 +134,7 @@ struct Subscribed {
 struct CreatedItem {
     StatusCode status;
     uint32_t id = 0;
+    Milliseconds sample{0};  // as the server has revised it
 };
 struct Change {
     uint32_t handle = 0;

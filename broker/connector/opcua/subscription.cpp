@@ -19,7 +19,8 @@ static_assert(gateway::kPointsMax <= kHandleStep);
 
 // Servers give reads and notifications different causes for the same fault.
 bool same_value(const gateway::Sample& a, const gateway::Sample& b) {
-    return a.value.ok() == b.value.ok() && (!a.value.ok() || *a.value == *b.value);
+    if (!a.value.ok() || !b.value.ok()) return a.value.ok() == b.value.ok();
+    return *a.value == *b.value && a.uncertain.empty() == b.uncertain.empty();
 }
 
 }  // namespace
@@ -122,6 +123,7 @@ void Subscription::on_items(Now now, const Reply& reply) {
         } else {
             item->stage = Stage::Monitored;
             item->id = created.id;
+            item->sample = std::max(created.sample, settings_.points[point].sample);
             item->alone = false;
             item->differs_since = kNever;
             // The first notification can take a whole publishing interval.
@@ -171,11 +173,16 @@ void Subscription::on_publish(Now now, Reply& reply) {
             drop(now, point, change.data.status.name);
             continue;
         }
+        // Some servers report this until their first sample; the value that was read holds.
+        if (!item->notified && change.data.status.name == "BadWaitingForInitialData") continue;
         const bool overflow = change.data.status.overflow();
+        gateway::Sample sample = sample_of(std::move(change.data), now.wall);
+        // Nothing has watched the point between its read and the first sample.
+        const bool unwatched = !item->notified && !same_value(*item->last, sample);
         item->notified = true;
         item->differs_since = kNever;
-        item->last = sample_of(std::move(change.data), now.wall);
-        sink_.offer(point, *item->last, overflow);
+        item->last = std::move(sample);
+        sink_.offer(point, *item->last, overflow || unwatched);
     }
 }
 
@@ -201,8 +208,7 @@ void Subscription::on_read(Now now, std::size_t point, const NodeId& node, DataV
         item.differs_since = kNever;
     } else {
         item.differs_since = std::min(item.differs_since, now.steady);
-        const Milliseconds delay_max =
-            settings_.points[point].sample + subscribed_->keep_alive + settings_.timeout;
+        const Milliseconds delay_max = item.sample + subscribed_->keep_alive + settings_.timeout;
         if (now.steady - item.differs_since < delay_max) return;
         drop(now, point, "the server does not report the changes of this point");
         item.stage = Stage::Wanted;

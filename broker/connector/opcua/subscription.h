@@ -56,6 +56,7 @@ class Subscription {
         uint32_t id = 0;      // the server's
         bool alone = false;   // a request that had it has failed
         bool notified = false;
+        Milliseconds sample{0};
         std::optional<gateway::Sample> last;
         Milliseconds differs_since = kNever;  // from reads, without a notification
     };

@@ -96,6 +96,77 @@ class OpcuaRig final : public Services {
     std::vector<Reply> replies_;
 };
 
+// A subscription whose one point was read as 1, and whose server samples it once a minute.
+class SubscriptionRig final : public Services, public SampleSink {
+  public:
+    SubscriptionRig() {
+        settings_.points.push_back({"p", {}});
+        subscription_.emplace(settings_, *this, *this);
+        answer({.ticket = 1, .subscribed = {1, Milliseconds(1000)}});
+        read(0, {.value = PointValue(1.0)});
+        answer({.ticket = 3, .items = {{{}, 1, Milliseconds(60'000)}}});
+    }
+
+    uint64_t send(Request request) override {
+        if (const auto* create = std::get_if<CreateItems>(&request))
+            handle_ = create->items[0].handle;
+        ++last_ticket_;
+        if (std::holds_alternative<Publish>(request)) publish_ticket_ = last_ticket_;
+        return last_ticket_;
+    }
+    [[nodiscard]] bool can_send() const override { return true; }
+    [[nodiscard]] const ServerFacts& facts() const override { return facts_; }
+    void offer(std::size_t /*point*/, gateway::Sample sample, bool gap) override {
+        offered += sample.value.ok() ? gateway::value_text(*sample.value) : "bad";
+        offered += gap ? " after a gap, " : ", ";
+    }
+
+    void read(int seconds, DataValue data) {
+        subscription_->on_read({std::chrono::seconds(seconds), {}}, 0, {}, std::move(data));
+    }
+    void notify(const DataValue& data) {
+        (void)subscription_->step({});
+        answer(
+            {.ticket = publish_ticket_, .notification = {++sequence_, false, {{handle_, data}}}});
+    }
+
+    std::string offered;
+
+  private:
+    void answer(Reply reply) {
+        (void)subscription_->step({});
+        subscription_->on_reply({}, reply);
+    }
+
+    ServerSettings settings_;
+    ServerFacts facts_;
+    std::optional<Subscription> subscription_;
+    uint64_t last_ticket_ = 0;
+    uint64_t publish_ticket_ = 0;
+    uint32_t handle_ = 0;
+    uint32_t sequence_ = 0;
+};
+
+TEST_CASE("a new monitored item is not bad before its first sample, which may follow a gap") {
+    SubscriptionRig rig;
+    const DataValue waiting{{0x80320000, "BadWaitingForInitialData"}};
+    rig.notify(waiting);
+    rig.notify({.value = PointValue(5.0)});
+    rig.notify({.value = PointValue(6.0)});
+    rig.notify(waiting);
+    CHECK(rig.offered == "1, 5 after a gap, 6, bad, ");
+}
+
+TEST_CASE("an unreported change, also of quality, counts after the server's sampling interval") {
+    SubscriptionRig rig;
+    const DataValue stale{{0x40900000, "UncertainLastUsableValue"}, PointValue(1.0)};
+    rig.read(10, stale);
+    rig.read(70, stale);
+    CHECK(rig.offered == "1, ");
+    rig.read(80, stale);
+    CHECK(rig.offered == "1, bad, ");
+}
+
 TEST_CASE("an OPC UA write waits for a fence after its preparation, and leaves once") {
     OpcuaRig rig(1);
     rig.prepare_write();
