@@ -90,22 +90,25 @@ class Opcua(OpcuaCase):
     def test_what_is_not_written(self) -> None:
         self.server.start({"n": ("Int16", 0), "text": ("String", ""), "flag": ("Boolean", False),
                            "list": ("Int32", [1]), "locked": ("Int32", 0, {"read_only": True}),
-                           "state": ("Int32", 0, {"data_type": "ServerState"})})
+                           "state": ("Int32", 0, {"data_type": "ServerState"}),
+                           "any": ("Int32", [1], {"rank": -2}), "one": ("Int32", 1, {"rank": -2})})
         watcher = self.watch([*points("n", "text", "flag", write={**WRITE, "max": 0.5}),
-                              *points("list", "locked", "absent", "state", write=WRITE)])
+                              *points("list", "locked", "absent", "state", "any", "one",
+                                      write=WRITE)])
         for name, value, result, cause in (
                 ("n", 1, "rejected", "maximum"), ("n", "1", "rejected", "number"),
                 ("n", -40000, "rejected", "range"), ("n", -0.5, "rejected", "integer"),
                 ("text", "9", "rejected", "limits"), ("flag", True, "rejected", "limits"),
                 ("list", 1, "rejected", "array"), ("absent", 1, "failed", "BadNodeIdUnknown"),
-                ("locked", 1, "failed", "BadUserAccessDenied")):
+                ("any", 1, "rejected", "array"), ("locked", 1, "failed", "BadUserAccessDenied")):
             answer = watcher.command(name, value)
             self.assertEqual(answer["result"], result, (name, answer))
             self.assertIn(cause, answer["error"], name)
-        self.assertEqual(watcher.command("state", 2)["result"], "written")
+        for name in ("state", "one"):
+            self.assertEqual(watcher.command(name, 2)["result"], "written")
         self.server.configure(write_status="BadCommunicationError")
         self.assertEqual(watcher.command("n", -1)["result"], "unknown")
-        self.assertEqual(self.server.writes(), [("locked", 1), ("state", 2), ("n", -1)])
+        self.assertEqual(self.server.writes(), [("locked", 1), ("state", 2), ("one", 2), ("n", -1)])
 
     def test_the_session_is_closed_at_a_stop(self) -> None:
         self.server.start({"a": ("Int32", 1)})

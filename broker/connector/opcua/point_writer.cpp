@@ -100,22 +100,27 @@ void PointWriter::on_type(Now now, const Reply& reply, gateway::Writer& writer) 
     const DataValue& first = reply.values[0];
     const NodeAddress& address = settings_.points[attempt_->command.point].node;
     if (attempt_->stage == Stage::ReadingValue) {
-        if (first.type == Builtin::Other && first.status.bad()) return fail(first.status);
-        return first.array ? reject_array() : prepare(now, first.type, writer);
+        const Builtin type = attempt_->type == Builtin::Other ? first.type : attempt_->type;
+        if (type == Builtin::Other && first.status.bad()) return fail(first.status);
+        return first.array ? reject_array() : prepare(now, type, writer);
     }
     if (first.status.bad() && !address.uri.empty()) return fail(first.status);
     if (has_moved(address, services_->facts().namespaces, first)) {
-        doubtful_ticket_ = UINT64_MAX;  // the heartbeat ends the session
+        doubtful_ticket_ = reply.ticket + 1;  // the heartbeat ends the session
         return put_back(writer);
     }
     const DataValue& type = reply.values[1];
     const DataValue& rank = reply.values[2];
     if (type.status.bad()) return fail(type.status);
-    if (!rank.status.bad() && rank.value.ok() && gateway::widen(*rank.value) >= 0)
-        return reject_array();
-    const Builtin builtin = type.node ? builtin_of(*type.node) : Builtin::Other;
-    if (builtin != Builtin::Other) return prepare(now, builtin, writer);
-    // An enumeration, a subtype or an abstract type: the present value shows its encoding.
+    constexpr gateway::Wide kScalar = -1;  // lower ranks allow a scalar or an array
+    const gateway::Wide dimensions =
+        !rank.status.bad() && rank.value.ok() ? gateway::widen(*rank.value) : kScalar;
+    if (dimensions > kScalar) return reject_array();
+    attempt_->type = type.node ? builtin_of(*type.node) : Builtin::Other;
+    if (attempt_->type != Builtin::Other && dimensions == kScalar)
+        return prepare(now, attempt_->type, writer);
+    // The present value shows whether it is an array, and the encoding of an enumeration, a subtype
+    // or an abstract type.
     send(now, Stage::ReadingValue, Read{{{attempt_->node}}});
 }
 

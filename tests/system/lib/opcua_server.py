@@ -141,7 +141,7 @@ class Plant:
 
     async def add(self, name: str, kind: str, value: Any,
                   more: dict[str, Any] | None = None) -> None:
-        """Dots in `name` make folders. `more` may have read_only, unit and data_type."""
+        """Dots in `name` make folders. `more` may have read_only, unit, data_type and rank."""
         more, parent, path = more or {}, self.server.nodes.objects, name.split(".")
         for depth in range(1, len(path)):
             folder = self.node(".".join(path[:depth]))
@@ -153,6 +153,8 @@ class Plant:
             self.node(name).nodeid, ua.QualifiedName(path[-1]), variant_of(kind, value),
             datatype=data_type and ua.NodeId(getattr(ua.ObjectIds, data_type)))
         await made.set_writable(not more.get("read_only"))
+        if "rank" in more:
+            await made.write_value_rank(more["rank"])
         if "unit" in more:
             await made.add_property(self.node(f"{name}.unit").nodeid,
                                     ua.QualifiedName("EngineeringUnits", 0),

@@ -66,9 +66,10 @@ class OpcuaRig final : public Services {
             now_ = {now_.steady + Milliseconds(10), now_.wall + Milliseconds(10)};
         }
     }
+    void command() { gateway_->on_event(now_, broker.command(now_, "d/p0/set", "1")); }
     // Up to the last fence of its write.
     void prepare_write() {
-        gateway_->on_event(now_, broker.command(now_, "d/p0/set", "1"));
+        command();
         run(20, false);
         pass_fences();
         run(50, false);
@@ -193,6 +194,17 @@ TEST_CASE("a write that was prepared in one session is prepared again in the nex
     CHECK(rig.broker.failure == "the server has renumbered its namespaces");
     rig.run(1000);
     CHECK(rig.written == std::vector<uint16_t>{2});
+}
+
+TEST_CASE("a write waits while the namespaces differ, also if no heartbeat sees that") {
+    OpcuaRig rig(1);
+    rig.namespaces = {"ua", "urn:new", "urn:a"};
+    rig.command();
+    rig.run(100);
+    CHECK(rig.written.empty());
+    rig.namespaces = {"ua", "urn:a"};
+    rig.run(2000);
+    CHECK(rig.written == std::vector<uint16_t>{1});
 }
 
 TEST_CASE("a holder that is cut off from the cluster gives up its session until a fence passes") {
