@@ -106,6 +106,11 @@ class Faults(OpcuaCase):
             self.assert_stays_good(watcher, "b", 7)
             self.remove_all()
 
+    def test_a_slow_server_gets_back_the_session_that_a_value_has_ended(self) -> None:
+        self.server.start({"c": ("String", "GARBLED")}, login_seconds=0.7)
+        self.assert_bad(self.watch(points("c")), "c", "BadDecodingError")
+        wait_until(lambda: self.server.state()["requests"].get("CloseSession"), "it is closed")
+
     def test_small_limits_and_few_items(self) -> None:
         variables = {f"v{number}": ("Int32", number) for number in range(12)}
         for declared in (0, 1):

@@ -73,13 +73,15 @@ Milliseconds Connection::deadline() const {
     return close_by_.value_or(std::min(steady_time() + settings_.timeout, end_by_));
 }
 
-void Connection::wait_for(int fd, short events, Milliseconds until) const {
+void Connection::wait_for(int fd, short events, Milliseconds until) {
+    const bool interrupted = interrupt_.requested();
+    if (close_by_ && interrupted) close_by_ = std::min(*close_by_, steady_time() + kCloseTime);
     const Milliseconds limit =
         std::max(std::min(until, close_by_.value_or(end_by_)) - steady_time(), Milliseconds(0));
-    if (close_by_) {
+    if (close_by_ && interrupted) {
         pollfd watched{fd, events, 0};
         ::poll(&watched, 1, static_cast<int>(limit.count()));
-    } else if (wait_) {
+    } else if (wait_ && !close_by_) {
         wait_(fd, events, limit);
     } else {
         (void)interrupt_.wait(fd, events, limit);
@@ -261,7 +263,9 @@ void Connection::end_session() {
 
 void Connection::close() {
     if (!client_) return;
-    close_by_ = steady_time() + kCloseTime;
+    // A controller can take seconds for the handshake of a new channel.
+    const bool redials = client_->loss() && client_->loss()->garbled;
+    close_by_ = std::max(steady_time() + kCloseTime, redials ? deadline() : Milliseconds(0));
     if (has_login_) end_session();
     client_->close_channel();
     client_.reset();

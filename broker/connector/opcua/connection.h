@@ -27,7 +27,8 @@ class Connection {
     Connection& operator=(const Connection&) = delete;
 
     [[nodiscard]] Status open();
-    // Frees the server's session, within half a second, also after the interrupt.
+    // Frees the server's session, within half a second, also after the interrupt. Until then, a
+    // session that needs a new channel for it has the time-out.
     void close();
 
     // Null unless it is open, or was lost and is not closed yet.
@@ -42,7 +43,7 @@ class Connection {
 
   private:
     [[nodiscard]] Milliseconds deadline() const;
-    void wait_for(int fd, short events, Milliseconds until) const;
+    void wait_for(int fd, short events, Milliseconds until);
     [[nodiscard]] Result<UniqueFd> dial(const addrinfo& peer);
     [[nodiscard]] Result<UniqueFd> dial_any();
     [[nodiscard]] Status handshake(UniqueFd socket, const Login* login);

@@ -73,7 +73,7 @@ class OpcuaServer:
         silent: variables whose reads get no answer. blocking: those that also block the connection.
         hangs: it answers nothing. mute_writes: it executes writes, and does not answer them.
         write_status: its answer to them. channel_ms: the lifetime of a secure channel's token.
-        endless_browse: every result has a continuation point.
+        endless_browse: every result has a continuation point. login_seconds: how long one takes.
         """
         self.call("configure", options)
 

@@ -325,6 +325,8 @@ class Faults:
                 plain(each.Value.Value.Value)])
         read = {each.NodeId.Identifier for each in getattr(given, "NodesToRead", ())
                 if each.AttributeId == ua.AttributeIds.Value}
+        if service == "ActivateSession":
+            await asyncio.sleep(options.get("login_seconds", 0))
         if read & set(options.get("blocking", ())):
             await asyncio.Future()
         if options.get("hangs") or read & set(options.get("silent", ())):
