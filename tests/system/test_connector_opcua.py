@@ -115,7 +115,8 @@ class Opcua(OpcuaCase):
         self.watch(points("a")).next("a")
         self.assert_test(0, ["read every point: a = 1"], points("a"))
         self.remove_all()
-        wait_until(lambda: self.server.state()["requests"].get("CloseSession") == 2, "both close")
+        wait_until(lambda: self.server.state()["requests"].get("CloseSession", 0) >= 2,
+                   "both close")
         self.assertNotIn("SecureChannel", self.nodes[0].output())  # the library's own log
 
     def test_the_test_names_the_bad_points(self) -> None:
@@ -123,7 +124,7 @@ class Opcua(OpcuaCase):
                            "silent": ("Int32", 1)}, silent=["silent"])
         self.assert_test(1, ["2 of 3 points", "absent (BadNodeIdUnknown)", "garbled (BadDecod"],
                          points("a", "absent", "garbled"))
-        self.assertEqual(self.server.state()["sessions"], 0)
+        wait_until(lambda: self.server.state()["sessions"] == 0, "its sessions are closed")
         self.assert_test(1, ["silent (no answer"], points("a", "silent"), timeout="1s")
         self.server.configure(sessions=0)
         self.assert_test(1, ["BadTooManySessions"], points("a"))

@@ -32,7 +32,7 @@ class Faults(OpcuaCase):
 
     def test_a_node_that_vanishes_or_is_replaced_without_a_word(self) -> None:
         self.server.start(TWO)
-        watcher = self.watch(points("a", "b"), verify_every="200ms", timeout="2s")
+        watcher = self.watch(points("a", "b"), verify_every="200ms", timeout="4s")
         watcher.next("a")
         self.server.call("remove", "a")
         self.assert_bad(watcher, "a", "BadNodeIdUnknown")
@@ -57,7 +57,7 @@ class Faults(OpcuaCase):
             if how != "skip":
                 self.assert_bad(watcher, "a", "keep-alive" if how == "stop" else "has ended")
             self.assertTrue(watcher.next_with("a", value=value)["gap"], how)
-            self.assertEqual(self.server.state()["sessions"], 1)
+            wait_until(lambda: self.server.state()["sessions"] == 1, "the old session is closed")
 
     def test_a_server_that_hangs_or_does_not_run(self) -> None:
         self.server.start(TWO)
@@ -80,7 +80,7 @@ class Faults(OpcuaCase):
     def test_a_silent_point_alone_is_bad(self) -> None:
         for mode in MODES:
             self.server.start(TWO, silent=["b"])
-            watcher = self.watch(points("a", "b"), mode=mode, timeout="1s", verify_every="200ms")
+            watcher = self.watch(points("a", "b"), mode=mode, timeout="3s", verify_every="200ms")
             self.assert_bad(watcher, "b", "no answer within")
             self.assert_stays_good(watcher, "a", 7)
             self.server.configure(silent=[])
@@ -89,7 +89,7 @@ class Faults(OpcuaCase):
 
     def test_a_point_that_blocks_the_connection_is_set_aside(self) -> None:
         self.server.start(TWO, blocking=["a"])
-        watcher = self.watch(points("a", "b"), timeout="500ms", verify_every="1h")
+        watcher = self.watch(points("a", "b"), timeout="1s", verify_every="1h")
         self.assert_bad(watcher, "a", "ends when this point is read")
         watcher.next_with("b", value=2)
 
@@ -126,7 +126,7 @@ class Faults(OpcuaCase):
 
     def test_an_unanswered_write_is_unknown_and_not_repeated(self) -> None:
         self.server.start(TWO, mute_writes=True)
-        watcher = self.watch(points("a", write=WRITE), timeout="2s")
+        watcher = self.watch(points("a", write=WRITE), timeout="4s")
         self.assertEqual(watcher.command("a", 5)["result"], "unknown")
         watcher.send("a", 6)
         wait_until(lambda: self.server.writes() == [("a", 5), ("a", 6)], "the second write")

@@ -143,9 +143,11 @@ class Security(OpcuaCase):
     def test_a_replaced_certificate_and_a_renewed_channel(self) -> None:
         self.start()
         shutil.copy(self.path("press.crt"), self.path("current.crt"))
-        watcher = self.watch(points("a", write=WRITE), security=self.security(trust="current.crt"))
+        # A request has to renew the channel in the last quarter of its lifetime.
+        watcher = self.watch(points("a", write=WRITE), security=self.security(trust="current.crt"),
+                             verify_every="100ms")
         watcher.next_with("a", value=1)
-        self.start("issued", channel_ms=4000)
+        self.start("issued", channel_ms=12_000)
         self.assert_bad(watcher, "a", "refused the server's certificate")
         shutil.copy(self.path("issued.crt"), self.path("current.crt"))
         watcher.next_with("a", value=1)

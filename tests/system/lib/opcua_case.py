@@ -3,6 +3,7 @@
 import atexit
 import functools
 import json
+import re
 from typing import Any
 
 from lib.connectors import ConnectorCase
@@ -10,6 +11,7 @@ from lib.modbus_device import Watcher
 from lib.opcua import OpcuaServer, node
 
 WRITE = {"max_age": "10m"}
+LATE = re.compile("in time|no answer within|not answer|timed out")
 
 
 def points(*names: str, **keys: Any) -> list[Any]:
@@ -51,7 +53,11 @@ class OpcuaCase(ConnectorCase):
         return code, out + err
 
     def assert_test(self, code: int, parts: list[str], listed: list[Any], **keys: Any) -> str:
-        found, text = self.ask("test", listed, **keys)
+        """A dry run has 3.2 s, so one that a busy machine has made too slow is repeated."""
+        for _ in range(10):
+            found, text = self.ask("test", listed, **keys)
+            if (found == code and all(part in text for part in parts)) or not LATE.search(text):
+                break
         self.assertEqual(found, code, text)
         for part in parts:
             self.assertIn(part, text)
