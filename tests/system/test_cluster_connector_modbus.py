@@ -1,4 +1,4 @@
-"""Modbus connectors on three nodes, whose node is killed."""
+"""Modbus connectors on three nodes, whose node is killed or cut off."""
 
 import json
 import unittest
@@ -44,6 +44,20 @@ class Failover(ConnectorCase):
         watcher.next_with("a", value=3)
         self.assertEqual(device.tables.writes, [(6, 0, [1]), (6, 0, [2]), (6, 0, [3])])
         self.assertEqual(Watcher(self.client(), "d").next("status")["state"], "online")
+
+    def test_a_node_that_is_cut_off_frees_the_only_connection_of_a_gateway(self) -> None:
+        gateway = ModbusGateway({1: {0: 1}})
+        self.addCleanup(gateway.close)
+        self.nodes.await_balance()
+        self.put({"d": {"to": "d", "modbus": {"address": gateway.address, "retain": True,
+                                              "points": [{"name": "a", "holding": 0}]}}})
+        holder = self.await_state("d")
+        watcher = Watcher(self.client(node=self.nodes.others(holder)[0], keep_alive=0), "d")
+        watcher.next_with("a", value=1)
+        self.partition.isolate(holder)
+        self.failed_node = holder
+        gateway.units[1][0] = 2
+        self.assertTrue(watcher.next_with("a", value=2)["gap"])
 
     def test_the_connectors_of_a_gateway_with_one_connection_move_together(self) -> None:
         units = range(1, 7)

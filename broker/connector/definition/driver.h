@@ -55,6 +55,9 @@ struct SessionPlan {
     bool decodes_sparkplug = false;
     std::optional<mqtt::Message> will;  // published whenever an attachment ends
     bool forwards = false;              // a rule: it uses Session::forward()
+    // The attachment ends while its node lacks a lease: a node that is cut off from the cluster
+    // would keep one of the far side's few connections from its successor.
+    bool needs_lease = false;
 };
 
 // A Session whose other end is on an event loop.

@@ -15,6 +15,7 @@ constexpr Milliseconds kTimerPeriod{100};
 SessionPlan session_plan(const PointTable& table) {
     SessionPlan out;
     out.window = Writer::kWindow;
+    out.needs_lease = true;
     if (std::ranges::any_of(table.points,
                             [](const PointInfo& point) { return point.max_age.has_value(); })) {
         out.subscriptions.push_back(

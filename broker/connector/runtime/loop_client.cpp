@@ -23,6 +23,8 @@ constexpr std::size_t kUnansweredMax = 4096;
 constexpr std::size_t kPacketsPerTurn = 1024;
 constexpr uint64_t kReleaseAllFence = UINT64_MAX;
 constexpr LoopTime kFenceRetry{20};
+// Longer than an election, and about as long as the others take to start a successor.
+constexpr LoopTime kLeasePatience{2000};
 // Session::mark() is this subscription, which every release can store and an older one removes.
 constexpr std::string_view kMarkFilter = "$connector/resend-retained";
 constexpr uint16_t kOpeningRequests = 2;  // they have the first packet IDs
@@ -310,6 +312,7 @@ bool LoopClient::work(Client& client) {
     for (SessionCommands::Input& input : std::exchange(commands_.inputs, {}))
         inputs_.push_back(std::move(input));
     if (plan_.session.forwards && ending_) commands_.acks.clear();  // see on_message()
+    if (plan_.session.needs_lease && !ending_) watch_lease();
     if (!commands_.acks.empty()) apply_acks(client);
     if (plan_.session.forwards && !ending_ && !commands_.close) run_forwarder(client);
     if (awaits_drain_ && output_bytes() == 0) {
@@ -328,6 +331,13 @@ bool LoopClient::work(Client& client) {
     }
     woken_ = false;
     return true;
+}
+
+void LoopClient::watch_lease() {
+    if (front_end_.context().port->may_accept()) return unleased_since_.reset();
+    if (!unleased_since_) unleased_since_ = front_end_.now();
+    if (front_end_.now() - *unleased_since_ >= kLeasePatience)
+        end("this node cannot reach a quorum of the cluster");
 }
 
 void LoopClient::apply_acks(Client& client) {

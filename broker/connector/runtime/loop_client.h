@@ -83,6 +83,7 @@ class LoopClient final : public InternalClient {
     void apply_acks(Client& client);
     void run_forwarder(Client& client);
     void send_fences(Client& client);
+    void watch_lease();
     void feed(Client& client);
     // Puts the next packet into input_. False: there is none, or it has to wait.
     [[nodiscard]] bool next_packet(Client& client);
@@ -112,6 +113,7 @@ class LoopClient final : public InternalClient {
     std::size_t unacknowledged_bytes_ = 0;
     std::size_t live_bytes_ = 0;  // in events_
     LoopTime fence_at_{0};
+    std::optional<LoopTime> unleased_since_;
     bool dead_letter_ = false;  // of input_
     bool input_due_ = true;
     bool reads_ = true;
