@@ -50,6 +50,15 @@ Milliseconds Gateway::step(Now now) {
     return std::min(attachment_.tick(now), next - now_);
 }
 
+std::set<std::size_t> Gateway::held_networks() const {
+    std::set<std::size_t> out;
+    for (std::size_t device = 0; device < site_.devices.size(); ++device) {
+        if (attachment_.writer().reserved(device) && !writes_.contains(device))
+            out.insert(client_.network_of(device));
+    }
+    return out;
+}
+
 Poller::Demand Gateway::demand() const {
     const gateway::Writer& writer = attachment_.writer();
     Poller::Demand out;
@@ -58,8 +67,10 @@ Poller::Demand Gateway::demand() const {
             out.checks.insert(device);
     }
     const bool has_room = attachment_.has_room();
+    const std::set<std::size_t> held = held_networks();
     for (std::size_t device = 0; device < site_.devices.size(); ++device) {
-        if (writer.reserved(device) || (!has_room && !out.checks.contains(device)))
+        if (held.contains(client_.network_of(device)) ||
+            (!has_room && !out.checks.contains(device)))
             out.spared.insert(device);
     }
     return out;
@@ -81,8 +92,9 @@ bool Gateway::down(std::size_t device) const {
 
 bool Gateway::ready(std::size_t point) const {
     const std::size_t device = site_.table.points[point].device;
-    return now_ >= client_.idle_at(device) &&
-           poller_.reader(device).checked(now_, kCheckAgeAtClaim);
+    return now_ >= client_.turn_at(device) &&
+           poller_.reader(device).checked(now_, kCheckAgeAtClaim) &&
+           !held_networks().contains(client_.network_of(device));
 }
 
 std::string Gateway::name_of(std::size_t device) const {
@@ -141,11 +153,10 @@ void Gateway::doubt_old_samples() {
     const Milliseconds limit = 2 * site_.every + (site_.retries + 2) * site_.timeout + kDoubtPeriod;
     for (std::size_t point = 0; point < last_reads_.size(); ++point) {
         std::optional<LastRead>& last = last_reads_[point];
-        if (!last || now_ - last->at <= limit) continue;
+        if (!last || last->doubted || now_ - last->at <= limit) continue;
+        last->doubted = true;
         last->sample.uncertain = "the next read is overdue";
-        attachment_.readings().offer(point, std::move(last->sample));
-        attachment_.readings().mark_gap(point);
-        last.reset();
+        attachment_.readings().offer(point, last->sample);
     }
 }
 

@@ -2,7 +2,8 @@
 //
 //   a command ──► its device's instance is checked ──► claim ──► fence ──► WriteProperty, once
 //
-// The check comes before the fence, so that no round trip lies between the fence and the write.
+// The check comes before the fence, so that no round trip lies between the fence and the write. For
+// the same reason, a claim takes the turn of its network and keeps it during the fence.
 //
 // Pure. Thread: the connector's.
 #pragma once
@@ -11,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -38,6 +40,7 @@ class Gateway final : private gateway::WriteTarget, private ReadObserver {
     struct LastRead {
         Sample sample;
         Milliseconds at{0};
+        bool doubted = false;  // it was published as uncertain
     };
 
     [[nodiscard]] Status check(std::size_t point, const PointValue& value) const override;
@@ -50,6 +53,8 @@ class Gateway final : private gateway::WriteTarget, private ReadObserver {
 
     void on_completion(Now now, const Completion& completion);
     void start_write(const gateway::Writer::Write& write);
+    // Those where a claimed write waits for its fence.
+    [[nodiscard]] std::set<std::size_t> held_networks() const;
     [[nodiscard]] Poller::Demand demand() const;
     void doubt_old_samples();
 

@@ -38,6 +38,7 @@ class SiteWorld final : public Link {
         : random_(seed),
           reuses_ids_(reuses_ids),
           fixed_port_(seed % 2 == 0),
+          stalls_(seed % 6 == 3),
           ids_(fixed_port_, seed) {
         site_.table = {"site", {}, false, true, true};
         site_.every = seed % 3 == 0 ? 150ms : 1s;
@@ -74,6 +75,7 @@ class SiteWorld final : public Link {
     };
 
     [[nodiscard]] Now now() const { return {now_, now_}; }
+    [[nodiscard]] bool stalled() const { return stalls_ && now_ > 20s && now_ < 50s; }
     [[nodiscard]] bool fault(uint64_t percent) {
         return now_ < kFaultsEnd && random_.chance(percent, 100);
     }
@@ -92,7 +94,8 @@ class SiteWorld final : public Link {
     void disturb();
     void send_command();
     void serve_broker();
-    void deliver(Datagram answer);
+    // Its delay.
+    Milliseconds deliver(Datagram answer);
     void check_reading(std::size_t point, const std::string& payload);
     void check_result(const std::string& payload);
     void check_pace();
@@ -101,6 +104,7 @@ class SiteWorld final : public Link {
     Random random_;
     const bool reuses_ids_;
     const bool fixed_port_;
+    const bool stalls_;
     InvokeIds ids_;
     Site site_;
     std::vector<ModelDevice> devices_;
@@ -113,6 +117,9 @@ class SiteWorld final : public Link {
     std::multimap<Milliseconds, std::function<void()>> events_;
     std::map<uint64_t, Command> commands_;         // by value, which is also the packet ID
     std::map<std::size_t, Milliseconds> good_at_;  // by point
+    std::set<std::size_t> overdue_;                // points
+    std::vector<uint64_t> withheld_;               // tokens of publishes
+    Milliseconds line_busy_until_{0};              // of the routed network
     std::map<std::size_t, std::string> reading_topics_;
     SiteOutcome outcome_;
 };
@@ -139,6 +146,7 @@ void SiteWorld::add_device(uint32_t number) {
 void SiteWorld::restart() {
     ++attachment_;
     good_at_.clear();  // the will says so
+    withheld_.clear();
     broker_.fences.clear();
     broker_.acknowledged.clear();
     gateway_.emplace(broker_.parts(), site_, *this, random_.next());
@@ -147,7 +155,7 @@ void SiteWorld::restart() {
 void SiteWorld::disturb() {
     devices_[0].instance = 0;
     if (now_ >= kFaultsEnd) return;
-    if (fault(15)) restart();
+    if (fault(15) && !stalled()) restart();
     if (fault(50)) off_until_[random_.below(kAnswering)] = now_ + up_to(6s);
     if (fault(15)) {
         devices_[0].instance = kStranger;
@@ -186,18 +194,25 @@ Status SiteWorld::send(const Transaction& transaction, std::string_view datagram
                "a write goes to the wrong place");
         command.executed = arrives && *value % ModelDevice::kRefusedValue != 0;
     }
+    Milliseconds busy = 400ms;
     if (auto answer = arrives ? device.answer(sent, now_.count()) : std::nullopt)
-        deliver({transaction.to, transaction.socket, std::move(*answer)});
+        busy = deliver({transaction.to, transaction.socket, std::move(*answer)});
+    if (number >= kDirect) {
+        expect(now_ >= std::exchange(line_busy_until_, now_ + busy) || now_ < kSettled,
+               "two requests are on the routed network");
+    }
     return {};
 }
 
-void SiteWorld::deliver(Datagram answer) {
-    if (fault(5)) return;
+Milliseconds SiteWorld::deliver(Datagram answer) {
+    if (fault(5)) return 0ms;
     if (fault(3)) answer.bytes.resize(random_.below(answer.bytes.size()));
     const auto arrive = [this, answer] { gateway_->on_datagram(now(), answer); };
-    after(up_to(fault(5) ? 30'000ms : 20ms), arrive);
+    const Milliseconds delay = up_to(fault(5) ? 30'000ms : 20ms);
+    after(delay, arrive);
     while (fault(50))
         after(up_to(fault(50) ? 50'000ms : 100ms), arrive);
+    return delay;
 }
 
 void SiteWorld::serve_broker() {
@@ -211,9 +226,13 @@ void SiteWorld::serve_broker() {
                   gateway_->on_event(now(), connector::Fenced{token});
               });
     }
-    if (broker_.unanswered.empty()) return;
-    for (const uint64_t token : std::exchange(broker_.unanswered, {}))
-        gateway_->on_event(now(), connector::Published{token});
+    if (broker_.unanswered.empty() && (stalled() || withheld_.empty())) return;
+    withheld_.insert(withheld_.end(), broker_.unanswered.begin(), broker_.unanswered.end());
+    broker_.unanswered.clear();
+    if (!stalled()) {
+        for (const uint64_t token : std::exchange(withheld_, {}))
+            gateway_->on_event(now(), connector::Published{token});
+    }
     for (const auto& [point, topic] : reading_topics_) {
         for (const std::string& payload : broker_.take(topic))
             check_reading(point, payload);
@@ -227,12 +246,15 @@ void SiteWorld::check_reading(std::size_t point, const std::string& payload) {
         const bool overdue = payload.find("overdue") != std::string::npos;
         const bool paced = fixed_port_ && overdue;
         outcome_.overdue += overdue ? 1 : 0;
+        if (overdue) overdue_.insert(point);
         if (now_ < kSettled) good_at_.erase(point);
         expect(now_ < kSettled || paced || device >= kAnswering ||
                    object >= ModelDevice::kMissingObject,
                "a sound point is not good");
         return;
     }
+    expect(overdue_.erase(point) == 0 || payload.find(R"("gap")") != std::string::npos,
+           "a reading lacks the gap flag");
     const uint64_t value = number_after(payload, R"("value":)");
     expect((value & 0xffU) == ModelDevice::value_of(device, object, 0),
            "a value is under the wrong point");
@@ -273,6 +295,7 @@ void SiteWorld::check_pace() {
 }
 
 void SiteWorld::check_ages() {
+    if (stalled()) good_at_.clear();
     for (const auto& [point, at] : good_at_)
         expect(now_ - at <= 2 * site_.every + 4 * site_.timeout + 2s, "an old value stays good");
     if (now_ + 500ms < kSettled) after(500ms, [this] { check_ages(); });
