@@ -61,6 +61,18 @@ std::vector<std::size_t> DeviceReader::asked_points() const {
     return asked_ == Stage::Poll ? batches_[asked_batch_].points : std::vector<std::size_t>();
 }
 
+uint32_t DeviceReader::retries_of(const Batch& batch) const {
+    return batch.plain ? site_.retries : std::min(site_.retries, 1U);
+}
+
+// ReadProperty does not show who answers, so each round of the points begins with a check. Writes
+// shift the times of points, so a point that came due well after the last check begins one too.
+bool DeviceReader::needs_check(const Batch& batch) const {
+    constexpr Milliseconds kRoundSpread{1000};
+    return batch.plain &&
+           (plain_reads_ >= device().points.size() || batch.due > last_check_ + kRoundSpread);
+}
+
 Call DeviceReader::next(Milliseconds now, Milliseconds doubt_at, bool check) {
     if (stage_ == Stage::Poll && now >= regroup_at_ && !check) stage_ = Stage::Measure;
     asked_ = stage_;
@@ -70,9 +82,7 @@ Call DeviceReader::next(Milliseconds now, Milliseconds doubt_at, bool check) {
             return std::tuple(now < due_of(batch, doubt_at), !batch.silent, batch.due);
         });
         asked_batch_ = static_cast<std::size_t>(first - batches_.begin());
-        // ReadProperty does not show who answers, so each round of the points begins with a check.
-        if ((check && (polled_ || now < due_of(*first, doubt_at))) ||
-            (first->plain && plain_reads_ >= device().points.size()))
+        if ((check && (polled_ || now < due_of(*first, doubt_at))) || needs_check(*first))
             asked_ = Stage::Identify;
     }
     const Reference identifier = device().identifier();
@@ -104,7 +114,10 @@ Call DeviceReader::call_for(const Batch& batch) const {
         if (has_flags(point))
             request.references.push_back({reference.object, Property::StatusFlags});
     }
-    return {std::move(request)};
+    Call call{std::move(request)};
+    // A half: the search for a silent object must not hold up the others for a timeout a step.
+    call.hasty = batch.misses > retries_of(batch);
+    return call;
 }
 
 void DeviceReader::on_reply(Now now, const Reply& reply) {
@@ -149,6 +162,7 @@ void DeviceReader::on_identified(Now now, const Reply& reply) {
 
 void DeviceReader::on_checked(Now now) {
     checked_at_ = now.steady;
+    last_check_ = now.steady;
     misses_ = 0;
     plain_reads_ = 0;
     down_ = false;
@@ -205,7 +219,9 @@ void DeviceReader::regroup(Milliseconds now) {
         if (std::ranges::find(apart, point) != apart.end()) continue;
         const std::size_t more = answer_bytes(site_.points[point].reference);
         if (bytes + more > apdu_bytes_) {
-            batches_.push_back({{}, now, apdu_bytes_ == 0});
+            Batch& batch = batches_.emplace_back(Batch{{}, now, apdu_bytes_ == 0});
+            // Nothing shows yet that it can be answered, so its first miss halves it.
+            if (!batch.plain) batch.misses = retries_of(batch);
             bytes = kAnswerStartBytes;
         }
         batches_.back().points.push_back(point);
@@ -258,10 +274,9 @@ void DeviceReader::finish(Milliseconds now, Batch& batch) {
 void DeviceReader::on_batch_failed(Now now, const Reply& reply) {
     Batch& batch = batches_[asked_batch_];
     const bool may_pass = !reply.answered() || reply.kind == Reply::Kind::Malformed;
-    const uint32_t retries = batch.plain ? site_.retries : std::min(site_.retries, 1U);
     batch.due = now.steady;
     batch.partial.reset();
-    if (may_pass && !batch.silent && ++batch.misses <= retries) return;
+    if (may_pass && !batch.silent && ++batch.misses <= retries_of(batch)) return;
     if (batch.plain) {
         const std::size_t point = batch.points[0];
         const std::string cause =

@@ -81,6 +81,8 @@ class DeviceReader {
     [[nodiscard]] bool has_flags(std::size_t point) const;
     [[nodiscard]] bool is_ours(const Encoded& identifier) const;
     [[nodiscard]] Milliseconds due_of(const Batch& batch, Milliseconds doubt_at) const;
+    [[nodiscard]] uint32_t retries_of(const Batch& batch) const;
+    [[nodiscard]] bool needs_check(const Batch& batch) const;
     [[nodiscard]] Call call_for(const Batch& batch) const;
 
     void on_identified(Now now, const Reply& reply);
@@ -106,6 +108,7 @@ class DeviceReader {
     bool down_ = false;
     Milliseconds retry_at_{0};
     std::optional<Milliseconds> checked_at_;
+    Milliseconds last_check_{0};   // unlike checked_at_, it outlasts other answers
     bool polled_ = false;          // since the last write
     std::size_t plain_reads_ = 0;  // since the last check
 

@@ -26,7 +26,7 @@ Milliseconds Poller::due(std::size_t device, const Demand& demand) const {
 Call Poller::call_for(Milliseconds now, std::size_t device, const Demand& demand) {
     Call call =
         readers_[device].next(now, client_.doubt_at(device), demand.checks.contains(device));
-    call.hasty = demand.hasty && call.request.service == Service::ReadPropertyMultiple;
+    if (demand.hasty && call.request.service == Service::ReadPropertyMultiple) call.hasty = true;
     return call;
 }
 
