@@ -80,12 +80,6 @@ Call read_call(const Reference& reference, bool identifies = false) {
     return {{Service::ReadProperty, {reference}}, identifies};
 }
 
-std::string text_of(const Encoded& encoded) {
-    const Result<PointValue> value = decode_value({{}, Property::ObjectName}, encoded);
-    const auto* text = value.ok() ? std::get_if<std::string>(&*value) : nullptr;
-    return text != nullptr ? *text : std::string();
-}
-
 // Lists the objects of one device.
 class ObjectLister {
   public:
@@ -144,7 +138,7 @@ void ObjectLister::read(std::span<const Reference> references, std::vector<Encod
 BrowseEntry ObjectLister::entry_of(ObjectId object,
                                    const std::map<Property, Encoded>& properties) const {
     BrowseEntry entry{fmt::format("{}/{}", name_, object_text(object))};
-    entry.name = text_of(properties.at(Property::ObjectName));
+    entry.name = decode_name(properties.at(Property::ObjectName));
     if (entry.name.empty()) entry.name = object_text(object);
     entry.type = type_name(object.type);
     entry.device = name_;
@@ -273,7 +267,7 @@ void list_devices(const Site& site, Exchange& exchange, uint32_t depth, Listing&
         entry.expandable = instance.ok();
         if (instance.ok()) {
             entry.value = std::to_string(*instance);
-            const std::string own = text_of(names.at(device).only_value());
+            const std::string own = decode_name(names.at(device).only_value());
             if (!own.empty()) entry.name = own;
         } else {
             entry.error = instance.error().message;

@@ -29,9 +29,12 @@ Milliseconds Client::turn_at(std::size_t device) const {
     return std::max(idle_at(device), networks_[network_of(device)].turn_ends);
 }
 
-std::optional<Milliseconds> Client::sent_at(std::size_t device) const {
-    if (!peers_[device].call) return std::nullopt;
-    return peers_[device].call->sent_at;
+std::optional<std::string> Client::overdue(Milliseconds now, std::size_t device) const {
+    const std::optional<OpenCall>& call = peers_[device].call;
+    if (!call) return std::nullopt;
+    if (call->router_complained) return call->otherwise.cause;
+    if (now - call->sent_at < patience(device)) return std::nullopt;
+    return fmt::format("no answer within {} ms", (now - call->sent_at).count());
 }
 
 Milliseconds Client::patience(std::size_t device) const {
@@ -45,6 +48,7 @@ bool Client::start(Milliseconds now, std::size_t device, Call call) {
     constexpr Milliseconds kResolverPoll{20};
     Peer& peer = peers_[device];
     ASSERT(!peer.call, "the device has an open call");
+    Endpoint to = peer.address;
     if (call.identifies) {
         const std::optional<Result<Endpoint>> address = link_.address_of(device);
         if (!address) {
@@ -55,15 +59,16 @@ bool Client::start(Milliseconds now, std::size_t device, Call call) {
             peer.call = OpenCall{{}, {}, now, now, {Reply::Kind::Unsent, address->error().message}};
             return true;
         }
-        peer.address = address->value();
+        to = address->value();
     }
     const Route& route = site_.devices[device].route;
     const Milliseconds timeout = call.hasty ? patience(device) : site_.timeout;
-    Transaction transaction{peer.address, route, hash64(encode_request(call.request, {}, 0))};
+    Transaction transaction{to, route, hash64(encode_request(call.request, {}, 0))};
     if (!link_.take_id(now, timeout, transaction)) {
         peer.idle_at = now + InvokeIds::kPace;
         return false;
     }
+    peer.address = to;
     const Status sent = link_.send(
         transaction, encode_request(call.request, route, transaction.invoke_id), call.send_by);
     OpenCall open{std::move(call.request), std::move(transaction), now, now, {}, call.doubtful};
@@ -101,8 +106,10 @@ std::optional<Completion> Client::on_datagram(Milliseconds now, const Datagram& 
         const Route& route = call->transaction->route;
         // A router's message names no request and may be about an earlier one, so it ends none.
         if (auto complaint =
-                route.network != 0 ? router_complaint(*frame, route.network) : std::nullopt)
+                route.network != 0 ? router_complaint(*frame, route.network) : std::nullopt) {
             call->otherwise.cause = std::move(*complaint);
+            call->router_complained = true;
+        }
         if (frame->source != route) continue;
         if (auto reply = decode_answer(*frame, call->request, call->transaction->invoke_id))
             return complete(now, device, std::move(*reply));

@@ -47,10 +47,8 @@ class Client {
     [[nodiscard]] std::size_t network_of(std::size_t device) const {
         return peers_[device].network;
     }
-    // Of its open call.
-    [[nodiscard]] std::optional<Milliseconds> sent_at(std::size_t device) const;
-    // After this long an answer is well overdue.
-    [[nodiscard]] Milliseconds patience(std::size_t device) const;
+    // Why its open call is unlikely to get an answer. None: it has none, or that is not overdue.
+    [[nodiscard]] std::optional<std::string> overdue(Milliseconds now, std::size_t device) const;
 
     // False: nothing was sent, and idle_at() has moved. True: one Completion follows.
     // Requires: now >= idle_at(device).
@@ -68,6 +66,7 @@ class Client {
         Milliseconds deadline{0};
         Reply otherwise{};  // at the deadline
         bool doubtful = false;
+        bool router_complained = false;  // `otherwise` has its words
     };
     struct Peer {
         std::size_t network = 0;
@@ -83,6 +82,8 @@ class Client {
         Milliseconds slowest{0};  // of the recent answers
     };
 
+    // After this long an answer is well overdue.
+    [[nodiscard]] Milliseconds patience(std::size_t device) const;
     void take_turn(Milliseconds now, std::size_t device, bool doubtful);
     [[nodiscard]] Completion complete(Milliseconds now, std::size_t device, Reply reply);
 

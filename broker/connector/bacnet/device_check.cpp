@@ -67,9 +67,7 @@ void SiteCheck::read_points() {
             on_completion(now, completion);
     }
     for (std::size_t device = 0; device < site_.devices.size(); ++device) {
-        const Milliseconds waited = now.steady - client_.sent_at(device).value_or(now.steady);
-        if (waited >= client_.patience(device))
-            blame(device, fmt::format("no answer within {} ms", waited.count()));
+        if (const auto cause = client_.overdue(now.steady, device)) blame(device, *cause);
     }
     for (const auto& [device, cause] : missed_) {
         if (!causes_.try_emplace(device, cause).second) continue;

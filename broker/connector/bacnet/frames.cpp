@@ -140,7 +140,8 @@ std::optional<Reply> decode_read_ack(std::string_view tags, const Request& reque
 }
 
 std::optional<Reply> decode_i_am(const Frame& frame) {
-    if (!frame.whole || !frame.payload.starts_with(std::string_view("\x10\x00", 2)))
+    if (!frame.whole || frame.forwarded ||
+        !frame.payload.starts_with(std::string_view("\x10\x00", 2)))
         return std::nullopt;
     const auto device = TagReader(frame.payload.substr(2)).number(DataType::ObjectIdentifier);
     if (!device) return std::nullopt;
@@ -200,7 +201,8 @@ std::optional<Frame> decode_frame(std::string_view datagram) {
     const uint8_t function = in.u8();
     Frame frame;
     frame.whole = read_u16(in) == datagram.size();
-    if (function == kForwardedNpdu) {
+    frame.forwarded = function == kForwardedNpdu;
+    if (frame.forwarded) {
         (void)in.raw(6);
     } else if (function != kOriginalUnicast && function != kOriginalBroadcast) {
         return std::nullopt;

@@ -74,7 +74,8 @@ struct Frame {
     Route source;
     std::optional<uint8_t> network_message{};  // its type; none: `payload` is an APDU
     std::string_view payload{};
-    bool whole = true;  // it has the length that it states
+    bool whole = true;       // it has the length that it states
+    bool forwarded = false;  // by a BBMD, perhaps for another device
 };
 
 [[nodiscard]] std::string encode_request(const Request& request, const Route& to,

@@ -220,6 +220,17 @@ Result<PointValue> decode_value(const Reference& reference, const Encoded& encod
     return PointValue(gateway::RawJson{fmt::format("[{}]", fmt::join(texts, ","))});
 }
 
+std::string decode_name(const Encoded& encoded) {
+    constexpr char kLatin1 = 5;
+    const std::optional<Tag> tag = encoded.ok() ? TagReader(*encoded).next() : std::nullopt;
+    if (!tag || !tag->is(DataType::CharacterString) || tag->content.empty()) return {};
+    std::string content(tag->content);
+    // Some controllers declare UTF-8 and send ISO 8859-1. A guess is good enough for a name.
+    if (content[0] == 0 && !mqtt::valid_utf8_payload(tag->content.substr(1))) content[0] = kLatin1;
+    const Result<PointValue> text = decode_text(content);
+    return text.ok() ? std::get<std::string>(*text) : std::string();
+}
+
 std::optional<uint32_t> decode_number(const Encoded& encoded, DataType type) {
     if (!encoded.ok()) return std::nullopt;
     TagReader in(*encoded);

@@ -31,6 +31,8 @@ struct WriteRule {
 [[nodiscard]] bool is_binary(const Reference& reference);
 
 [[nodiscard]] Result<PointValue> decode_value(const Reference& reference, const Encoded& encoded);
+// Of an object-name. Empty: it cannot be read.
+[[nodiscard]] std::string decode_name(const Encoded& encoded);
 // None: it is an error, or anything but one number of this type.
 [[nodiscard]] std::optional<uint32_t> decode_number(const Encoded& encoded, DataType type);
 // Of an object-identifier, if that names a device.

@@ -61,6 +61,16 @@ TEST_CASE_METHOD(RoutedClient, "a silent device or an unresolved name holds up n
     CHECK(client.doubt_at(1) == 3s);
 }
 
+TEST_CASE_METHOD(RoutedClient, "an open call is overdue in the words of its router") {
+    REQUIRE(client.start(0ms, 0, write));
+    CHECK_FALSE(client.overdue(399ms, 0));
+    CHECK(client.overdue(2s, 0) == "no answer within 2000 ms");
+    const std::string rejection = to_big_endian(0x810a000a0180, 6) + to_big_endian(0x03010005, 4);
+    CHECK_FALSE(client.on_datagram(2s, {{1, 1}, 0, rejection}));
+    CHECK(client.overdue(2s, 0) ==
+          "the router sent Reject-Message-To-Network for network 5: no-route");
+}
+
 TEST_CASE("no invoke ID returns within a minute, and no request waits long for one") {
     for (const bool fixed_port : {false, true}) {
         InvokeIds ids(fixed_port, 1);

@@ -88,6 +88,21 @@ TEST_CASE("each data type has its JSON, or an error that names the cause") {
     CHECK(shown("00", kSupply) == "the device gave null or a list instead of a value");
 }
 
+TEST_CASE("a name that declares UTF-8 and is none is read as ISO 8859-1") {
+    CHECK(decode_name(bytes_of("7300c3a4")) == "\u00e4");
+    CHECK(decode_name(bytes_of("7300e441")) == "\u00e4A");
+    CHECK(decode_name(bytes_of("2105")).empty());
+}
+
+TEST_CASE("an I-Am that a BBMD forwards is not its own") {
+    const auto answers = [](const std::string& bvlc) {
+        const std::string datagram = bytes_of(bvlc + "0100 1000 c402000007");
+        return decode_answer(decode_frame(datagram).value(), {Service::WhoIs}, 0).has_value();
+    };
+    CHECK(answers("810a000d"));
+    CHECK_FALSE(answers("81040013 0a000002bac0"));
+}
+
 TEST_CASE("a command's value gets the type of its object, within the limits") {
     using enum ObjectType;
     CHECK(sent(AnalogValue, 21.5) == "4441ac0000");
