@@ -68,6 +68,20 @@ class Security(OpcuaCase):
                                 security=security, **self.login("mistaken"))
         self.assertNotIn("mistaken", text)
 
+    def test_a_response_with_a_malformed_type_id_does_not_crash_the_node(self) -> None:
+        for service, security in (("FindServers", "none"), ("Read", "none"),
+                                  ("ActivateSession", self.security(mode="sign")),
+                                  ("Read", self.security())):
+            self.start(policies=["NoSecurity", *ALL], malformed=service)
+            self.assert_test(1, ["an answer of the server is invalid"], points("a"),
+                             security=security)
+
+    def test_answers_of_many_chunks_are_read_in_each_mode(self) -> None:
+        self.server.start({name: ("String", "?" * 60_000) for name in "abc"},
+                          certificate=self.path("press"), policies=["NoSecurity", *ALL])
+        for security in ("none", self.security(mode="sign"), self.security()):
+            self.assert_test(0, ["read every point"], points(*"abc"), security=security)
+
     def test_it_never_falls_back(self) -> None:
         self.start(policies=["NoSecurity", "Basic256Sha256_Sign"])
         self.refused("does not offer", "it offers Basic256Sha256 with sign, none")

@@ -3,8 +3,8 @@ if(NOT TARGET quorate_open62541)
 endif()
 # What needs no open62541.
 quorate_library(quorate_opcua_core
-    SOURCES address.cpp browser.cpp endpoint_choice.cpp gateway.cpp heartbeat.cpp point_writer.cpp
-            read_plan.cpp server_settings.cpp subscription.cpp values.cpp
+    SOURCES address.cpp browser.cpp endpoint_choice.cpp gateway.cpp heartbeat.cpp message_guard.cpp
+            point_writer.cpp read_plan.cpp server_settings.cpp subscription.cpp values.cpp
     DEPS quorate_connector_gateway
     PRIVATE_DEPS fmt::fmt)
 quorate_library(quorate_connector_opcua

@@ -113,10 +113,10 @@ UA_StatusCode fill_config(UA_ClientConfig& config, const std::string& url, const
 }
 
 // Null: the channel has no security.
-const UA_SecurityPolicy* channel_policy(const UA_ClientConfig& config) {
+UA_SecurityPolicy* channel_policy(const UA_ClientConfig& config) {
     if (config.endpoint.securityMode == UA_MESSAGESECURITYMODE_NONE) return nullptr;
     // add_policies() has added it.
-    const UA_SecurityPolicy* policy = config.securityPolicies;
+    UA_SecurityPolicy* policy = config.securityPolicies;
     while (!UA_String_equal(&policy->policyUri, &config.endpoint.securityPolicyUri))
         ++policy;
     return policy;
@@ -143,6 +143,28 @@ bool is_signed_by_server(const UA_ClientConfig& config, const std::string& nonce
 
 }  // namespace
 
+// The check of a chunk's signature is the only place where the library shows it decrypted.
+struct Client::SignatureHook {
+    // The library passes no pointer of ours to that check.
+    static inline thread_local const SignatureHook* serving = nullptr;
+
+    MessageGuard& guard;
+    decltype(UA_SecurityPolicySignatureAlgorithm::verify) verify;
+    bool padded;
+
+    static UA_StatusCode on_verify(void* context, const UA_ByteString* content,
+                                   const UA_ByteString* signature) noexcept {
+        const UA_StatusCode status = serving->verify(context, content, signature);
+        if (status != UA_STATUSCODE_GOOD) return status;
+        std::string_view chunk(reinterpret_cast<const char*>(content->data), content->length);
+        const std::size_t padding = serving->padded ? static_cast<uint8_t>(chunk.back()) + 1U : 0;
+        chunk.remove_suffix(std::min(padding, chunk.size()));
+        return serving->guard.admits_chunk(chunk) ? status : UA_STATUSCODE_BADDECODINGERROR;
+    }
+};
+
+Client::Client() = default;
+
 Client::~Client() {
     // With a channel, deleting would wait for the server.
     abort();
@@ -164,16 +186,25 @@ Status Client::configure(const std::string& url, const Login* login) {
     const UA_StatusCode status = fill_config(config, url, login != nullptr ? *login : Login{});
     config.localConnectionConfig.localMaxMessageSize =
         needs_session_ ? kMessageBytesMax : kDiscoveryBytesMax;
-    if (status == UA_STATUSCODE_GOOD) return {};
-    return Error{ErrorCode::InvalidArgument,
-                 "cannot use the connector's certificate and key: " + status_code(status).name};
+    if (status != UA_STATUSCODE_GOOD) {
+        return Error{ErrorCode::InvalidArgument,
+                     "cannot use the connector's certificate and key: " + status_code(status).name};
+    }
+    if (UA_SecurityPolicy* policy = channel_policy(config)) {
+        auto& verify = policy->symmetricModule.cryptoModule.signatureAlgorithm.verify;
+        hook_ = std::make_unique<SignatureHook>(
+            SignatureHook{guard_, std::exchange(verify, SignatureHook::on_verify),
+                          config.endpoint.securityMode == UA_MESSAGESECURITYMODE_SIGNANDENCRYPT});
+    }
+    return {};
 }
 
 void Client::start(UniqueFd socket) {
     loss_.reset();
     replies_.clear();
     stage_ = Stage::Hello;
-    transport_.adopt(std::move(socket));
+    guard_ = {};
+    transport_.adopt(std::move(socket), hook_ ? nullptr : &guard_);
     if (const UA_StatusCode status = __UA_Client_connect(client_, true);
         status != UA_STATUSCODE_GOOD) {
         loss_ = Loss{status_code(status).name};
@@ -181,9 +212,15 @@ void Client::start(UniqueFd socket) {
     }
 }
 
+void Client::serve_transport() {
+    SignatureHook::serving = hook_.get();
+    transport_.serve();
+    SignatureHook::serving = nullptr;
+}
+
 void Client::serve() {
     if (loss_) return;
-    transport_.serve();
+    serve_transport();
     note_progress();
     if (stage_ == Stage::ChannelOpen && can_send() && std::exchange(needs_session_, false))
         request_session();
@@ -280,7 +317,7 @@ void Client::abort() {
 void Client::close_channel() {
     if (loss_) return;
     UA_Client_disconnectSecureChannelAsync(client_);
-    transport_.serve();
+    serve_transport();
     abort();
 }
 

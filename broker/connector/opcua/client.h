@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -38,7 +39,7 @@ class Client final : public Services {
     // How far the handshake has come.
     enum class Stage : uint8_t { Hello, OpeningChannel, ChannelOpen, Activating, Active };
 
-    Client() = default;
+    Client();
     ~Client() override;
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
@@ -72,14 +73,19 @@ class Client final : public Services {
         std::vector<DataValue> values{};
     };
 
+    struct SignatureHook;
+
     static void on_response(UA_Client* client, void* self, uint32_t id, void* response) noexcept;
     static void on_session(UA_Client* client, void* self, uint32_t id, void* response) noexcept;
+    void serve_transport();
     void request_session();
     void submit(Pending pending);
     void complete(Pending pending, Reply reply);
     void note_progress();
     void note_loss();
 
+    MessageGuard guard_;
+    std::unique_ptr<SignatureHook> hook_;  // null: the channel has no security
     Transport transport_;
     UA_Client* client_ = nullptr;
     Stage stage_ = Stage::Hello;

@@ -86,8 +86,9 @@ UA_EventSource* Transport::event_source() {
     return &manager_->eventSource;
 }
 
-void Transport::adopt(UniqueFd socket) {
+void Transport::adopt(UniqueFd socket, MessageGuard* guard) {
     socket_ = std::move(socket);
+    guard_ = guard;
     error_.clear();
 }
 
@@ -139,8 +140,11 @@ void Transport::receive() {
         if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
         if (got < 0) return fail("the connection is lost: " + io_error(errno).message);
         if (got == 0) return fail("the server has closed the connection");
-        manager_->notify(UA_CONNECTIONSTATE_ESTABLISHED, static_cast<std::size_t>(got));
-        if (static_cast<std::size_t>(got) < buffer.size()) return;
+        const std::string_view bytes(reinterpret_cast<const char*>(buffer.data()),
+                                     static_cast<std::size_t>(got));
+        if (guard_ != nullptr && !guard_->admits_bytes(bytes)) return fail({});
+        manager_->notify(UA_CONNECTIONSTATE_ESTABLISHED, bytes.size());
+        if (bytes.size() < buffer.size()) return;
     }
 }
 

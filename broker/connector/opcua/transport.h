@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "broker/connector/opcua/message_guard.h"
 #include "proto/base/unique_fd.h"
 
 struct UA_EventSource;
@@ -25,8 +26,9 @@ class Transport {
 
     // To be registered with the library's event loop.
     [[nodiscard]] UA_EventSource* event_source();
-    // For the library's next connect. It is connected and non-blocking.
-    void adopt(UniqueFd socket);
+    // For the library's next connect. It is connected and non-blocking. `guard` sees what arrives,
+    // unless it is null.
+    void adopt(UniqueFd socket, MessageGuard* guard);
     // Sends what waits, and hands the library what has arrived. Never from a library's callback.
     void serve();
     // Discards what is unsent, also in the kernel, so that it cannot arrive late.
@@ -37,7 +39,7 @@ class Transport {
     [[nodiscard]] bool flushed() const { return unsent_.empty(); }
     // serve() will close it.
     [[nodiscard]] bool closing() const { return closing_; }
-    // Why it has closed. Empty: the library has closed it, or it is open.
+    // Why it has closed. Empty: the library or the guard has closed it, or it is open.
     [[nodiscard]] const std::string& error() const { return error_; }
 
   private:
@@ -50,6 +52,7 @@ class Transport {
 
     std::unique_ptr<Manager> manager_;
     UniqueFd socket_;
+    MessageGuard* guard_ = nullptr;
     std::string unsent_;
     bool closing_ = false;
     std::string error_;

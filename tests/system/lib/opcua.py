@@ -74,6 +74,7 @@ class OpcuaServer:
         hangs: it answers nothing. mute_writes: it executes writes, and does not answer them.
         write_status: its answer to them. channel_ms: the lifetime of a secure channel's token.
         endless_browse: every result has a continuation point. login_seconds: how long one takes.
+        malformed: a service whose responses have an undecodable type ID.
         """
         self.call("configure", options)
 

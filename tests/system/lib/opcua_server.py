@@ -286,6 +286,8 @@ class Faults:
                 result.ContinuationPoint = b"more"
         response.ResponseHeader.RequestHandle = handle
         data = struct_to_binary(response).replace(GARBLED, b"\x3f" + GARBLED[1:])
+        if type(response).__name__ == options.get("malformed", "") + "Response":
+            data = b"\x3f" + data[1:]
         if HUGE in data:
             head = b"\x0c" + HUGE_BYTES.to_bytes(4, "little")
             data = data.replace(HUGE, head + bytes(HUGE_BYTES))

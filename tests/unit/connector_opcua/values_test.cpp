@@ -1,6 +1,9 @@
 #include "broker/connector/opcua/values.h"
 
+#include <algorithm>
+
 #include "broker/connector/opcua/endpoint_choice.h"
+#include "broker/connector/opcua/message_guard.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::connector::opcua {
@@ -34,6 +37,32 @@ TEST_CASE("a browsed address leads back to its node, also if a namespace stands 
         CHECK(locate(address_of(id, namespaces), namespaces) == id);
     }
     CHECK(node_text(address_of({1}, namespaces)) == "nsu=urn:a;i=0");
+}
+
+TEST_CASE("only the first chunk of a message needs a whole type ID, however the bytes arrive") {
+    const auto chunk = [](const char* type, char request, const std::string& body) {
+        std::string out = type + std::string(20, '\0') + body;
+        out[4] = static_cast<char>(out.size());
+        out[20] = request;
+        return out;
+    };
+    const std::string begun = chunk("OPNF", 0, "?") + chunk("MSGC", 1, "\1abc and more");
+    const std::string rest = chunk("MSGF", 1, "?");
+    const std::vector<std::pair<std::string, bool>> streams{
+        {begun + chunk("MSGF", 2, "\2abcdef") + chunk("MSGC", 1, "?") + rest, true},
+        {begun + rest + rest, false},
+        {begun + chunk("MSGF", 2, "?abcdefg"), false},
+        {begun + chunk("CLOA", 2, "?") + rest, false},
+        {chunk("MSGF", 1, "\1ab"), false},
+        {chunk("MSGC", 1, ""), false},
+        {"ACKF" + std::string(4, '\0'), false}};
+    for (const auto& [stream, valid] : streams) {
+        CAPTURE(stream);
+        CHECK(MessageGuard().admits_bytes(stream) == valid);
+        MessageGuard guard;
+        const auto admits = [&guard](const char& byte) { return guard.admits_bytes({&byte, 1}); };
+        CHECK(std::ranges::all_of(stream, admits) == valid);
+    }
 }
 
 TEST_CASE("no value of another type gets past a limit") {
