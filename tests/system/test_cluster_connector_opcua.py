@@ -18,7 +18,7 @@ class Failover(OpcuaCase):
     count = 3
     own = True
 
-    def move(self, fault: Callable[[Any], Any]) -> Any:
+    def move(self, fault: Callable[[Any], Any], sessions: int = 10) -> Any:
         """The node that ran the connector before the fault."""
         self.server.start({"a": ("Int32", 0), "b": ("Int32", 42)})
         self.nodes.await_balance()
@@ -35,7 +35,7 @@ class Failover(OpcuaCase):
         watcher.send("a", 2)
         watcher.send("a", 3)
         wait_until(lambda: len(self.server.writes()) == 2, "the server has the second write")
-        self.server.configure(mute_writes=False)
+        self.server.configure(mute_writes=False, sessions=sessions)
         watcher.waiting.clear()
         began = time.monotonic()
         fault(holder)
@@ -68,10 +68,8 @@ class Failover(OpcuaCase):
                    MOVE_DEADLINE)
         self.assert_each_written_once()
 
-    def test_its_node_is_cut_off_from_the_cluster_but_not_from_the_server(self) -> None:
-        self.move(self.partition.isolate)
-        wait_until(lambda: self.server.state()["sessions"] == 1, "the old session is closed",
-                   MOVE_DEADLINE)
+    def test_its_node_is_cut_off_from_the_cluster_and_frees_the_only_session(self) -> None:
+        self.move(self.partition.isolate, sessions=1)
         self.assert_each_written_once()
 
     def test_its_node_is_drained(self) -> None:

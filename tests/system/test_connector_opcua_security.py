@@ -70,7 +70,7 @@ class Security(OpcuaCase):
 
     def test_a_response_with_a_malformed_type_id_does_not_crash_the_node(self) -> None:
         for service, security in (("FindServers", "none"), ("Read", "none"),
-                                  ("ActivateSession", self.security(mode="sign")),
+                                  ("CreateSession", self.security(mode="sign")),
                                   ("Read", self.security())):
             self.start(policies=["NoSecurity", *ALL], malformed=service)
             self.assert_test(1, ["an answer of the server is invalid"], points("a"),

@@ -12,9 +12,6 @@ namespace {
 constexpr std::size_t kUnansweredReadingsMax = 32'768;
 // A session that lasts so long resets the back-off.
 constexpr Milliseconds kStableSession{10'000};
-// A node that is cut off from the cluster keeps its connectors, and would keep one of the server's
-// few sessions from its successor. So a fence has to pass within each such period.
-constexpr Milliseconds kFencePeriod{10'000};
 // Enough to find a point whose value ends the session.
 constexpr uint32_t kQuickReconnectsMax = 6;
 
@@ -45,7 +42,7 @@ Gateway::Step Gateway::step(Now now) {
     Milliseconds next = point_writer_.step(now, attachment_.writer());
     Step::Kind kind = Step::Kind::Wait;
     if (phase_ == Phase::Open) {
-        next = std::min({next, step_session(now), check_holder(now.steady)});
+        next = std::min(next, step_session(now));
         if (fault()) next = now.steady;
     } else if (phase_ == Phase::Waiting && now.steady >= connect_at_) {
         // A superseded holder must not take one of the server's few sessions.
@@ -79,16 +76,7 @@ Milliseconds Gateway::step_session(Now now) {
     return next;
 }
 
-Milliseconds Gateway::check_holder(Milliseconds now) {
-    if (now < fence_by_) return fence_by_;
-    cut_off_ = !attachment_.fence().passed(last_fence_);
-    if (!cut_off_) last_fence_ = attachment_.fence().request();
-    fence_by_ = now + kFencePeriod;
-    return fence_by_;
-}
-
 std::optional<Loss> Gateway::fault() const {
-    if (cut_off_) return Loss{"this node cannot reach the cluster, so it has closed the session"};
     if (heartbeat_ && heartbeat_->fault()) return Loss{*heartbeat_->fault()};
     // The outcome of a write is worth its time-out.
     if (!subscription_ || point_writer_.writing()) return std::nullopt;
@@ -99,8 +87,7 @@ void Gateway::on_opened(Now now, Services& services) {
     phase_ = Phase::Open;
     services_ = &services;
     opened_at_ = now.steady;
-    last_fence_ = fence_ = attachment_.fence().request();
-    fence_by_ = now.steady + kFencePeriod;
+    fence_ = attachment_.fence().request();
     heartbeat_.emplace(settings_, services);
     if (!settings_.polls)
         subscription_.emplace(settings_, services, static_cast<SampleSink&>(*this));
@@ -128,7 +115,6 @@ void Gateway::on_lost(Now now, const Loss& loss) {
         heartbeat_.reset();
         services_ = nullptr;
         online_ = false;
-        cut_off_ = false;
         take_findings(now);
     }
     phase_ = Phase::Waiting;

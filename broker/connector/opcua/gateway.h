@@ -51,7 +51,6 @@ class Gateway final : private SampleSink {
 
     void offer(std::size_t point, gateway::Sample sample, bool gap) override;
     [[nodiscard]] Milliseconds step_session(Now now);
-    [[nodiscard]] Milliseconds check_holder(Milliseconds now);
     [[nodiscard]] std::optional<Loss> fault() const;
     void take_findings(Now now);
     void doubt(Milliseconds now, std::size_t point);
@@ -74,9 +73,6 @@ class Gateway final : private SampleSink {
     std::optional<Heartbeat> heartbeat_;
     std::optional<Subscription> subscription_;
     bool online_ = false;  // the session has been seen to work
-    uint64_t last_fence_ = 0;
-    Milliseconds fence_by_ = kNever;
-    bool cut_off_ = false;
 
     std::vector<Milliseconds> confirm_by_;  // by point; then it is bad
     Milliseconds first_confirm_by_ = kNever;

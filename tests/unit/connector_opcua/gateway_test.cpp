@@ -207,18 +207,6 @@ TEST_CASE("a write waits while the namespaces differ, also if no heartbeat sees 
     CHECK(rig.written == std::vector<uint16_t>{1});
 }
 
-TEST_CASE("a holder that is cut off from the cluster gives up its session until a fence passes") {
-    OpcuaRig rig(1);
-    rig.run(30'000);
-    CHECK(rig.broker.failure.empty());
-    rig.run(21'000, false);
-    CHECK(rig.broker.failure.starts_with("this node cannot reach the cluster"));
-    rig.run(10'000, false);
-    CHECK_FALSE(rig.broker.failure.empty());
-    rig.run(1000);
-    CHECK(rig.broker.failure.empty());
-}
-
 TEST_CASE("behind many silent points no value stays good unread, and the others recover") {
     OpcuaRig rig(100);
     for (uint32_t point = 1; point < 99; ++point)
