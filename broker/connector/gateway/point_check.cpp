@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "broker/connector/definition/driver.h"
+#include "proto/mqtt/cut_text.h"
 
 namespace quorate::broker::connector::gateway {
 namespace {
@@ -23,8 +24,7 @@ std::string abridge(const std::vector<std::string>& items) {
 
 std::string describe_sample(const std::string& path, const Sample& sample) {
     constexpr std::size_t kValueBytesMax = 256;
-    std::string value = value_text(*sample.value);
-    if (value.size() > kValueBytesMax) value.replace(kValueBytesMax, std::string::npos, "...");
+    std::string value = mqtt::cut_text(value_text(*sample.value), kValueBytesMax);
     if (!sample.uncertain.empty()) value += fmt::format(" (uncertain: {})", sample.uncertain);
     return fmt::format("{} = {}", path, value);
 }

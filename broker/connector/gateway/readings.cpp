@@ -20,9 +20,12 @@ Readings::Readings(const PointTable& table, Outlet& outlet)
 
 bool Readings::offer(std::size_t point, Sample sample) {
     PointState& state = states_[point];
-    if (state.last && !state.forced && !differs(table_.points[point].deadband, *state.last, sample))
+    if (state.last && !state.forced && !state.refused &&
+        !differs(table_.points[point].deadband, *state.last, sample))
         return false;
-    state.gap = state.gap || state.waiting;
+    state.gap = state.gap || state.waiting || state.missed;
+    state.missed = false;
+    state.forced = false;
     state.last = std::move(sample);
     enqueue(point);
     publish_waiting();
@@ -31,7 +34,7 @@ bool Readings::offer(std::size_t point, Sample sample) {
 
 void Readings::restart(std::size_t point) {
     PointState& state = states_[point];
-    state.gap = true;
+    state.missed = true;
     if (state.last && state.last->value.ok()) state.forced = true;
 }
 
@@ -39,7 +42,6 @@ void Readings::on_refused(Milliseconds now, const Outlet::RefusedReading& refuse
     PointState& state = states_[refused.point];
     state.gap = true;
     if (refused.permanent || state.waiting) return;
-    state.forced = true;
     state.refused = true;
     retry_at_ = std::min(retry_at_, now + Outlet::kResendDelay);
 }
@@ -57,7 +59,6 @@ bool Readings::flush(Milliseconds now) {
 
 void Readings::enqueue(std::size_t point) {
     PointState& state = states_[point];
-    state.forced = false;
     state.refused = false;
     if (!std::exchange(state.waiting, true)) waiting_.push_back(point);
 }
@@ -70,8 +71,7 @@ void Readings::publish_waiting() {
         if (!state.last) continue;
         outlet_.publish_reading(point, table_.reading_topic(point),
                                 reading_payload(*state.last, state.gap), table_.retain);
-        // After restart(), the flag belongs to the sample that is still to come.
-        state.gap = state.forced || !state.last->value.ok();
+        state.gap = !state.last->value.ok();
     }
 }
 

@@ -25,8 +25,8 @@ class Readings {
 
     // False: neither its value, beyond the deadband, nor its quality has changed.
     bool offer(std::size_t point, Sample sample);
-    // The next reading has the gap flag.
-    void mark_gap(std::size_t point) { states_[point].gap = true; }
+    // The next sample that is published has the gap flag.
+    void mark_gap(std::size_t point) { states_[point].missed = true; }
     // Also, if the point is not bad, its next sample is published even if it has not changed.
     void restart(std::size_t point);
 
@@ -39,10 +39,11 @@ class Readings {
   private:
     struct PointState {
         std::optional<Sample> last;  // published, or waiting
-        bool gap = true;
-        bool forced = false;   // the next sample counts as a change
-        bool waiting = false;  // in waiting_
-        bool refused = false;  // `last` is due at retry_at_
+        bool gap = true;             // of the next reading, which may repeat `last`
+        bool missed = false;         // changes after `last`
+        bool forced = false;         // the next sample counts as a change
+        bool waiting = false;        // in waiting_
+        bool refused = false;        // `last` is due at retry_at_
     };
 
     void enqueue(std::size_t point);

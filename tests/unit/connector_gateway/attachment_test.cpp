@@ -1,5 +1,6 @@
 #include "broker/connector/gateway/attachment.h"
 
+#include "broker/connector/gateway/point_check.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/connector_gateway/fake_broker.h"
 
@@ -72,6 +73,25 @@ TEST_CASE("after a refused reading, the point's last value is published again") 
     rig.now.steady += 1s;
     rig.answer();
     CHECK(rig.take("d/a").empty());
+}
+
+TEST_CASE("the repeat of a refused reading leaves a restart to the next sample") {
+    TwoDevices rig;
+    rig.offer(0, 1);
+    rig.answer(mqtt::ReasonCode::QuotaExceeded);
+    rig.attachment.readings().restart(0);
+    rig.now.steady += 1s;
+    rig.answer();
+    rig.offer(0, 1);
+    CHECK(rig.take("d/a") == Texts{"1 gap", "1 gap", "1 gap"});
+}
+
+TEST_CASE("a dry run shortens a long value between two characters") {
+    std::string text;
+    for (int i = 0; i < 200; ++i)
+        text += "ü";
+    const auto found = describe_check({"d", {{"a"}}}, {{0, {PointValue(text), {}}}}, "");
+    CHECK(found->ends_with("ü..."));
 }
 
 TEST_CASE("a change of quality and a restart pass the deadband") {
