@@ -6,7 +6,7 @@ from typing import Any
 
 from lib import bacnet_device as b
 from lib.bacnet_case import WRITABLE, BacnetCase, entry, point
-from lib.wait import let_pass
+from lib.wait import let_pass, wait_until
 
 SENT = ("written", "unknown")  # on a loaded machine, the answer can miss a short timeout
 
@@ -105,7 +105,7 @@ class Faults(BacnetCase):
         station.devices[b.LOCAL] = device
         self.assertTrue(watcher.next_with("a/p0", quality="good")["gap"])
         self.assertIn(watcher.next("a/p0/result")["result"], SENT)
-        watcher.next_with("a/p0", value=5)
+        wait_until(lambda: device.writes, "the device has the write")
         self.assertEqual(len(device.writes), 1)
         self.await_state("d")
 

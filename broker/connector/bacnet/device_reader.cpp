@@ -257,6 +257,8 @@ void DeviceReader::on_plain_read(Now now, const Reply& reply) {
         batch.failing = !encoded.ok();
         // A write between a value and its flags would discard the value, perhaps every time.
         polled_ = !batch.partial->value.ok() || !has_flags(point) || batch.flagless;
+        // Its flags must not wait behind all dead devices of the network.
+        if (batch.silent) recovering_ = true;
         if (!polled_) return;
     }
     observer_.on_sample(now, point, std::move(*batch.partial));

@@ -132,11 +132,14 @@ void Gateway::on_completion(Now now, const Completion& completion) {
 void Gateway::on_sample(Now now, std::size_t point, Sample sample) {
     const gateway::PointInfo& info = site_.table.points[point];
     std::optional<LastRead>& last = last_reads_[point];
-    if (last && now.steady - last->at > site_.every + std::max(site_.every, Milliseconds(1000)))
-        attachment_.readings().restart(point);
+    // A value from ReadProperty has waited for its flags.
+    const Milliseconds at = now.steady - std::max(now.wall - sample.time, Milliseconds(0));
+    const Milliseconds late = site_.every + std::max(site_.every, Milliseconds(1000));
+    if (last && (last->doubted || at - last->at > late)) attachment_.readings().restart(point);
     if (sample.value.ok()) {
-        last = LastRead{sample, now.steady};
-        attachment_.readings().offer(point, std::move(sample));
+        last = LastRead{std::move(sample), at};
+        doubt_if_old(now.steady, *last);
+        attachment_.readings().offer(point, last->sample);
         return;
     }
     last.reset();
@@ -146,17 +149,21 @@ void Gateway::on_sample(Now now, std::size_t point, Sample sample) {
     }
 }
 
-// A point can wait long for its turn: on a crowded network, or in a batch that is being halved.
+// A point can wait long for its turn: on a crowded network, or while the broker is slow.
+void Gateway::doubt_if_old(Milliseconds now, LastRead& last) const {
+    const Milliseconds limit = 2 * site_.every + (site_.retries + 2) * site_.timeout + kDoubtPeriod;
+    last.doubted = now - last.at > limit;
+    if (last.doubted) last.sample.uncertain = "the next read is overdue";
+}
+
 void Gateway::doubt_old_samples() {
     if (now_ < doubt_at_) return;
     doubt_at_ = now_ + kDoubtPeriod;
-    const Milliseconds limit = 2 * site_.every + (site_.retries + 2) * site_.timeout + kDoubtPeriod;
     for (std::size_t point = 0; point < last_reads_.size(); ++point) {
         std::optional<LastRead>& last = last_reads_[point];
-        if (!last || last->doubted || now_ - last->at <= limit) continue;
-        last->doubted = true;
-        last->sample.uncertain = "the next read is overdue";
-        attachment_.readings().offer(point, last->sample);
+        if (!last || last->doubted) continue;
+        doubt_if_old(now_, *last);
+        if (last->doubted) attachment_.readings().offer(point, last->sample);
     }
 }
 

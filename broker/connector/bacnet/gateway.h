@@ -56,6 +56,7 @@ class Gateway final : private gateway::WriteTarget, private ReadObserver {
     // Those where a claimed write waits for its fence.
     [[nodiscard]] std::set<std::size_t> held_networks() const;
     [[nodiscard]] Poller::Demand demand() const;
+    void doubt_if_old(Milliseconds now, LastRead& last) const;
     void doubt_old_samples();
 
     const Site& site_;

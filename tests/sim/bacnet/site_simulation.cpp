@@ -76,6 +76,7 @@ class SiteWorld final : public Link {
 
     [[nodiscard]] Now now() const { return {now_, now_}; }
     [[nodiscard]] bool stalled() const { return stalls_ && now_ > 20s && now_ < 50s; }
+    [[nodiscard]] Milliseconds age_max() const { return 2 * site_.every + 4 * site_.timeout + 2s; }
     [[nodiscard]] bool fault(uint64_t percent) {
         return now_ < kFaultsEnd && random_.chance(percent, 100);
     }
@@ -110,6 +111,8 @@ class SiteWorld final : public Link {
     std::vector<ModelDevice> devices_;
     std::vector<Milliseconds> off_until_;
     Milliseconds reassigned_at_{0};
+    // Times of the stranger's answers that the manual names as a limit of ReadProperty.
+    std::set<uint64_t> within_round_;
     connector::gateway::FakeBroker broker_;
     std::optional<Gateway> gateway_;
     uint64_t attachment_ = 0;
@@ -194,6 +197,9 @@ Status SiteWorld::send(const Transaction& transaction, std::string_view datagram
                "a write goes to the wrong place");
         command.executed = arrives && *value % ModelDevice::kRefusedValue != 0;
     }
+    if (device.instance == kStranger && sent.request.service == Service::ReadProperty &&
+        now_ - reassigned_at_ < 2s)
+        within_round_.insert(static_cast<uint64_t>(now_.count()));
     Milliseconds busy = 400ms;
     if (auto answer = arrives ? device.answer(sent, now_.count()) : std::nullopt)
         busy = deliver({transaction.to, transaction.socket, std::move(*answer)});
@@ -256,13 +262,15 @@ void SiteWorld::check_reading(std::size_t point, const std::string& payload) {
     expect(overdue_.erase(point) == 0 || payload.find(R"("gap")") != std::string::npos,
            "a reading lacks the gap flag");
     const uint64_t value = number_after(payload, R"("value":)");
-    expect((value & 0xffU) == ModelDevice::value_of(device, object, 0),
+    const bool excused = device == 0 && within_round_.contains(value >> 8U);
+    expect((value & 0xffU) == ModelDevice::value_of(excused ? kStranger : device, object, 0),
            "a value is under the wrong point");
     const std::size_t seconds = payload.find(R"(Z",)") - 6;  // of 00:MM:SS.mmm
     const auto field = [&payload](std::size_t at) { return std::stoll(payload.substr(at, 3)); };
     const Milliseconds time(field(seconds - 3) * 60'000 + field(seconds) * 1000 +
                             field(seconds + 3));
     expect(time - Milliseconds(value >> 8U) <= site_.timeout, "an old value is good");
+    expect(now_ - time <= age_max(), "a value is good when it is old");
     good_at_[point] = now_;
 }
 
@@ -297,7 +305,7 @@ void SiteWorld::check_pace() {
 void SiteWorld::check_ages() {
     if (stalled()) good_at_.clear();
     for (const auto& [point, at] : good_at_)
-        expect(now_ - at <= 2 * site_.every + 4 * site_.timeout + 2s, "an old value stays good");
+        expect(now_ - at <= age_max(), "an old value stays good");
     if (now_ + 500ms < kSettled) after(500ms, [this] { check_ages(); });
 }
 

@@ -81,5 +81,16 @@ TEST_CASE_METHOD(OneReader, "at the start, a silent object holds up the others f
     CHECK(values.size() == 31);
 }
 
+TEST_CASE_METHOD(OneReader, "a silent object that gives its value is recovering before its flags") {
+    silent = site.points[0].reference.object;
+    run_until(60s);
+    silent.reset();
+    while (!reader.recovering() && now < 120s)
+        run_until(now + 1ms);
+    CHECK_FALSE(values.contains(0));
+    run_until(now + 100ms);
+    CHECK(values.contains(0));
+}
+
 }  // namespace
 }  // namespace quorate::broker::connector::bacnet
