@@ -75,7 +75,7 @@ class SiteWorld final : public Link {
     };
 
     [[nodiscard]] Now now() const { return {now_, now_}; }
-    [[nodiscard]] bool stalled() const { return stalls_ && now_ > 20s && now_ < 50s; }
+    [[nodiscard]] bool stalled() const { return stalls_ && now_ > 70s && now_ < 95s; }
     [[nodiscard]] Milliseconds age_max() const { return 2 * site_.every + 4 * site_.timeout + 2s; }
     [[nodiscard]] bool fault(uint64_t percent) {
         return now_ < kFaultsEnd && random_.chance(percent, 100);
@@ -149,7 +149,6 @@ void SiteWorld::add_device(uint32_t number) {
 void SiteWorld::restart() {
     ++attachment_;
     good_at_.clear();  // the will says so
-    withheld_.clear();
     broker_.fences.clear();
     broker_.acknowledged.clear();
     gateway_.emplace(broker_.parts(), site_, *this, random_.next());
@@ -158,7 +157,7 @@ void SiteWorld::restart() {
 void SiteWorld::disturb() {
     devices_[0].instance = 0;
     if (now_ >= kFaultsEnd) return;
-    if (fault(15) && !stalled()) restart();
+    if (fault(15)) restart();
     if (fault(50)) off_until_[random_.below(kAnswering)] = now_ + up_to(6s);
     if (fault(15)) {
         devices_[0].instance = kStranger;
@@ -168,6 +167,8 @@ void SiteWorld::disturb() {
 }
 
 void SiteWorld::send_command() {
+    // Their checks would keep the points fresh.
+    if (stalled()) return after(1s, [this] { send_command(); });
     const uint64_t value = commands_.size() + 1;
     const auto device = static_cast<uint32_t>(random_.below(kAnswering));
     commands_[value] = {device, now_};

@@ -2,8 +2,8 @@
 // never answer. One device has a silent object, and each has a missing one.
 //
 // For a minute, datagrams are lost, and answers repeated, delayed and truncated; devices and the
-// gateway restart, and an address passes to another device. For some seeds the broker answers no
-// publish for a while. Then all is calm.
+// gateway restart, and an address passes to another device. Then all is calm, except that for some
+// seeds the broker answers no publish for a while.
 #pragma once
 
 #include <cstddef>
