@@ -11,6 +11,7 @@ import datetime
 import ipaddress
 import json
 import logging
+import runpy
 import sys
 import traceback
 from pathlib import Path
@@ -25,6 +26,9 @@ from asyncua.ua.ua_binary import struct_from_binary, struct_to_binary
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
+
+# This Python is isolated, so it cannot import from lib.
+let_pass = runpy.run_path(str(Path(__file__).with_name("wait.py")))["let_pass"]
 
 NAMESPACE = "urn:press"
 POLICY = "http://opcfoundation.org/UA/SecurityPolicy#"
@@ -327,8 +331,8 @@ class Faults:
                 plain(each.Value.Value.Value)])
         read = {each.NodeId.Identifier for each in getattr(given, "NodesToRead", ())
                 if each.AttributeId == ua.AttributeIds.Value}
-        if service == "ActivateSession":
-            await asyncio.sleep(options.get("login_seconds", 0))
+        if service == "ActivateSession" and "login_seconds" in options:
+            await asyncio.to_thread(let_pass, options["login_seconds"])
         if read & set(options.get("blocking", ())):
             await asyncio.Future()
         if options.get("hangs") or read & set(options.get("silent", ())):
