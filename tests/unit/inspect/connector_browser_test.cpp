@@ -81,7 +81,8 @@ struct BrowsingNode {
         auto part = ask(id, script);
         while (part.ok() && !part->done())
             part = ask(id);
-        REQUIRE((part.ok() ? "" : part.error().message) == "");
+        INFO((part.ok() ? "" : part.error().message));
+        REQUIRE(part.ok());
         return *part;
     }
 
@@ -159,7 +160,7 @@ TEST_CASE("the keys of a point are YAML for exactly its address, or it is no poi
     }
     for (const std::string& node : {"\xFF"s, "a\0b"s, "\xEF\xBF\xBF"s}) {
         const auto entry = reply_with_points(node).entries(0);
-        CHECK(entry.point_keys() + entry.point_name() == "");
+        CHECK((entry.point_keys() + entry.point_name()).empty());
         CHECK_FALSE(entry.error().empty());
     }
 }
