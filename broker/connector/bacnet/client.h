@@ -36,7 +36,7 @@ class Client {
     // Both outlive it.
     Client(const Site& site, Link& link);
 
-    // When the device itself can take a call, whoever has the network's turn.
+    // When the device itself can take a call, regardless of the network's turn.
     [[nodiscard]] Milliseconds idle_at(std::size_t device) const;
     // When it can also have the turn.
     [[nodiscard]] Milliseconds turn_at(std::size_t device) const;

@@ -1,4 +1,4 @@
-"""Scripted BACnet/IP devices and routers on loopback. They send only to whoever has asked."""
+"""Scripted BACnet/IP devices and routers on loopback. They only answer requests."""
 
 import dataclasses
 import heapq
