@@ -35,7 +35,7 @@ QUICK = Plan(QUICK_SUITES, CI_ONLY + ALL_ONLY + MORE_SEEDS)
 CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "compile/release",
            "cluster-conformance", "quic-conformance", "interop", "helm", "asan/seeds",
            "chaos/selftest", "chaos/kill", "chaos/cut-links", "accounting/selftest",
-           "accounting/fixed"))
+           "accounting/fixed"), ALL_ONLY)
 
 PARTS = {
     "system": plan("style lint unit seeds compile system interop helm upgrade"),
