@@ -9,7 +9,8 @@
 # machine's apt sources, or CLEAN_ROOT_MIRROR), about 8 GB in CLEAN_ROOT_DIR (default /var/tmp) and
 # up to an hour and a half on two processors. CLEAN_ROOT_SUITE names the systems (default: bookworm
 # trixie), CLEAN_ROOT_TESTS the arguments of tests/run.sh (empty: no tests), CLEAN_ROOT_CCACHE a
-# compiler cache to lend the root. Exit codes: 0 proven, 1 not, 77 cannot run here.
+# compiler cache to lend the root. With CLEAN_ROOT_KEEP=1, the roots stay after a failure.
+# Exit codes: 0 proven, 1 not, 77 cannot run here.
 set -euo pipefail
 project=$(cd "$(dirname "$0")/../.." && pwd)
 read -r -a suites <<<"${CLEAN_ROOT_SUITE:-bookworm trixie}"
@@ -31,7 +32,14 @@ mirror=${CLEAN_ROOT_MIRROR:-$(mirror_of_apt || true)}
 mirror=${mirror:-http://deb.debian.org/debian}
 
 work=$(mktemp -d "${CLEAN_ROOT_DIR:-/var/tmp}/quorate-clean-root.XXXXXX")
-trap 'rm -rf --one-file-system "$work"' EXIT
+clean_up() {
+    if [ "$1" -ne 0 ] && [ -n "${CLEAN_ROOT_KEEP:-}" ]; then
+        say "the roots are in $work"
+    else
+        rm -rf --one-file-system "$work"
+    fi
+}
+trap 'clean_up $?' EXIT
 
 # inside ROOT COMMAND...: its mounts and processes end with the command.
 inside() {
