@@ -9,6 +9,8 @@ from lib import mqtt_wire as wire
 from plan import LARGE_COUNT, LARGE_EVERY
 
 PUBLISH_TIMEOUT = 10  # mqtt.publish_timeout
+# From this size on, an answer may take so many times as long (docs/large-messages.md#broadcasts).
+BROADCAST_BYTES, BROADCAST_TIMEOUTS = 1_000_000, 4
 TRICKLE_SECONDS = 0.2
 LAST_TRIES = 3
 
@@ -32,6 +34,9 @@ class Publisher(MqttActor):
 
     def idle(self):
         return self.completed() >= self.goal + self.trickled
+
+    def answer_seconds_max(self):
+        return PUBLISH_TIMEOUT * (BROADCAST_TIMEOUTS if self.spec.large >= BROADCAST_BYTES else 1)
 
     def surge(self):
         """Sets `surging` when a part has been sent."""

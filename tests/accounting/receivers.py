@@ -2,6 +2,7 @@
 settled(), which tells whether it is where its habit wants it."""
 
 import collections
+import contextlib
 import dataclasses
 import json
 import os
@@ -19,6 +20,8 @@ from lib.webhook import Webhook
 from plan import FIRMWARE_BYTES, FLEET
 
 NAP_SECONDS = 1.0
+UNREAD_SECONDS = 10  # a third of limits.slow_reader_timeout
+RECEIVE_BUFFER_MAX = 8 << 20
 
 
 class Stage:
@@ -303,9 +306,18 @@ class Device(MqttActor):
                 self.client.subscribe(self.fleet.filter, qos=self.spec.qos)
                 self.subscribed = True
                 self.history.devices_subscribed += 1
+        answers = []
         for packet in self.packets(TICK if self.client.buffer else 0):
             self.fleet.count(self, packet)
-            self.send([wire.acknowledge(wire.PUBACK, packet.packet_id)])
+            answers.append(wire.acknowledge(wire.PUBACK, packet.packet_id))
+        self.send(answers)
+
+    def empty_socket(self):
+        """Waits for nothing. The next turn finds the bytes, or the end of the stream."""
+        if self.client:
+            with contextlib.suppress(OSError):
+                self.client.stream.sock.setblocking(False)
+                self.client.buffer += self.client.stream.sock.recv(RECEIVE_BUFFER_MAX)
 
     def hang_up(self, cause=""):
         if self.stay:
@@ -322,11 +334,16 @@ class Fleet(StandingReader):
         super().__init__(*arguments)
         self.devices = [Device(self, number) for number in range(FLEET)]
         self.reached = collections.defaultdict(set)  # devices by message
+        self.pace = Pace(UNREAD_SECONDS)
 
     def step(self):
         for device in self.devices:
             if self.stopping:
                 return
+            # A round can take longer than the broker lets a client read nothing.
+            if self.pace.due():
+                for each in self.devices:
+                    each.empty_socket()
             device.step()
         if not self.settled() and self.history.devices_subscribed == FLEET:
             self.stay.subscribed = time.monotonic()

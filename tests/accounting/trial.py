@@ -19,6 +19,7 @@ from receivers import Stage, readers_of
 
 PHASE_DEADLINE = 300  # ends a phase in which messages flow for ever
 LULL_SECONDS = 0.4
+ANSWER_SLACK_SECONDS = 5  # for the broker's timer and the client's thread
 SPREAD_RATE = 1000  # messages a second, twice shared.spread_rate
 SPREAD_DEADLINE = 60
 SPREAD_FILTER = "$share/spread/spread/#"
@@ -160,8 +161,10 @@ class Trial:
     def await_publishers(self, done):
         def late():
             return {each.name: len(each.open) for each in self.publishers if not done(each)}
+        patience = max(DEADLINE, *(each.answer_seconds_max() + ANSWER_SLACK_SECONDS
+                                   for each in self.publishers))
         self.while_moving(lambda: sum(each.completed() for each in self.publishers),
-                          lambda: not late(), DEADLINE)
+                          lambda: not late(), patience)
         if late():
             raise AssertionError(f"these publishers wait for so many answers: {late()}")
 
