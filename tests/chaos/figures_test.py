@@ -26,6 +26,17 @@ class Figures(Forged):
             problems = [each for each in forger.problems() if each.startswith("M10")]
             self.assertEqual(bool(problems), bool(count), problems)
 
+    def test_two_nodes_may_grant_a_route_only_in_a_shard_whose_quorum_they_hold(self):
+        for route, held, count in (("b/gate0/7", [6], 0), ("b/gate0/7", [0, 3], 1),
+                                   ("b/gate0/#", list(range(8)), 1)):
+            self.forger = forger = Forger()
+            forger.connect("gap0", node=1)
+            self.cut(minority=[1, 2], held=held, shards=8)
+            forger.subscribe("gap0", route)
+            self.heal()
+            problems = [each for each in forger.problems() if each.startswith("M10")]
+            self.assertEqual(len(problems), count, problems)
+
     def test_ready_in_a_minority_is_found(self):
         self.forger.connect("gap0", node=2)
         self.cut(minority=[1])

@@ -2,6 +2,8 @@
 
 from itertools import pairwise
 
+from lib.shards import shard_of
+
 # How long a node that lost the others may go on: its leases run out (3 s and drift).
 MINORITY_GRACE = 4.0
 # What a run that is not strict allows, which shares its machine with other work.
@@ -15,9 +17,18 @@ BUSY, BUSY_FACTOR = 0.6, 3.0
 PROBE, STRANDED, GROUP = "gap", "stranded", "group"
 
 
+def needs_only_held_shards(fault, one):
+    """Whether it changes routes without wildcards, in shards whose quorum is in the minority."""
+    if one.kind not in ("subscribe", "unsubscribe") or not fault.details.get("held"):
+        return False
+    return all(not {"+", "#"} & set(each)
+               and shard_of(each, fault.details["shards"]) in fault.details["held"]
+               for each in one.details["filters"])
+
+
 def check_minority(run):
-    """M10: no success from a node that has no quorum. A CONNECT is its shard's: two nodes of five
-    may hold two of its three copies, which is a quorum."""
+    """M10: no success from a node that has no quorum. A CONNECT and a route are their shard's: two
+    nodes of five may hold two of its three copies, which is a quorum."""
     problems = []
     node_of = {(one.client, one.details["connection"]): one.details["node"]
                for one in run.of("connect")}
@@ -31,6 +42,8 @@ def check_minority(run):
             if not one.acknowledged or one.details.get("qos") == 0:
                 continue
             if one.kind == "connect" and len(fault.minority) > 1:
+                continue
+            if needs_only_held_shards(fault, one):
                 continue
             connection = one.answer.get("connection", one.details["connection"])
             node = one.details.get("node") or node_of.get((one.client, connection))

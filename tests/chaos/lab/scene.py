@@ -160,7 +160,17 @@ class Scene:
         return [shard for shard in self.shards
                 if self.leaders[f"shard-{shard}"] in self.numbers(self.victims)]
 
+    def shards_held_by(self, nodes):
+        """The shards that have a quorum among these nodes."""
+        view = nodes[0].view()
+        ids = {each["id"] for each in view["nodes"] if int(each["name"][1:]) in self.numbers(nodes)}
+        voters = {each["name"]: each["voters"] for each in view["groups"]}
+        return [shard for shard in self.shards
+                if 2 * len(ids.intersection(of := voters[f"shard-{shard}"])) > len(of)]
+
     def begin(self, minority=(), hit=None, **details):
+        if len(minority) > 1:
+            details.update(held=self.shards_held_by(minority), shards=len(self.shards))
         self.note("begin", name=self.fault.name, nodes=self.numbers(self.victims),
                   hit=hit or self.hit(), leaders=self.leaders, minority=self.numbers(minority),
                   bounds=self.bounds, promised=self.promised, wall=time.time(), **details)
