@@ -66,9 +66,10 @@ std::vector<KeeperStep> keep(const MetaState& meta, const KeptDisk& disk) {
         if (here.replica == wanted) {
             if (!here.sound) out.emplace_back(AskReplacement{id, wanted});
         } else if (wanted > here.replica && !here.sound) {
-            out.push_back(may_have_been_used(group, wanted, disk)
-                              ? KeeperStep(AskReplacement{id, wanted})
-                              : KeeperStep(RejoinReplica{id, wanted}));
+            if (may_have_been_used(group, wanted, disk))
+                out.emplace_back(AskReplacement{id, wanted});
+            else
+                out.emplace_back(RejoinReplica{id, wanted});
         } else if (deletable(group, here)) {
             out.emplace_back(DeleteReplica{id, here.replica});
         }

@@ -89,6 +89,10 @@ Reply decode_error(std::string_view tags) {
 }
 
 struct ReadResult {
+    // Builds the result in place: GCC 14 takes the move of a temporary one for an unset read.
+    template <typename ValueOrError>
+    ReadResult(const Reference& of, ValueOrError read) : reference(of), value(std::move(read)) {}
+
     Reference reference;
     Encoded value;
 };
@@ -100,11 +104,11 @@ bool read_result(TagReader& in, uint32_t object, uint8_t number, std::vector<Rea
     const Reference reference{object_of(object), static_cast<Property>(*property),
                               in.context_number(number++)};
     if (const auto value = in.enclosed(number++)) {
-        out.push_back({reference, std::string(*value)});
+        out.emplace_back(reference, std::string(*value));
         return true;
     }
     const Reply error = decode_error(in.enclosed(number).value_or(""));
-    out.push_back({reference, property_error(error.code, error.cause)});
+    out.emplace_back(reference, property_error(error.code, error.cause));
     return error.kind == Reply::Kind::Error;
 }
 
