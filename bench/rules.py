@@ -46,15 +46,20 @@ UNUSED_LOADS = {"QoS 0": ("--qos", "0", "--window", "100"),
 
 
 def delivery_us(options: argparse.Namespace, node: Nodes, *load: str) -> float:
-    """CPU time of a message between pairs of quorate-bench."""
-    done = subprocess.run(
-        [str(Path(options.quorate).with_name("quorate-bench")), "pairs", "--host", node.hosts(),
-         "--pid", str(node.pids()[0]), "--payload", str(PAYLOAD_BYTES), "--json", "--verify",
-         "--allow-loss", "--seconds", str(max(2 * options.scale, 0.1)),
-         "--warmup", str(options.scale / 2), *load], capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise RuntimeError(f"quorate-bench: {done.stderr.strip()}")
-    return float(json.loads(done.stdout)["broker"]["cpu_us_per_delivered"])
+    """CPU time of a message between pairs of quorate-bench. A run that was too short to count a
+    delivery or a tick of CPU time is repeated for longer."""
+    for factor in (1, 4, 16, 64):
+        done = subprocess.run(
+            [str(Path(options.quorate).with_name("quorate-bench")), "pairs", "--host", node.hosts(),
+             "--pid", str(node.pids()[0]), "--payload", str(PAYLOAD_BYTES), "--json", "--verify",
+             "--allow-loss", "--seconds", str(factor * max(2 * options.scale, 0.1)),
+             "--warmup", str(options.scale / 2), *load],
+            capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"quorate-bench: {done.stderr.strip()}")
+        if cost := float(json.loads(done.stdout)["broker"]["cpu_us_per_delivered"]):
+            return cost
+    raise RuntimeError("quorate-bench counted no delivery")
 
 
 def unused(options: argparse.Namespace) -> Iterator[Verdict]:

@@ -20,7 +20,8 @@ class RulesAndHistoryBench(unittest.TestCase):
             capture_output=True, text=True, timeout=300, check=False)
         self.assertIn(done.returncode, (0, 1), done.stderr)
         found = rows(done.stdout.strip().split("\n\n")[-1])
-        self.assertEqual(done.returncode, int(any(row["result"] != "met" for row in found)))
+        self.assertEqual(done.returncode, int(any(row["result"] != "met" for row in found)),
+                         done.stderr)
         return len(found)
 
     def test_each_target_of_rules_is_measured(self) -> None:
