@@ -80,7 +80,8 @@ class OwnData(NodeCase):
         self.assertNotIn("event=disk_stopped", broker.output())
 
     def test_a_burst_to_sessions_on_all_shards_cannot_outrun_the_check(self):
-        broker = self.start(self.volume())
+        # With the default budget, trimming can keep ahead of a slow burst, and nothing fills up.
+        broker = self.start(self.volume(), {"limits.queue_disk_bytes": 16 * SIZE})
         for number in range(200):
             self.offline_session(broker, f"device-{number}")
         self.flood(self.client(broker, "writer"), range(8), size=3_000_000)
