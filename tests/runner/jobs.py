@@ -89,6 +89,7 @@ class Costs:
     HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times; builds, with a "
               "cold cache, and clean roots are estimates.\n")
     UNKNOWN = Cost(20, 10)
+    CPU_FACTORS = {"asan": 2, "tsan": 4}
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -96,9 +97,14 @@ class Costs:
                        for name, rest in read_list(path).items()}
 
     def of(self, job: Job) -> Cost:
-        """A job that was never measured is taken to cost what its plain variant does."""
-        plain = job.name.partition("/")[2]
-        return self._known.get(job.name) or self._known.get(plain, self.UNKNOWN)
+        """A job that was never measured is taken to cost what its plain variant does, and under
+        a sanitizer more: too many at once would miss their deadlines."""
+        suite, _, plain = job.name.partition("/")
+        if known := self._known.get(job.name):
+            return known
+        usual = self._known.get(plain, self.UNKNOWN)
+        more = usual.cpu_seconds * (self.CPU_FACTORS.get(suite, 1) - 1)
+        return Cost(usual.seconds + more / 2, usual.cpu_seconds + more)
 
     def record(self, measured: Mapping[str, Cost]) -> None:
         self._known.update(measured)

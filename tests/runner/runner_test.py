@@ -135,6 +135,10 @@ class Scheduling(WithFolder):
         self.assertEqual(self.started("a 10 1\nb 30 3\nc 20 2", *jobs), ["b", "c", "a"])
         self.assertEqual(self.started("a 10 10\nb 30 30\nc 20 20", *jobs), ["b"])
 
+    def test_fewer_jobs_overlap_under_a_sanitizer_that_they_were_not_measured_with(self):
+        jobs = [(f"tsan/{name}", Kind.TIMED) for name in "abc"]
+        self.assertEqual(self.started("a 10 2\nb 30 6\nc 20 4", *jobs), ["tsan/b", "tsan/c"])
+
     def test_only_idle_work_runs_beside_an_exclusive_job(self):
         self.assertEqual(self.started("", ("timed", Kind.TIMED), ("batch", Kind.BATCH),
                                       ("exclusive", Kind.EXCLUSIVE)), ["exclusive", "batch"])
