@@ -18,6 +18,7 @@ import tempfile
 import textwrap
 
 from .broker import BINARY, ROOT
+from .nodes import BARE_ENVIRONMENT
 from .wait import wait_until
 
 COMMAND_DEADLINE = 150  # above the longest --timeout of the pages
@@ -104,8 +105,8 @@ class Terminal:
         self.count = 0
         clone, stubs = f"{self.home}/clone", f"{self.home}/stubs"
         make_clone(clone, stubs)
-        environment = {"PATH": f"{stubs}:{os.environ['PATH']}", "HOME": self.home,
-                       "TMPDIR": self.home, **options}
+        environment = {**BARE_ENVIRONMENT, "PATH": f"{stubs}:{os.environ['PATH']}",
+                       "HOME": self.home, "TMPDIR": self.home, **options}
         self.bash = subprocess.Popen(isolated("bash", "-o", "pipefail"), stdin=subprocess.PIPE,
                                      stderr=subprocess.DEVNULL, cwd=clone, env=environment,
                                      text=True)
