@@ -2,6 +2,7 @@
 """Spread groups beside slow members, other QoS levels, a hash strategy, limits and budgets."""
 
 import collections
+import time
 import unittest
 
 from lib import mqtt_wire as wire
@@ -128,8 +129,14 @@ class PacedCase(SpreadCase):
         before = self.total("quorate_publish_paced_total")
         dropped = self.total("quorate_publish_dropped_total")
         feeders = [group.feed(window=20, **options) for _ in range(3)]
-        group.wait(lambda: group.refused()
-                   or self.total("quorate_publish_paced_total") > before + 1000, "pacing")
+        began = time.monotonic()
+
+        def paced():
+            count = self.total("quorate_publish_paced_total") - before
+            if not count:  # a slow server outruns only slower members
+                set_all(group.members, job_seconds=0.005 + (time.monotonic() - began) / 1000)
+            return group.refused() or count > 1000
+        group.wait(paced, "pacing")
         group.finish(*feeders)
         set_all(group.members, job_seconds=0)
         group.await_delivery()

@@ -56,8 +56,10 @@ def repeating(step):
 
 
 class Groups(FlowCase):
+    # However long an upload takes, a hung member stays connected and a group keeps its order.
     options = {"cluster.shards": 1, "mqtt.max_outbox_messages": 100,
-               "limits.queue_memory_bytes": "16MiB"}
+               "limits.queue_memory_bytes": "16MiB", "limits.slow_reader_timeout": "never",
+               "shared.spread_rate": 0}
 
     def member(self, topic, **options):
         return self.subscriber("member", f"$share/g/{topic}", **{"durable": False, **options})
@@ -85,7 +87,8 @@ class Groups(FlowCase):
     def test_large_messages_beyond_the_memory_budget_wait_on_disk(self):
         topic = self.topic()
         hung = self.member(topic, window=12)
-        self.assertEqual(set(upload(self.client(), topic, range(160), pad=500_000)), {0})
+        self.assertEqual(set(upload(self.client(), topic, range(160), pad=500_000)), {0},
+                         self.logged(" warn "))
         other = self.member(topic)
         hung.abort()
         self.assertEqual(sorted(download(other, 160)), list(range(160)))

@@ -11,7 +11,7 @@ import unittest
 from typing import Any, Optional
 
 from lib import mqtt_wire as wire
-from lib.broker import CALM, Broker
+from lib.broker import CALM, SANITIZED, Broker
 from lib.case import quorate_only
 from lib.client import Client
 from lib.fleet import connect_fleet
@@ -184,6 +184,12 @@ class Devices:
             return int(when, 16) / os.sysconf("SC_CLK_TCK") if kind == "02" else None
 
     class ManySubscriptions(Case):
+        def start(self, options: Optional[dict[str, Any]] = None,
+                  transports: tuple[str, ...] = ("tcp",)) -> None:
+            # A sanitized server can need more than the default for so many filters.
+            patient = {"mqtt.publish_timeout": "2m"} if SANITIZED else {}
+            super().start({**patient, **(options or {})}, transports)
+
         def check_subscribed(self, client: Client, filters: list[str], at: int = -1) -> None:
             """Of the first, the last and some between."""
             writer = self.client("writer", at=at)

@@ -10,12 +10,13 @@ import tempfile
 import time
 
 from lib import mqtt_wire as wire
-from lib.broker import Broker
+from lib.broker import SANITIZED, Broker
 from lib.case import BrokerCase
 from lib.spread_broker import SpreadBroker
 from lib.wait import let_pass, wait_until, wait_until_still
 
 LIMIT = 400
+SLOW_JOB_SECONDS = 0.02 if SANITIZED else 0.002  # so that the publisher is the faster one
 RULES = f"""rules:
   - {{client_id: "small*", max_queued_messages: {LIMIT}}}
   - {{client_id: "lossy*", max_queued_messages: {LIMIT}, queue_full: drop_oldest}}
@@ -131,9 +132,9 @@ class Queues(FlowCase):
         topic, count, paced = self.topic(), 4 * LIMIT, self.total(PACED)
         reader = self.subscriber("small", topic, durable, window=10)
         upload(publisher, topic, range(150), qos)
-        first = download(reader, 30, 0.002)
+        first = download(reader, 30, SLOW_JOB_SECONDS)
         codes = self.in_background(upload, publisher, topic, range(150, count), qos)
-        self.assertEqual(first + download(reader, count - 30, 0.002), list(range(count)))
+        self.assertEqual(first + download(reader, count - 30, SLOW_JOB_SECONDS), list(range(count)))
         self.assertEqual(set(codes.result(PATIENCE)), {0})
         return reader, paced
 
@@ -371,9 +372,9 @@ class SharedGroups(FlowCase):
         member = self.subscriber("c", f"$share/g/{topic}", window=50)
         publisher = self.client()
         upload(publisher, topic, range(190))
-        first = download(member, 60, 0.002)
+        first = download(member, 60, SLOW_JOB_SECONDS)
         codes = self.in_background(upload, publisher, topic, range(190, count))
-        self.assertEqual(first + download(member, count - 60, 0.002), list(range(count)))
+        self.assertEqual(first + download(member, count - 60, SLOW_JOB_SECONDS), list(range(count)))
         self.assertEqual(set(codes.result(PATIENCE)), {0})
         self.assert_logged("paced", f"$share/g/{topic}", "mqtt.max_queued_messages")
 
