@@ -2,8 +2,10 @@
 
 import json
 import os
+import re
 import unittest
 
+from lib.broker import SANITIZED
 from lib.rules import PARTS, SPLIT, RuleCase, Tally, expected_outputs, is_poison, publish_once
 from lib.wait import let_pass, wait_until
 
@@ -71,7 +73,9 @@ class Rules(RuleCase):
         causes = {each.payload.decode(): dict(each.props["user_property"])["quorate-error"]
                   for each in dead.messages(len(poison))}
         for value, cause in poison:
-            self.assertIn(cause, causes[json.dumps(value)])
+            # A sanitized server can run out of time before it has made so many bytes.
+            late = "|of CPU time" if SANITIZED and cause == "MiB" else ""
+            self.assertRegex(causes[json.dumps(value)], re.escape(cause) + late)
         self.await_status(lag=0, dead_letters_kept=len(poison))
         self.assertEqual(self.metric("outputs_total", self.name), len(poison))
 
