@@ -6,6 +6,7 @@ import json
 import os
 import socket
 import struct
+import tempfile
 import threading
 import time
 
@@ -21,9 +22,12 @@ TAGS = ["NULL", "", "a,b", "{\"}", "\\", "\t\n"]
 class Server:
     """Runs `serve(socket)` in a thread for each connection, and keeps it open until `close`."""
 
-    def __init__(self, serve):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port, self.sockets = self.listener.getsockname()[1], []
+    def __init__(self, serve, folder=None):
+        if folder:
+            self.listener = socket.create_server(f"{folder}/.s.PGSQL.1", family=socket.AF_UNIX)
+        else:
+            self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port, self.sockets = 1 if folder else self.listener.getsockname()[1], []
         self.spawn(self.accept, serve)
 
     @staticmethod
@@ -101,11 +105,26 @@ def send_endless_notices(peer):
         peer.sendall(frame(b"N", b"SNOTICE\0Mchatter of the server\0\0") * 1000)
 
 
+def send_huge(peer, kind):
+    peer.sendall(kind + struct.pack("!I", 1 << 30))
+    for _ in range(512):
+        peer.sendall(bytes(1 << 20))
+
+
 def send_a_huge_row(peer):
     greet(peer)
-    peer.sendall(b"D" + struct.pack("!I", 1 << 30))
-    while True:
-        peer.sendall(bytes(1 << 20))
+    send_huge(peer, b"D")
+
+
+def send_a_huge_notice_at_login(peer):
+    peer.recv(65536)
+    peer.sendall(frame(b"R", bytes(4)))
+    send_huge(peer, b"N")
+
+
+def ask_for_passwords_and_read_none(peer):
+    peer.recv(65536)
+    peer.sendall(frame(b"R", struct.pack("!I", 3)) * 100_000)
 
 
 class PostgresConnector(PostgresCase):
@@ -308,6 +327,22 @@ class PostgresConnector(PostgresCase):
             self.await_error(cause)
         self.assertLess(self.nodes[0].peak_bytes() - peak, 200 << 20)
         self.assertNotIn("chatter", self.nodes[0].output())
+        self.file("pg.dsn", self.db.dsn())
+        self.await_values("kept")
+
+    def test_the_limits_hold_on_a_unix_socket_and_during_the_login(self):
+        self.create("v text")
+        peak = self.nodes[0].peak_bytes()
+        self.define(dsn="host=127.0.0.1 port=no", timeout="5s")
+        self.publish("kept")
+        for serve, cause in ((send_a_huge_row, "too much data"),
+                             (ask_for_passwords_and_read_none, "error sending password"),
+                             (send_a_huge_notice_at_login, "too much data")):
+            folder = self.enterContext(tempfile.TemporaryDirectory())
+            self.addCleanup(Server(serve, folder).close)
+            self.file("pg.dsn", f"host={folder} port=1 user=quorate password={PASSWORD}")
+            self.await_error(cause)
+        self.assertLess(self.nodes[0].peak_bytes() - peak, 200 << 20)
         self.file("pg.dsn", self.db.dsn())
         self.await_values("kept")
 

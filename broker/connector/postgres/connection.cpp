@@ -5,9 +5,7 @@
 #include <utility>
 
 #include <libpq-fe.h>
-#include <linux/tcp.h>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -87,6 +85,11 @@ void Connection::Close::operator()(pg_conn* handle) const {
     PQfinish(handle);
 }
 
+void Connection::close() {
+    handle_.reset();
+    relay_.reset();
+}
+
 Status Connection::open(const Dsn& dsn) {
     pem::Mirror mirror;
     dsn_ = dsn;
@@ -119,11 +122,14 @@ Status Connection::open_server(const Dsn::Server& server) {
 }
 
 Status Connection::handshake(const Dsn::Server& server) {
+    close();
     handle_.reset(start_connecting(dsn_, server));
     if (handle_ == nullptr) return fail("out of memory");
     PQsetNoticeReceiver(
         handle_.get(), [](void*, const PGresult*) {}, nullptr);
     if (PQstatus(handle_.get()) == CONNECTION_BAD) return fail_as_libpq_says();
+    // A write that blocks would wait for the relay, which runs in this thread.
+    if (PQsetnonblocking(handle_.get(), 1) != 0) return fail_as_libpq_says();
     begin_exchange(std::min(timeout_, kHandshakeTimeMax), 0);
     PostgresPollingStatusType state = PGRES_POLLING_WRITING;
     while (state != PGRES_POLLING_OK) {
@@ -132,7 +138,6 @@ Status Connection::handshake(const Dsn::Server& server) {
             return ready;
         state = PQconnectPoll(handle_.get());
     }
-    if (PQsetnonblocking(handle_.get(), 1) != 0) return fail_as_libpq_says();
     return {};
 }
 
@@ -224,12 +229,13 @@ Status Connection::read_ending(std::string_view last) {
 }
 
 void Connection::begin_exchange(std::chrono::milliseconds limit, std::size_t sent_bytes) {
-    constexpr uint64_t kReplyBytesMax = uint64_t{1} << 20U;
+    constexpr std::size_t kReplyBytesMax = std::size_t{1} << 20U;
     failure_ = {};
     completed_ = 0;
     deadline_ = std::chrono::steady_clock::now() + limit;
+    received_ = 0;
     // An error may quote a value several times.
-    received_max_ = received_bytes() + kReplyBytesMax + 4 * sent_bytes;
+    received_max_ = kReplyBytesMax + 4 * sent_bytes;
 }
 
 Result<Connection::Reply> Connection::exchange(const std::string& sql,
@@ -325,8 +331,9 @@ bool Connection::take_result(pg_result* result, Reply& reply) {
 Status Connection::flush() {
     while (true) {
         const int pending = PQflush(handle_.get());
-        if (pending == 0) return {};
         if (pending < 0) return fail_as_libpq_says();
+        relay_->send();
+        if (pending == 0) return {};
         // The server may not read before it has written.
         if (Status received = receive(POLLIN | POLLOUT); !received.ok()) return received;
     }
@@ -338,24 +345,37 @@ Status Connection::receive(short events) {
     return {};
 }
 
+// Runs the relay until libpq's descriptor is ready.
 Status Connection::await(short events) {
-    if (PQsocket(handle_.get()) < 0) return fail_as_libpq_says();
-    if (received_bytes() > received_max_) return fail("the server sent too much data");
+    const int fd = PQsocket(handle_.get());
+    if (fd < 0) return fail_as_libpq_says();
+    if (relay_ == nullptr || !relay_->serves(fd)) {
+        // libpq needs the socket itself to connect, and reads nothing before it has waited.
+        if (events == POLLOUT) return await_socket(fd, events);
+        Result<std::unique_ptr<SocketRelay>> attached = SocketRelay::attach(fd);
+        if (!attached.ok()) return fail(attached.error().message);
+        relay_ = std::move(*attached);
+    }
+    while (true) {
+        relay_->send();
+        received_ += relay_->receive();
+        if (received_ > received_max_) return fail("the server sent too much data");
+        if (relay_->error() != 0) return fail(io_error(relay_->error()).message);
+        if (interrupt_.wait(fd, events, {}) && std::chrono::steady_clock::now() < deadline_)
+            return {};
+        if (Status ready = await_socket(relay_->socket(), relay_->events()); !ready.ok())
+            return ready;
+    }
+}
+
+Status Connection::await_socket(int fd, short events) {
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline_ - std::chrono::steady_clock::now());
-    if (left.count() > 0 && interrupt_.wait(PQsocket(handle_.get()), events, left)) return {};
+    if (left.count() > 0 && interrupt_.wait(fd, events, left)) return {};
     if (interrupt_.requested()) return fail("interrupted");
     Error late = fail("the server did not answer in time");
     failure_.timed_out = true;
     return late;
-}
-
-// libpq buffers whatever arrives and does not say how much. 0 for a Unix socket.
-uint64_t Connection::received_bytes() const {
-    tcp_info info{};
-    socklen_t size = sizeof(info);
-    if (::getsockopt(PQsocket(handle_.get()), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return 0;
-    return info.tcpi_bytes_received;
 }
 
 Error Connection::fail(std::string cause) {

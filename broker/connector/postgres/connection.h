@@ -6,7 +6,6 @@
 
 #include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
@@ -16,6 +15,7 @@
 #include "broker/connector/api/interrupt.h"
 #include "broker/connector/postgres/dsn.h"
 #include "broker/connector/postgres/failure.h"
+#include "broker/connector/postgres/socket_relay.h"
 #include "proto/base/result.h"
 
 struct pg_conn;
@@ -35,7 +35,7 @@ class Connection {
     // Tries the servers in turn.
     [[nodiscard]] Status open(const Dsn& dsn);
     // The server rolls back what is open.
-    void close() { handle_.reset(); }
+    void close();
 
     // The rows of the last statement that returns any, which must have `width` columns. With
     // parameters, `sql` is a single statement.
@@ -77,19 +77,21 @@ class Connection {
     [[nodiscard]] Status flush();
     [[nodiscard]] Status receive(short events);
     [[nodiscard]] Status await(short events);
-    [[nodiscard]] uint64_t received_bytes() const;
+    [[nodiscard]] Status await_socket(int fd, short events);
     // Both close the connection.
     [[nodiscard]] Error fail(std::string cause);
     [[nodiscard]] Error fail_as_libpq_says();
 
     const Interrupt& interrupt_;
     const std::chrono::milliseconds timeout_;
+    std::unique_ptr<SocketRelay> relay_;  // outlives the handle, which writes as it closes
     std::unique_ptr<pg_conn, Close> handle_;
     Dsn dsn_;
     Failure failure_;
     std::size_t completed_ = 0;  // commands of this exchange
     std::chrono::steady_clock::time_point deadline_;
-    uint64_t received_max_ = 0;
+    std::size_t received_ = 0;  // bytes of this exchange
+    std::size_t received_max_ = 0;
 };
 
 }  // namespace quorate::broker::connector::postgres
