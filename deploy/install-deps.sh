@@ -42,9 +42,10 @@ quick_requirements=(
     postgresql influxdb kcat python3-pymodbus python3-serial-asyncio
     iproute2 nftables python3-yaml python3-scapy tshark llvm:clang-format-@
 )
+# The suite `upgrade` builds an earlier release, which needs libmodbus.
 test_requirements=(
     llvm:clang-@ llvm:libclang-rt-@-dev 'clang-tidy-22|clang-tidy-19'
-    python3-flake8 python3-mypy cmd:shellcheck=shellcheck
+    python3-flake8 python3-mypy cmd:shellcheck=shellcheck libmodbus-dev
 )
 # What a test is skipped without: a proxy, a large browser, a bare root.
 quick_optional_requirements=(haproxy curl)
