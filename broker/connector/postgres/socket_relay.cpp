@@ -24,14 +24,19 @@ ssize_t read_piece(const UniqueFd& from, std::string& piece) {
     return size;
 }
 
-// Leaves in `piece` what the socket does not take now. After a failure, returns its errno and drops
-// the piece.
+// Leaves in `piece` what the socket does not take now. After a failure, returns its errno and ends
+// the stream: with a hole in it, the server could commit a batch without its rows.
 int write_piece(const UniqueFd& to, std::string& piece) {
     if (piece.empty()) return 0;
     const ssize_t size = ::send(to.get(), piece.data(), piece.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (size < 0 && errno == EAGAIN) return 0;
-    const int error = size < 0 ? errno : 0;
-    piece.erase(0, size < 0 ? piece.size() : static_cast<std::size_t>(size));
+    if (size >= 0) {
+        piece.erase(0, static_cast<std::size_t>(size));
+        return 0;
+    }
+    const int error = errno;
+    ::shutdown(to.get(), SHUT_WR);
+    piece.clear();
     return error;
 }
 
@@ -77,7 +82,7 @@ std::size_t SocketRelay::receive() {
         if (size <= 0) ::shutdown(client_.get(), SHUT_WR);
         received = inbound_.size();
     }
-    write_piece(client_, inbound_);
+    note_error(write_piece(client_, inbound_));
     return received;
 }
 
