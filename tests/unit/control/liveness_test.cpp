@@ -85,6 +85,29 @@ TEST_CASE("The links say who has ended, and who is only slow", "[R-10]") {
     CHECK_FALSE(down(milliseconds(60'000), {true, true, false, {}, milliseconds(3'300)}));
 }
 
+TEST_CASE("A new leader that misses two nodes waits for the leases of the one before", "[R-10]") {
+    test::Meta meta;
+    meta.ask(test::form_of({"n1", "n2", "n3"}, 1, 1));
+    meta.ask(StartNode{NodeId(2), "b"});
+    meta.ask(StartNode{NodeId(3), "c"});
+    TableGranter granter;
+    const std::vector<NodeId> members{NodeId(2), NodeId(3)};
+    granter.begin(LogIndex(1), members, seconds(0));
+    bool third_closed = false;
+    const auto ended = [&](milliseconds led) {
+        const auto ask = [&](NodeId node, Incarnation) {
+            const bool closed = third_closed && node == NodeId(3);
+            return NodeContact{true, false, closed, seconds(6), seconds(60), Fitness::Unfit};
+        };
+        return incarnations_down(meta.state, granter.report(led), ask).size();
+    };
+    CHECK(ended(milliseconds(2'600)) == 0);
+    CHECK(ended(milliseconds(2'700)) == 2);
+    // A process that has ended is part of no quorum.
+    third_closed = true;
+    CHECK(ended(milliseconds(700)) == 2);
+}
+
 TEST_CASE("A node says that it is in the minority within two election timeouts", "[G10]") {
     NodeView view(seconds(2));
     const TableView holds{true, false, false};
