@@ -82,9 +82,10 @@ def no_majority(testbed):
     with testbed.load(), testbed.fault():
         release.take_down(1)
         # Each of the two is needed for the quorum, but no pod stays for which to keep it.
-        release.kubectl("cordon", release.pod(2).host)
-        old = release.delete_pods(0, 2)
-        wait_until(lambda: all(each.deleted for each in old), "the last pods' end", PATIENCE)
+        # The successor waits for both: with the slower one, it would have a quorum.
+        host = release.pod(0).host
+        release.take_down(0, 2)
+        release.kubectl("uncordon", host)
         alone = wait_until(lambda: release.pod(0) and release.pod(0).addresses and release.pod(0),
                            "its successor", PATIENCE)
         poll(lambda: http_status(alone.addresses[0], "/healthz") == 200, "it is alive")
