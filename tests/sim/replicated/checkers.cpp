@@ -29,6 +29,7 @@ void Checkers::append(Mirror& mirror, const storage::LogAppend& entry, bool firs
         const auto change = raft::decode_configuration(entry.data.text());
         if (!change) return stage_.violate("R7: a configuration that is none is appended");
         mirror.changes.insert_or_assign(index, *change);
+        if (first) appended_changes_.emplace(index, *change);
     }
     if (!first) return;
     if (seen_.size() <= index) seen_.resize(index + 1);
@@ -167,6 +168,10 @@ std::vector<raft::Configuration> Checkers::configurations() const {
     visit_changes([&](uint64_t index, const raft::Configuration& configuration) {
         if (index > committed_.value()) found.push_back(configuration);
     });
+    // One that no disk has may still arrive in a late packet.
+    for (auto change = appended_changes_.upper_bound(committed_.value());
+         change != appended_changes_.end(); ++change)
+        found.push_back(change->second);
     return found;
 }
 

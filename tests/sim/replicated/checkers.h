@@ -105,6 +105,7 @@ class Checkers {
     std::map<uint64_t, Link> applied_;     // what was committed
     std::map<Term, uint64_t> known_in_;    // the highest of them, by the term it was applied in
     std::map<uint64_t, uint64_t> states_;
+    std::multimap<uint64_t, raft::Configuration> appended_changes_;  // by index
     LogIndex committed_;
 };
 

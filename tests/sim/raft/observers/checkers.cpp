@@ -96,7 +96,7 @@ void RaftCheckers::sent(const ReplicaView& view, const raft::Message& message) {
         check_heartbeat(view, message, heartbeat->commit);
     } else if (std::holds_alternative<raft::TimeoutNow>(message.body)) {
         ++counts_[RaftCount::TimeoutNowSent];
-        violate(members_.transfers(view, message.to));
+        violate(members_.transfers(view, message.to, message.term));
     }
 }
 

@@ -65,9 +65,10 @@ Finding MembershipChecker::in_snapshot(const ReplicaView& view, LogIndex index,
                        view.id().value(), index.value());
 }
 
-Finding MembershipChecker::transfers(const ReplicaView& view, ReplicaId to) const {
+Finding MembershipChecker::transfers(const ReplicaView& view, ReplicaId to, Term term) const {
     const SimDisk* disk = this->disk(to);
-    if (disk == nullptr || disk->hard_state().term > view.node.term()) return {};
+    // The message may leave after a later term has begun, and changed either log.
+    if (disk == nullptr || disk->hard_state().term > term || view.node.term() > term) return {};
     const auto index = static_cast<uint32_t>(to.value() - 1);
     LogIndex last = view.log.last();
     // The leader may have ended a joint configuration between asking and sending.

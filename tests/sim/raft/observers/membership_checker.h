@@ -48,7 +48,7 @@ class MembershipChecker {
     [[nodiscard]] Finding in_force(const ReplicaView& view) const;
     [[nodiscard]] Finding campaigns(const ReplicaView& view) const;
     // §3.10: to one who holds everything.
-    [[nodiscard]] Finding transfers(const ReplicaView& view, ReplicaId to) const;
+    [[nodiscard]] Finding transfers(const ReplicaView& view, ReplicaId to, Term term) const;
     // A new leader; its log is handed out but for the entry that opens its term.
     [[nodiscard]] Finding elected(const ReplicaView& view) const;
     [[nodiscard]] Finding committed(const ReplicaView& view, LogIndex index) const;

@@ -102,17 +102,24 @@ class ReplayStory {
         falsify_replay(stage_.plan.backlog_mistake, receipts);
         std::map<std::size_t, bool> replayed;  // of all that came
         std::set<std::size_t> sent_live;
-        const Publication* live = nullptr;  // the last receipt, if it was not replayed
+        std::vector<const Publication*> live;  // the receipts since the last replayed one
         for (const Receipt& each : receipts) {
             const auto [first, fresh] = replayed.try_emplace(each.message, each.retained);
             // A leader may have committed a value without distributing it. The older one that was
-            // held then has to leave first (G4).
+            // held then has to leave first (G4), and all that was held leaves with it.
             const Publication& sent = journal_[each.message];
-            if (disturbed_ && live != nullptr && live->retain && live->topic == sent.topic && fresh)
-                live = nullptr;
-            if (each.retained && live != nullptr && !held_up_)
+            const auto older = [&](const Publication* held) {
+                return held->retain && held->topic == sent.topic;
+            };
+            if (each.retained && disturbed_ && fresh && std::ranges::any_of(live, older))
+                live.clear();
+            if (each.retained && !live.empty() && !held_up_)
                 return "replayed after a live message: " + describe(journal_, each.message);
-            live = each.retained ? nullptr : &sent;
+            if (each.retained) {
+                live.clear();
+            } else {
+                live.push_back(&sent);
+            }
             // A new leader distributes such a value when its publish is resent, perhaps after the
             // replay.
             // Below QoS 2 it may do so more than once.
