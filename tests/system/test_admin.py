@@ -108,8 +108,8 @@ class Administrators(unittest.TestCase):
         self.assertEqual(ask("operate", "node", "drain", "node-1"), CONFLICT)
         self.assertEqual(ask("operate", "user", "remove", "somebody"), DENIED)
         self.assertEqual(ask("admin", "user", "remove", "somebody"), NOT_FOUND)
-        told = broker.lines_since(0, "user remove")
-        line = next(each for each in told if "user remove" in each and "adminer" in each)
+        line = wait_until(lambda: next((each for each in broker.lines if "user remove" in each
+                                        and "adminer" in each), None), "the request is logged")
         self.assertIn("event=admin_request", line)
         self.assertIn("somebody", line)
         self.assertNotIn(role_of["admin"], broker.output())

@@ -79,7 +79,8 @@ class HistoryStorage(VolumeCase):
         listed = list_histories(node)
         self.assertGreater(int(listed["plant"]["bytes"]), 12 * MIB)
         self.assertEqual(int(listed["small"]["messages"]), 10)
-        wait_until(lambda: self.dropped(node, "budget") + int(listed["plant"]["messages"]) == 120,
+        wait_until(lambda: self.dropped(node, "budget")
+                   + int(list_histories(node)["plant"]["messages"]) == 120,
                    "the deleted messages are counted")
         self.assertEqual(len(self.client(node, "archive", durable=True).messages(10)), 10)
 
