@@ -24,6 +24,7 @@ TEST_CASE("each input gives all its outputs or one dead letter, once and in orde
         INFO(violation);
         REQUIRE(violation.empty());
     }
+    if (!test::kWhole) return;
     CHECK(counts.outputs > 3000);
     CHECK(counts.letters > 200);
     CHECK(counts.lost_answers > 200);

@@ -401,6 +401,7 @@ TEST_CASE("Takeovers above the rate are put off until the allowance permits", "[
     CHECK(rig.no_command());
     CHECK_FALSE(clients[2]->ended());
     rig.clock.skip(std::chrono::seconds(30));
+    rig.turn();  // a turn that has begun keeps its time
     ask(2);
     rig.command("detached");
     CHECK(clients[2]->receive(1).at(0).starts_with("DISCONNECT 0x8E"));

@@ -29,7 +29,7 @@ target_compile_options(quorate_rules_mutants PRIVATE -O1)
 set(sources leader/part_balancer.cpp leader/shard_runner.cpp leader/shared_leader.cpp
             leader/spread_leader.cpp publish/part_chooser.cpp worker_nodes.cpp)
 list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/cluster/worker/")
-quorate_library(quorate_spread_mutants SOURCES ${sources} DEPS quorate_worker)
+quorate_library(quorate_spread_mutants SOURCES ${sources} asan_options.cpp DEPS quorate_worker)
 target_compile_definitions(quorate_spread_mutants PRIVATE QUORATE_MUTANTS=1)
 set(QUORATE_TEST_LEVEL 0)
 quorate_test(spread_rules_test

@@ -383,8 +383,3 @@ Violation SpreadCluster::delivered(std::chrono::milliseconds within) {
 }
 
 }  // namespace quorate::cluster::rules
-
-// The program links some classes twice (see CMakeLists.txt), and ASan would reject their vtables.
-extern "C" const char* __asan_default_options() {  // NOLINT: ASan looks for this name
-    return "detect_odr_violation=0";
-}
