@@ -69,7 +69,7 @@ class NobodyAnswers(UsersCase):
         self.assertEqual(broker.metric("quorate_auth_hook_failing"), 1)
         name = "quorate_auth_total"
         self.assertEqual(broker.metric(name, method="hook", result="unavailable"), 2)
-        self.assertIn("event=auth_hook_unavailable", broker.output())
+        broker.lines_since(0, "event=auth_hook_unavailable")
 
     def test_passwords_leave_the_machine_by_tls_alone(self):
         done = command_line("--check-config", "--set", "auth.hook.target=192.0.2.1:7500")

@@ -211,7 +211,7 @@ class Replicas(LargeCase):
         self.assertEqual(client.connack.props["maximum_packet_size"], 3 * MIB)
         client.send(wire.publish("t", LARGE)[:100])
         self.assertEqual(client.expect(wire.DISCONNECT).code, 0x95)
-        self.assertIn("packets are limited to 32 MiB", nodes[0].output())
+        nodes[0].lines_since(0, "packets are limited to 32 MiB")
         self.assertEqual(nodes[2].terminate(), 0)
         del nodes[2].options["cluster.feature_level"]
         nodes[2].launch()

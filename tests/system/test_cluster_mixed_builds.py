@@ -42,7 +42,7 @@ class MixedBuilds(ConnectorCase):
         self.failed_node = holder
         self.assertIsNot(self.await_state("press", "retrying"), lacking)
         assert_rejected(1)
-        self.assertIn("connector_unreadable", lacking.output())
+        lacking.lines_since(0, "connector_unreadable")
 
 
 if __name__ == "__main__":

@@ -120,7 +120,7 @@ class Failures(KafkaCase):
         self.kafka.fail_produce(kafka.OUT_OF_ORDER_SEQUENCE)
         self.publish("in/a", "1", "2", "3")
         self.assertEqual(self.await_values(3), ["1", "2", "3"])
-        self.assertIn("fatal producer error", self.nodes[0].output())
+        self.nodes[0].lines_since(0, "fatal producer error")
 
     def test_a_fixed_topic_that_is_denied_is_retried(self):
         self.kafka.set_topic_error("t", kafka.TOPIC_AUTHORIZATION_FAILED)

@@ -59,7 +59,7 @@ class SavedConfiguration(unittest.TestCase):
                           props["retain_available"]), (10_000, 60, 0))
         self.assertLess(client.publish("open", qos=1).code, 0x80)
         self.assertEqual(client.publish("closed", qos=1).code, 0x87)
-        self.assertIn("server_ready", broker.output())
+        broker.lines_since(0, "server_ready")
         self.assertCountEqual(os.listdir(home), ["etc", "state"])
 
     def test_a_data_directory_under_a_literal_name_is_still_opened(self):

@@ -173,6 +173,12 @@ class Broker:
     def output(self):
         return "\n".join(self.lines)
 
+    def lines_since(self, mark, *texts):
+        """The lines after `mark`, as soon as one of them has one of these texts."""
+        wait_until(lambda: any(text in line for line in self.lines[mark:] for text in texts),
+                   lambda: f"a line with one of {texts} in:\n" + self.output()[-2000:])
+        return self.lines[mark:]
+
     def kill(self):
         """SIGKILL, and the process is gone when this returns."""
         if self.process and self.process.poll() is None:

@@ -54,9 +54,3 @@ class FileBroker(Broker):
         if self.metric(name, result=result) != good + 1:
             raise AssertionError(f"the reload is not {result}:\n" + self.output()[-2000:])
         return self.lines_since(mark, "config_reloaded", "_reload_failed")
-
-    def lines_since(self, mark, *texts):
-        """The lines after `mark`, as soon as one of them has one of these texts."""
-        wait_until(lambda: any(text in line for line in self.lines[mark:] for text in texts),
-                   lambda: f"a line with one of {texts} in:\n" + self.output()[-2000:])
-        return self.lines[mark:]
