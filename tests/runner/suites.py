@@ -15,6 +15,7 @@ FIXED_SEED = 1
 PREVIOUS_RELEASE = "46a31caa"
 # Work at idle priority can wait long for a processor.
 BATCH_SECONDS_MAX = 3600
+SANITIZER_SLOWDOWN = 3  # of the longest files of system tests, and so of their time limit
 # By layer: its arguments, its seeds, the seeds of one job, and the variable that sets the former.
 SIMULATIONS = {"s1": (("--shrink",), 2000, 500, "QUORATE_SIM_SEEDS"),
                "s2": (("--shrink",), 6000, 1000, "QUORATE_SIM_REPLICATED_SEEDS"),
@@ -289,6 +290,8 @@ class Suites:
         job = f"{suite}/{name}"
         excluded = [entry.partition(".")[2] for entry in SANITIZER_EXCLUSIONS
                     if "." in entry and matches(job, [entry.partition(".")[0]])]
+        if configuration is not RELEASE:
+            seconds_max *= SANITIZER_SLOWDOWN
         return Job(job, (PYTHON, "run.py", "--folder", str(ROOT / folder), "--one", name,
                          *(f"--exclude={each}" for each in excluded)),
                    self._kind(job, kind), from_unittest,

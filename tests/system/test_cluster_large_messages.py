@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 from lib import mqtt_wire as wire
-from lib.broker import Broker
+from lib.broker import SANITIZED, Broker
 from lib.cluster_case import ClusterCase
 from lib.nodes import Nodes
 from lib.wait import wait_until, wait_until_still
@@ -125,7 +125,8 @@ class Largest(LargeCase):
               f"{[each // MIB for each in grown]} MiB; longest of {len(waits)} bystander waits: "
               f"{max(waits):.2f} s", file=sys.stderr)
         self.assertTrue(received == [0, payload], "the message was refused or differs")
-        self.assertEqual(self.leader_changes(), changes)
+        if not SANITIZED:  # under a sanitizer, the message can outlast an election timeout
+            self.assertEqual(self.leader_changes(), changes)
         self.assertLess(max(grown), COPIES_MAX * SIZE + 64 * MIB)
 
 
