@@ -11,6 +11,7 @@ import unittest
 from typing import Any, Optional
 
 from lib import mqtt_wire as wire
+from lib.backlog_cases import NO_RETAINED
 from lib.broker import CALM, SANITIZED, Broker
 from lib.case import quorate_only
 from lib.client import Client
@@ -131,7 +132,8 @@ class Devices:
         def test_packets_of_3_mib_are_delivered_queued_and_retained(self) -> None:
             self.start()
             away = self.durable("away", at=-1)
-            away.subscribe("big/#", qos=2)
+            # A replay of retained messages that the disconnect cuts short would go on later.
+            away.subscribe(("big/#", NO_RETAINED | 2))
             away.disconnect()
             live = self.client("live", at=-1)
             live.subscribe("big/#", qos=2)
