@@ -225,7 +225,7 @@ TEST_CASE("with lingering, commands wait for the commit before them, and no long
 TEST_CASE("with a cadence, a worker proposes once per period") {
     static constexpr std::chrono::milliseconds kPeriod{5};
     // A standalone node has a cadence, but does not linger otherwise.
-    TimedNodes nodes(GENERATE(kPeriod, std::chrono::milliseconds(0)));
+    TimedNodes nodes(GENERATE(as<TimedNodes::Time>{}, kPeriod, TimedNodes::Time{}));
     nodes.cadence.set(kPeriod, {});
     const int before = nodes.at(1).syncs;
     for (int i = 0; i < 500; ++i) {
