@@ -93,7 +93,7 @@ class Conversation {
             if (byte < 0x80 && act != Act::Step) settle();
         }
         ASSERT(forged_ || client_.error == 0 || client_.error == NGTCP2_ERR_DRAINING ||
-                   client_.error == NGTCP2_ERR_IDLE_CLOSE,
+                   client_.error == NGTCP2_ERR_IDLE_CLOSE || met_retired_id(),
                "the server broke the protocol");
         for (std::size_t index = 0; index < QuicClient::kStreams; ++index)
             check_stream(index);
@@ -107,6 +107,12 @@ class Conversation {
   private:
     static constexpr int kRoundsMax = 512;
     static constexpr std::size_t kWrittenMax = 160U << 10U;
+
+    // A fault of ngtcp2 (docs/quic.md): a migration during the validation of a rebinding retires
+    // the connection ID to which the server falls back when the new validation times out.
+    [[nodiscard]] bool met_retired_id() const {
+        return may_have_fallen_back_ && client_.error == NGTCP2_ERR_PROTO;
+    }
 
     void perform(Act act, unsigned argument, RecordReader& in) {
         const unsigned factor = 1U << (2 * argument);
@@ -124,12 +130,15 @@ class Conversation {
             case Act::Stream:
                 return act_on_stream(argument);
             case Act::Wait:
+                may_have_fallen_back_ = migrated_after_rebinding_;
                 return rig_.pass(milliseconds(in.u8()) * factor);
             case Act::Rebind:
+                rebound_ = true;
                 port_ = static_cast<uint16_t>(1 + argument % 4);
                 rig_.peer_host = static_cast<uint8_t>(1 + argument / 4);
                 return;
             case Act::Migrate:
+                migrated_after_rebinding_ = rebound_;
                 ++port_;
                 return client_.migrate();
             case Act::UpdateKeys:
@@ -262,6 +271,9 @@ class Conversation {
     bool grants_ = true;
     bool answers_ = true;
     bool forged_ = false;
+    bool rebound_ = false;
+    bool migrated_after_rebinding_ = false;
+    bool may_have_fallen_back_ = false;
 };
 
 // The first byte chooses the Retry mode, and with its top bit the real client. Then a second byte
