@@ -85,7 +85,8 @@ def fill(site, node, dice):
         return node.metric("quorate_disk_state")
     with site.outage(node):
         node.volume.fill()
-        wait_until(state, f"{name(node)} notices its full disk")
+        # It takes what the node reclaims, too.
+        wait_until(lambda: state() or node.volume.fill(), f"{name(node)} notices its full disk")
         let_pass(dice.uniform(0.5, 2))
         killed = dice.chance(0.5)
         if killed:

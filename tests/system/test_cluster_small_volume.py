@@ -83,7 +83,7 @@ class SmallVolumes(VolumeCase):
         writer = self.client(first, "writer")
         self.accept(writer, SIZE // 3 // PAYLOAD_BYTES)
         for node, disk in list(zip(self.nodes, self.disks))[1:]:
-            wait_until(lambda: disk.fill() or node.metric("quorate_disk_state"), "it is full")
+            self.fill_until_full(disk, node)
         self.assertLess(len(self.flood(writer, range(400))), 100)
         self.client(self.nodes[1], "clean")
         wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")

@@ -135,7 +135,7 @@ class ForeignFile(NodeCase):
         self.offline_session(broker)
         self.accept(self.client(broker, "writer"), SIZE // 3 // PAYLOAD_BYTES)
         for _ in range(2):
-            volume.fill()
+            self.fill_until_full(volume, broker)
             self.await_state(1)
             self.await_event(broker, "disk_full")
             clean = self.client(broker, "clean")
