@@ -148,7 +148,7 @@ class ReadOnlyEngine::Impl {
             damage.push_back(fmt::format("{} is damaged at byte {}; the writes after it are lost",
                                          path, tail.whole_bytes));
         } else if (tail.end == WalEnd::Damaged && !options_.log_sync_interval) {
-            const Status refused =
+            const Result<bool> refused =
                 repair_wal_tail(*read_only_files(files_, {}), directory, secret, false);
             if (!refused) return refused.error();
         }

@@ -332,6 +332,7 @@ class RocksEngine::Impl {
 
     Status remove_unnamed_generations();
 
+    [[nodiscard]] bool log_torn() const { return log_torn_; }
     [[nodiscard]] const DiskPlan& plan() const { return plan_; }
     [[nodiscard]] rocksdb::DB& log_db() const { return *databases_.front(); }
     [[nodiscard]] rocksdb::DB& state_db() const { return *databases_.back(); }
@@ -428,11 +429,10 @@ class RocksEngine::Impl {
         std::string secret =
             read_small_file(options_.data_dir + "/" + kSecret).value_or(std::string());
         if (secret != with_checksum(secret.substr(0, kSecretRandomBytes))) secret.clear();
-        if (Status repaired = repair_wal_tail(*files_, options_.data_dir + "/log", secret,
-                                              options_.log_sync_interval);
-            !repaired) {
-            return repaired;
-        }
+        const Result<bool> torn = repair_wal_tail(*files_, options_.data_dir + "/log", secret,
+                                                  options_.log_sync_interval);
+        if (!torn) return torn.error();
+        log_torn_ = *torn;
         rocksdb::Options options =
             base_options(env_.get(), log_tables(cache_), plan_.log_buffer, plan_);
         options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
@@ -489,6 +489,7 @@ class RocksEngine::Impl {
     DiskPlan plan_;
     std::optional<ReserveFile> reserve_file_;
     std::atomic<bool> keeps_reserve_{false};
+    bool log_torn_ = false;
     std::atomic<bool> wait_for_space_{false};
     std::atomic<uint64_t> kept_from_compactions_{0};
     std::shared_ptr<rocksdb::FileSystem> files_;
@@ -536,6 +537,9 @@ Result<std::unique_ptr<RocksEngine>> RocksEngine::open(const StorageOptions& opt
     return std::make_unique<RocksEngine>(std::move(impl));
 }
 
+bool RocksEngine::log_torn() const {
+    return impl_->log_torn();
+}
 const StorageCounts& RocksEngine::counts() const {
     return impl_->counts();
 }

@@ -108,6 +108,8 @@ class RocksEngine {
     [[nodiscard]] LogStore& log();
     [[nodiscard]] StateStore& state();
 
+    // Whether `open` cut an unreadable write off the end of the log. *Thread*: any.
+    [[nodiscard]] bool log_torn() const;
     [[nodiscard]] const StorageCounts& counts() const;
     // Reads a directory. *Thread*: any.
     [[nodiscard]] StorageUsage usage() const;

@@ -204,20 +204,20 @@ WalTail inspect_wal(std::string_view bytes, std::string_view secret) {
     return WalTail{end, whole};
 }
 
-Status repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,
-                       std::string_view secret, bool forgive_damage) {
+Result<bool> repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,
+                             std::string_view secret, bool forgive_damage) {
     const rocksdb::IOOptions options;
     std::vector<std::string> names;
-    if (!files.FileExists(directory, options, nullptr).ok()) return {};
+    if (!files.FileExists(directory, options, nullptr).ok()) return false;
     rocksdb::IOStatus status = files.GetChildren(directory, options, &names, nullptr);
     if (!status.ok()) return io_error(directory, status);
     const std::string name = newest_log(names);
-    if (name.empty()) return {};
+    if (name.empty()) return false;
     const std::string path = directory + "/" + name;
     const Result<std::string> content = read_file(files, path);
     if (!content) return content.error();
     const WalTail tail = inspect_wal(*content, secret);
-    if (tail.end == WalEnd::Whole) return {};
+    if (tail.end == WalEnd::Whole) return false;
     if (tail.end == WalEnd::Damaged && !forgive_damage) {
         return Error{
             ErrorCode::Corrupt,
@@ -231,7 +231,7 @@ Status repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,
     if (status.ok()) status = file->Sync(options, nullptr);
     if (status.ok()) status = file->Close(options, nullptr);
     if (!status.ok()) return io_error(path, status);
-    return {};
+    return content->find_first_not_of('\0', tail.whole_bytes) != std::string::npos;
 }
 
 }  // namespace quorate::storage

@@ -45,8 +45,8 @@ struct WalTail {
 // Inspects the newest log file in the directory of a RocksDB instance and shortens it to its last
 // complete write when its end is torn. With `forgive_damage` (writes are not synced one by one)
 // everything from the first unreadable record on goes; the durable mark then tells whether
-// something promised went with it. A missing directory is fine.
-[[nodiscard]] Status repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,
-                                     std::string_view secret, bool forgive_damage);
+// something promised went with it. A missing directory is fine. True if more than zeros went.
+[[nodiscard]] Result<bool> repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,
+                                           std::string_view secret, bool forgive_damage);
 
 }  // namespace quorate::storage

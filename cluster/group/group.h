@@ -106,6 +106,7 @@ struct GroupContext {
     MessageSink* messages = nullptr;     // null: requires a single voter
     StateFlusher* flusher = nullptr;     // null: the worker waits
     const Log* logger = nullptr;         // null: silent
+    bool log_torn = false;               // at this start: see raft::LogStart
     // The runner's own.
     const storage::LogPace* pace = nullptr;
     Heartbeats* heartbeats = nullptr;

@@ -108,6 +108,8 @@ Status GroupHost::Impl::open() {
     Result<std::vector<DiskGroup>> groups = groups_on_disk(engine_->log());
     if (!groups) return groups.error();
     found_.groups = std::move(*groups);
+    if (engine_->log_torn() && options_.log != nullptr)
+        options_.log->info({"log_torn", "removed an incomplete write at the end of the Raft log"});
 
     make_watch();
 
@@ -163,6 +165,7 @@ void GroupHost::Impl::make_watch() {
 void GroupHost::Impl::make_workers() {
     GroupContext context{engine_->log(), engine_->state(), clock_, disk_.get(), options_.messages};
     context.logger = options_.log;
+    context.log_torn = engine_->log_torn();
     for (uint32_t i = 0; i < options_.workers; ++i) {
         WorkerOptions worker;
         worker.id = WorkerId(static_cast<uint16_t>(i));

@@ -102,6 +102,7 @@ Status Group::recover_from(const storage::GroupLog& log) {
     meta_ = log.meta;
     raft::LogStart start{
         log.meta.base, log.last, log.term_starts, log.hard_state.commit, {}, {}, {}};
+    start.torn = log.exists && context_.log_torn;
     if (Status read = read_configurations(log, start); !read) return read;
     state_ = std::make_unique<storage::StateView>(
         context_.state, storage::state_prefix(options_.id, meta_.generation));

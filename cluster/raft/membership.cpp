@@ -41,7 +41,7 @@ bool RaftNode::alone() const {
 }
 
 bool RaftNode::may_campaign() const {
-    if (term_.value() >= kCountMax) return false;
+    if (term_.value() >= kCountMax || (abstention_ticks_ > 0 && !alone())) return false;
     if (mutated(Mutant::CampaignOnUncommittedChange)) return configuration().votes(options_.self);
     return configurations_.at(log_.committed()).configuration.votes(options_.self);
 }

@@ -38,6 +38,7 @@ struct LogStart {
     LogIndex applied;                  // what the state machine holds; at least base
     Configuration configuration{};     // as of `base`
     std::vector<ConfigurationEntry> configurations{};  // the entries of that kind after it
+    bool torn = false;  // an unreadable write was cut off its end, which may have been durable
 };
 
 // *Thread*, *Owner*: the RaftNode. *Errors*: from the reader only.

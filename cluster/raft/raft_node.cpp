@@ -55,6 +55,11 @@ RaftNode::RaftNode(RaftOptions options, const HardState& hard_state, const LogSt
     ASSERT(options_.self.value() != 0, "a replica without an id");
     ASSERT(configurations_.latest_index() <= log_.last().index, "a configuration above the log");
     ASSERT(term_ >= log_.last().term, "a log of a later term than the replica ever was in");
+    // R6: a torn write looks the same as a file that lost acknowledged writes, and then this vote
+    // could elect a replica that lacks them too. So the others first get time to elect one of
+    // themselves. That time is limited, because one power loss can tear the logs of a majority.
+    constexpr uint32_t kAbstentionTimeouts = 5;
+    if (log.torn) abstention_ticks_ = kAbstentionTimeouts * options_.election_ticks;
     reset_election_timer();
 }
 
@@ -65,6 +70,7 @@ void RaftNode::step(const Message& message) {
         (stranger && !mutated(Mutant::StrangersHeard))) {
         return;
     }
+    if (abstention_ticks_ > 0 && std::holds_alternative<RequestVote>(message.body)) return;
     wake_for(message);
     if (message.term > term_) {
         const auto* request = std::get_if<RequestVote>(&message.body);
@@ -104,6 +110,7 @@ void RaftNode::accept_term(const Message& message) {
 }
 
 void RaftNode::tick() {
+    if (abstention_ticks_ > 0) --abstention_ticks_;
     if (quiescent_) return;
     switch (role_) {
         case Role::Follower:

@@ -80,6 +80,7 @@ class RaftNode {
     // The next tick does not count towards an election or a check of the quorum.
     void defer_timeout() {
         if (elapsed_ticks_ > 0) --elapsed_ticks_;
+        if (abstention_ticks_ > 0) ++abstention_ticks_;
     }
     // Stands for election now. A lone voter does so at start instead of waiting.
     void campaign();
@@ -102,7 +103,7 @@ class RaftNode {
     // to hear a leader that its own configuration does not name yet.
     void set_known(std::vector<ReplicaId> replicas);
     // Whether this replica may stand for election: a voter of the committed configuration, as far
-    // as it knows. See membership.cpp on why the group never needs another one.
+    // as it knows, that does not abstain. See membership.cpp on why the group never needs another.
     [[nodiscard]] bool may_campaign() const;
 
     // Hands leadership to another voter. Proposals are refused (Unavailable) until it is done or,
@@ -287,6 +288,7 @@ class RaftNode {
     uint32_t elapsed_ticks_ = 0;
     uint32_t timeout_ticks_ = 0;
     uint32_t heartbeat_elapsed_ticks_ = 0;
+    uint32_t abstention_ticks_ = 0;  // left without a part in elections, after a torn log
     std::map<ReplicaId, bool> votes_;
     std::map<ReplicaId, Progress> progress_;  // of the others, while leader
 

@@ -188,6 +188,8 @@ void RaftNode::on_heartbeat(const Message& message, const Heartbeat& heartbeat) 
         return;
     }
     log_.commit_to(heartbeat.commit);
+    // With a committed entry of this leader, the log has whatever it may have lost.
+    if (abstention_ticks_ > 0 && log_.term_at(log_.committed()) == term_) abstention_ticks_ = 0;
     follow_into_quiescence(heartbeat);
     send(message.from, HeartbeatReply{heartbeat.read, priority_});
 }

@@ -130,6 +130,7 @@ class Alone(RefusalCase):
         with open(newest_wal(self.broker), "ab") as log:
             log.write(b"half a write")
         self.assert_whole()
+        self.broker.lines_since(0, "event=log_torn")
 
 
 class Member(RefusalCase):
@@ -158,6 +159,19 @@ class Member(RefusalCase):
         nodes[0].kill()  # so that this node's replicas are needed
         nodes.await_ready([node.launch(), nodes[2]])
         assert_queued(self, node, "keeper", payloads)
+
+    def test_members_whose_logs_are_all_torn_serve_again(self):
+        nodes = Nodes(3, OPTIONS)
+        self.addCleanup(nodes.stop)
+        nodes.start()
+        payloads = queue_messages(self, nodes[0], "keeper", 20)
+        for node in nodes:
+            node.kill()
+            with open(newest_wal(node), "ab") as log:
+                log.write(b"half a write")
+        for node in nodes.start():
+            node.lines_since(0, "event=log_torn")
+        assert_queued(self, nodes[1], "keeper", payloads)
 
     def test_the_only_member_has_nobody_to_rebuild_it(self):
         nodes = Nodes(1, OPTIONS)

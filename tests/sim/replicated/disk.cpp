@@ -73,6 +73,7 @@ void Disk::crash(bool damage) {
         write(1 + stage_.random.below(waiting_.size()), false);
     }
     stage_.counts[Count::WritesLost] += waiting_.size();
+    torn_ = !waiting_.empty() && stage_.plan.seed % 5 == 1;
     waiting_.clear();
     syncing_ = 0;
     // A disk that lies is found out only by what it said of itself before.

@@ -74,6 +74,8 @@ class Disk final : public storage::LogSink {
     [[nodiscard]] uint64_t submitted() const { return written_ + waiting_.size(); }
     [[nodiscard]] uint64_t written() const { return written_; }
     [[nodiscard]] bool syncing() const { return syncing_ > 0; }
+    // The last crash left a part of a write.
+    [[nodiscard]] bool torn() const { return torn_; }
 
   private:
     // What waits for a write is told when it begins.
@@ -94,6 +96,7 @@ class Disk final : public storage::LogSink {
     std::size_t syncing_ = 0;  // of waiting_
     uint64_t written_ = 0;
     uint32_t life_ = 0;
+    bool torn_ = false;
 };
 
 }  // namespace quorate::sim::replicated

@@ -89,9 +89,10 @@ void Replica::start() {
         ++completions_;
         wake();
     };
-    runner_ = std::make_unique<cluster::GroupRunner>(
-        cluster::GroupContext{disk_->log(), disk_->state(), clock_, &disk_->watch(), this, this},
-        *disk_, options);
+    cluster::GroupContext context{disk_->log(),    disk_->state(), clock_,
+                                  &disk_->watch(), this,           this};
+    context.log_torn = disk_->torn();
+    runner_ = std::make_unique<cluster::GroupRunner>(context, *disk_, options);
     cluster::GroupOptions group;
     group.id = cluster::group_of(ShardId(0));
     group.self = self_;

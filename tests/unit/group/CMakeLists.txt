@@ -4,6 +4,7 @@ quorate_test(group_test
             group_host_test.cpp group_post_test.cpp group_test.cpp
             heartbeats_test.cpp housekeeper_test.cpp reclaim_policy_test.cpp many_groups_test.cpp rejoin_test.cpp
             following_test.cpp removal_test.cpp replicated_group_test.cpp snapshot_stream_test.cpp state_check_test.cpp
+            torn_log_test.cpp
     DEPS quorate_group quorate_link_testing quorate_faulty_files)
 
 # Once more, with the places where R-8 can be taken out; nothing of it leaves a node.

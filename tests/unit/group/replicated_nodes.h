@@ -44,6 +44,7 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
         runner_options.post_log_done = [this] { runner->log_done(); };
         cluster::GroupContext context{log, state, clock, &disk, this, this, logger};
         context.metrics = metrics;
+        context.log_torn = log_torn;
         runner = std::make_unique<GroupRunner>(context, *this, runner_options);
         const auto added = runner->add(options, machine);
         REQUIRE(added.ok());
@@ -67,6 +68,7 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
     bool write_one() {
         if (waiting.empty()) return false;
         REQUIRE(log.write({&waiting.front().batch, 1}, storage::Durability::Synced).ok());
+        ++log_writes;
         Task done = std::move(waiting.front().done);
         waiting.pop_front();
         done();
@@ -87,9 +89,11 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
     }
 
     TestClock& clock;
-    const Log* logger = nullptr;  // both from the next start on
+    const Log* logger = nullptr;  // all three from the next start on
     MetricsShard* metrics = nullptr;
+    bool log_torn = false;
     storage::MemoryLogStore log;
+    std::size_t log_writes = 0;
     storage::MemoryStateStore state;
     uint64_t disk_percent = 0;
     storage::DiskWatch disk{[this] { return storage::DiskUse{100, disk_percent}; }};

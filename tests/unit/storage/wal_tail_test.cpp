@@ -277,7 +277,12 @@ TEST_CASE("a node starts over a torn end and refuses a damaged log") {
         INFO((engine.ok() ? "" : engine.error().message));
         REQUIRE(engine.ok());
         CHECK((*engine)->log().load(GroupId(16)).value().last.index == LogIndex(5));
+        CHECK((*engine)->log_torn());
     }
+    // Zeros that were written ahead are no part of a write.
+    std::ofstream(newest_log(dir.path() + "/log"), std::ios::binary | std::ios::app)
+        << std::string(1'000, '\0');
+    CHECK_FALSE(RocksEngine::open(options).value()->log_torn());
 }
 
 TEST_CASE("damage below what was synced later stops the start with a clear text") {
