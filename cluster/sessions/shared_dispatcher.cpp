@@ -49,7 +49,13 @@ void SharedDispatcher::apply_windows(uint32_t unknown,
 }
 
 void SharedDispatcher::use_credit(const Destination& member) {
-    if (Member* found = find(member)) --found->credit;
+    Member* found = find(member);
+    if (found == nullptr) return;
+    if (by_room(*found)) {
+        ++found->in_transit;
+    } else {
+        --found->credit;
+    }
 }
 
 void SharedDispatcher::set_connected(const Destination& member, bool connected) {
@@ -165,7 +171,7 @@ void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
         if (found->window == 0 || found->credit < found->window) ++found->credit;
         found->burst_bytes -= std::min(bytes, found->burst_bytes);
         if (found->credit == found->window) found->burst_bytes = 0;
-    } else if (found->in_transit > 0) {  // an earlier leader's picks were not counted
+    } else if (found->in_transit > 0) {  // of an earlier leader's picks only a window is counted
         --found->in_transit;
     }
 }

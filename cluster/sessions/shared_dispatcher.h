@@ -55,7 +55,7 @@ class SharedDispatcher {
     // of a new member; `unknown` is the window of one that has told none or acknowledges nothing.
     void apply_windows(uint32_t unknown,
                        const std::function<uint32_t(const Destination&)>& under_way);
-    // An earlier leader has picked a message for this connection.
+    // An earlier leader has picked a message for this member.
     void use_credit(const Destination& member);
     // A connection gets this much beyond what it has acknowledged, and again after a pause. A full
     // window of large messages at once would overrun its loop.

@@ -80,8 +80,10 @@ void SharedLeader::restore(std::string_view name, const ShardState& state) {
 }
 
 void SharedLeader::restore_credit(const ShardState& state) {
-    for (const Incarnation node : state.outbox().nodes()) {
-        state.outbox().window({OutboxTargetKind::Node, ShardId(), node}, OutboxNumber(), UINT32_MAX,
+    for (const OutboxTarget& target : state.outbox().targets()) {
+        if (target.kind != OutboxTargetKind::Node && target.kind != OutboxTargetKind::Session)
+            continue;
+        state.outbox().window(target, OutboxNumber(), UINT32_MAX,
                               [this](const OutboxSource&, const OutboxEntry& entry) {
                                   group(entry.group).dispatcher.use_credit(entry.member);
                                   return true;
