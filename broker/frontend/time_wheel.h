@@ -10,7 +10,9 @@
 
 #include <array>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 namespace quorate::broker {
@@ -39,11 +41,19 @@ class TimeWheel {
         const uint64_t second = second_of(now);
         while (current_ < second) {
             ++current_;
-            due_.swap(slots_[current_ % kSlots]);
-            for (const Entry& entry : due_)
+            // With its memory: a slot that kept it would hold a flood of connections for ever.
+            const std::vector<Entry> due = std::exchange(slots_[current_ % kSlots], {});
+            for (const Entry& entry : due)
                 visit(entry);
-            due_.clear();
         }
+    }
+
+    // How many entries it has memory for.
+    [[nodiscard]] std::size_t capacity() const {
+        std::size_t entries = 0;
+        for (const std::vector<Entry>& slot : slots_)
+            entries += slot.capacity();
+        return entries;
     }
 
   private:
@@ -53,7 +63,6 @@ class TimeWheel {
     }
 
     std::array<std::vector<Entry>, kSlots> slots_;
-    std::vector<Entry> due_;
     uint64_t current_;
 };
 

@@ -127,10 +127,10 @@ class AttackCase(BrokerCase):
 
     def assert_memory_bounded(self):
         """The peak stayed near the base; after a full run memory is back there."""
-        self.assertLess(self.peak_memory - self.base_memory, self.memory_slack)
+        # In a full run the stores fill their buffers and keep them: three each.
+        buffers = 6 * 4 * 1024 * 1024 if FULL and "storage.write_buffer" in self.options else 0
+        self.assertLess(self.peak_memory - self.base_memory, self.memory_slack + buffers)
         if FULL:
-            # The stores fill their buffers with whatever is written and keep them: three each.
-            buffers = 6 * 4 * 1024 * 1024 if "storage.write_buffer" in self.options else 0
             self.wait_for(lambda: self.broker.resident_bytes() < 1.1 * self.base_memory + buffers
                           + MEMORY_SLACK / 4, "memory back at its base", 60)
 

@@ -30,6 +30,15 @@ TEST_CASE("An entry is looked at when its time has passed, not before, and once"
     CHECK(due(wheel, milliseconds(10'000)).empty());
 }
 
+TEST_CASE("The memory of a flood of entries is given back when they are due") {
+    TimeWheel wheel(milliseconds(0));
+    for (uint32_t client = 0; client < 10'000; ++client)
+        wheel.put({client, 0}, milliseconds(client));
+    CHECK(wheel.capacity() >= 10'000);
+    CHECK(due(wheel, milliseconds(11'000)).size() == 10'000);
+    CHECK(wheel.capacity() == 0);
+}
+
 TEST_CASE("What is due already is looked at within a second or so") {
     TimeWheel wheel(milliseconds(100'000));
     wheel.put({1, 0}, milliseconds(0));
