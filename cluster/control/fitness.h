@@ -50,6 +50,7 @@ struct NodeCondition {
     std::chrono::nanoseconds disk_delay{0};
     std::vector<NodeId> silent_peers;
     bool hears_a_peer = false;
+    bool founding = false;  // it waits for the leaders of a new cluster: see FoundingWait
 
     // Once for each other node that runs.
     void add_peer(NodeId peer, std::chrono::nanoseconds silence);

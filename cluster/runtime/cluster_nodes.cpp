@@ -259,6 +259,7 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
         options_.node.waiting, [this] { return note_waiting(); }, [this] { stop_waiting(); });
     const auto incarnation = control_->start_incarnation();
     if (!incarnation.ok()) return incarnation.error();
+    founding_.store(*incarnation == make_incarnation(others_->self, 1));
     incarnation_.store(*incarnation);
     ingress_ = std::make_unique<Ingress>(exchange, options_.layout, *incarnation);
     office_.open(*ingress_);
@@ -301,8 +302,31 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
         meta_lease_->tick(renew);
         const Group* group = host_->group(kMetaGroup);
         meta_leader_.store(group != nullptr ? node_of(group->leader()) : NodeId());
+        if (condition.founding) watch_founding(*meta.state, condition);
     }
     host_->worker(worker).runner().at_next_tick([this, worker, count] { tick(worker, count + 1); });
+}
+
+void ClusterNodes::watch_founding(const MetaState& meta, const NodeCondition& condition) {
+    const FoundingWait::View view{
+        .self = others_->self,
+        .expected_nodes = options_.node.expect,
+        .unsettled = fitness(condition) == Fitness::Unfit || zone_unrecorded(meta),
+        .leader_of = [this](GroupId group) { return leaders_.at(group).node; }};
+    const FoundingWait::Outcome outcome = founding_wait_.step(meta, view, clock_.now());
+    if (outcome == FoundingWait::Outcome::TimedOut) {
+        log_.info({"startup_balance_timed_out",
+                   "the new cluster is not balanced yet; continuing startup"},
+                  {});
+    }
+    founding_.store(outcome == FoundingWait::Outcome::Waiting);
+}
+
+bool ClusterNodes::zone_unrecorded(const MetaState& meta) const {
+    const std::string& zone = options_.node.zone;
+    const MetaNode* own = meta.node(others_->self);
+    return own != nullptr && !zone.empty() && own->zone != zone &&
+           allows(meta.cluster().feature_level, Feature::Zones);
 }
 
 void ClusterNodes::lease_arrived(NodeId from, std::string item) {
@@ -336,6 +360,7 @@ NodeCondition ClusterNodes::condition() const {
     const auto now = clock_.now();
     NodeCondition out;
     out.leaving = handing_over_.load();
+    out.founding = founding_.load();
     out.lease_age = std::max(meta_lease_->age(now), wildcards_lease_->age(now));
     // Renewals wait behind large messages on every node, so another leader would be no better off.
     if (now < group_post_.grace_until())
@@ -425,6 +450,7 @@ std::string ClusterNodes::not_ready() const {
         case NodeStanding::Fenced:
             return "fenced: the cluster has declared this node down";
     }
+    if (founding_.load()) return "waiting for the new cluster to balance its shards";
     return leaders_.at(kWildcardsGroup).node == NodeId() ? "the wildcards group has no leader" : "";
 }
 
@@ -515,18 +541,14 @@ NodeId ClusterNodes::current_leader(GroupId group) const {
 }
 
 ClusterSummary ClusterNodes::summary() const {
+    const MetaView meta = meta_.view();
     ClusterSummary out = summarize(
-        *meta_.view().state, [this](GroupId group) { return current_leader(group); },
+        *meta.state, [this](GroupId group) { return current_leader(group); },
         [this](NodeId node, Incarnation start) { return reaches(node, start); });
     out.stale = !meta_lease_->valid(clock_.now());
     out.self = others_->self;
     out.not_ready = not_ready();
-    // Groups may have to move as soon as this node's zone is recorded.
-    const std::string& zone = options_.node.zone;
-    const auto own = std::ranges::find(out.nodes, out.self, &NodeSummary::node);
-    const bool unrecorded = own != out.nodes.end() && !zone.empty() && own->zone != zone;
-    if (unrecorded && allows(out.feature_level, Feature::Zones))
-        out.moving = std::max(out.moving, 1U);
+    if (zone_unrecorded(*meta.state)) out.moving = std::max(out.moving, 1U);
     return out;
 }
 

@@ -21,6 +21,7 @@
 #include "cluster/group/group_post.h"
 #include "cluster/node/node_control.h"
 #include "cluster/runtime/membership.h"
+#include "cluster/steward/founding_wait.h"
 #include "cluster/steward/group_steward.h"
 #include "cluster/steward/table_lease.h"
 #include "proto/base/environment.h"
@@ -100,6 +101,10 @@ class ClusterNodes final : public Membership, private TableLeases {
     void report(const MetaCommandBody& command);
     // On each worker, with each tick of its groups.
     void tick(WorkerId worker, uint32_t count);
+    // On the worker of `meta`.
+    void watch_founding(const MetaState& meta, const NodeCondition& condition);
+    // Groups may have to move as soon as this node's zone is recorded.
+    [[nodiscard]] bool zone_unrecorded(const MetaState& meta) const;
     // How long the disk lets this worker wait.
     [[nodiscard]] std::chrono::nanoseconds disk_delay(WorkerId worker) const;
     // Groups that this node leads and another could take over; none when all nodes stop at once.
@@ -132,6 +137,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<NodeControl*> answers_{nullptr};         // who answers questions,
     std::atomic<StateCuts*> cuts_{nullptr};              // those about backups,
     std::atomic<const BrokerAnswer*> brokers_{nullptr};  // and those of brokers
+    FoundingWait founding_wait_;
+    std::atomic<bool> founding_{false};
     std::atomic<bool> leases_open_{false};
     std::atomic<bool> handing_over_{false};
     std::atomic<bool> leaving_{false};

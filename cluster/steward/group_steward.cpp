@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
 
 namespace quorate::cluster {
@@ -39,9 +40,19 @@ void GroupSteward::take_fitness() {
     NodeCondition condition = condition_;
     condition.disk_delay = std::max(condition.disk_delay, group_->disk_delay());
     Fitness now = fitness(condition);
+    // Founders get their first leases at different times, which is no reason to move a leader.
+    if (now == Fitness::Unfit && condition.founding) now = Fitness::Doubtful;
     if (now == Fitness::Unfit) doubtful_until_ = clock_.now() + options_.doubtful;
     if (now == Fitness::Fit && clock_.now() < doubtful_until_) now = Fitness::Doubtful;
     if (std::exchange(fitness_, now) != now) group_->set_priority(priority_of(now));
+}
+
+// Once: Raft repeats the pre-vote. The others keep their timeouts, in case this node dies.
+void GroupSteward::campaign_if_preferred(const MetaState& meta) {
+    if (!shard_of_group(id_) || group_->term() != Term()) return;
+    const MetaGroup* group = meta.group(id_);
+    if (group == nullptr || group->voters.front() != group_->self()) return;
+    if (!std::exchange(campaigned_, true)) group_->campaign();
 }
 
 // Who may speak to this replica, and which incarnations get no lease.
@@ -70,6 +81,7 @@ void GroupSteward::tick(const MetaState& meta, LogIndex as_of) {
         learn(meta);
     }
     take_fitness();
+    if (condition_.founding) campaign_if_preferred(meta);
     if (!group_->leading()) return;
     if (group_->term() != term_) {
         term_ = group_->term();
@@ -115,7 +127,9 @@ LedGroupView GroupSteward::view() const {
     view.committed = view.configuration_index <= group_->committed();
     view.transferring = group_->transferring();
     view.unfit = fitness_ >= Fitness::Unfit || group_->disk() != storage::DiskState::Ample;
-    view.fresh = clock_.now() < led_since_ + options_.fresh;
+    // A founder waits only for its leases: without them its `meta` may not show its own start.
+    view.fresh =
+        condition_.founding ? fitness_ != Fitness::Fit : clock_.now() < led_since_ + options_.fresh;
     for (const GroupFollower& follower : group_->followers()) {
         if (!follower.recently_active || !catch_up_.caught_up(follower.match)) continue;
         view.caught_up.push_back(follower.replica);
@@ -157,8 +171,8 @@ bool GroupSteward::waits_for_broadcast() {
 void GroupSteward::carry_out(const TransferLeadership& step) {
     const std::chrono::nanoseconds now = clock_.now();
     if (now < transfer_due_ || waits_for_broadcast()) return;
-    const bool unfit = fitness_ >= Fitness::Unfit;
-    transfer_due_ = now + (unfit ? options_.unfit_again : options_.transfer_again);
+    const bool urgent = fitness_ >= Fitness::Unfit || condition_.founding;
+    transfer_due_ = now + (urgent ? options_.unfit_again : options_.transfer_again);
     // An unfit leader cannot pass messages on, so a drain would only delay its successor.
     const bool at_once = fitness_ == Fitness::Unfit;
     if (!(at_once ? group_->transfer(step.to) : group_->plan_transfer(step.to))) return;

@@ -11,6 +11,9 @@
 // Every replica tells its leader by its priority how fit its node is to lead (control/fitness.h);
 // until the first `tick` it is doubtful, since a node that starts has no leases yet.
 //
+// While its node founds a cluster, the preferred replica of a shard campaigns first. If another one
+// wins, that one hands over without the usual delays, because readiness waits for it.
+//
 // How it is driven: `tick` each 100 ms or so, and after applied entries of the group or of `meta`,
 // with the newest state of `meta` that this thread has, and the entry it is as of. `judge` before
 // it, with what the node knows of itself.
@@ -81,6 +84,7 @@ class GroupSteward {
   private:
     void learn(const MetaState& meta);
     void take_fitness();
+    void campaign_if_preferred(const MetaState& meta);
     [[nodiscard]] bool accepts(const GroupFollower& follower) const;
     [[nodiscard]] LedGroupView view() const;
     [[nodiscard]] bool waits_for_broadcast();
@@ -102,6 +106,7 @@ class GroupSteward {
     NodeCondition condition_;
     Fitness fitness_ = Fitness::Doubtful;
     std::chrono::nanoseconds doubtful_until_{};
+    bool campaigned_ = false;
     std::optional<LogIndex> learnt_;  // as of which state of `meta`
 
     Term term_;  // that `catch_up_` is of

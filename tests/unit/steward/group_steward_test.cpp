@@ -1,5 +1,7 @@
 #include "cluster/steward/group_steward.h"
 
+#include "cluster/control/placement.h"
+#include "cluster/steward/founding_wait.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/steward/steward_world.h"
 
@@ -27,6 +29,33 @@ StewardNode& join_fourth(StewardWorld& world) {
     ++world.meta_index;
     return world.start(4, world.meta.state.group(kTable)->target_on(NodeId(4)));
 }
+
+void judge_as_founders(StewardWorld& world, NodeCondition condition = {}) {
+    condition.founding = true;
+    for (auto& [id, node] : world.nodes)
+        node->steward.judge(condition);
+    world.stewards = true;
+}
+
+// Node 3 of a new cluster whose shards are led by their preferred nodes.
+struct WaitingFounder {
+    explicit WaitingFounder(const FormCluster& form) {
+        REQUIRE(meta.code(form) == MetaCode::Applied);
+    }
+    void start(uint32_t first, uint32_t last) {
+        for (uint32_t node = first; node <= last; ++node)
+            REQUIRE(meta.code(StartNode{NodeId(node), "n", kFeatureLevel}) == MetaCode::Applied);
+    }
+    FoundingWait::Outcome at(int second) {
+        return wait.step(meta.state, view, std::chrono::seconds(100 + second));
+    }
+
+    Meta meta;
+    FoundingWait wait;
+    FoundingWait::View view{NodeId(3), 3, false, [this](GroupId group) {
+                                return node_of(meta.state.group(group)->voters.front());
+                            }};
+};
 
 }  // namespace
 
@@ -242,4 +271,95 @@ TEST_CASE("a leader that distributes a broadcast hands over later") {
         owner.steward.judge({.leaving = true, .silent_peers = {}});
         CHECK(hands_over_within(10));
     }
+}
+
+TEST_CASE("the preferred founder wins the first election, and keeps its shard without a lease") {
+    StewardWorld world(group_of(ShardId(0)));
+    judge_as_founders(world);
+    NodeCondition starting = without_lease_for(std::chrono::hours(1));
+    starting.founding = true;
+    world.node(1).steward.judge(starting);
+    world.pass(1);
+    CHECK(world.node(1).group->leading());
+    world.pass(20);
+    for (auto& [id, node] : world.nodes)
+        node->steward.judge({});
+    world.pass(100);
+    CHECK(world.node(1).group->term() == Term(1));
+}
+
+TEST_CASE("a late founder gets its shard within a second of its first lease") {
+    StewardWorld world(group_of(ShardId(0)));
+    world.away = {NodeId(1)};
+    judge_as_founders(world, without_lease_for(std::chrono::hours(1)));
+    world.leader();
+    world.away.clear();
+    world.pass(3);
+    judge_as_founders(world);
+    CHECK(world.pass_until([&] { return world.node(1).group->leading(); }, 10));
+}
+
+TEST_CASE("a founder that dies delays the others by five seconds, and its shard gets a leader") {
+    using Outcome = FoundingWait::Outcome;
+    StewardWorld world(group_of(ShardId(0)));
+    judge_as_founders(world);
+    world.pass(GENERATE(0, 1));  // before or after its election
+    world.away = {NodeId(1)};
+    FoundingWait wait;
+    const FoundingWait::View view{NodeId(2), 3, false, [](GroupId) { return NodeId(); }};
+    for (int tick = 0; tick < 50; ++tick) {
+        REQUIRE(wait.step(world.meta.state, view, world.clock.time) == Outcome::Waiting);
+        if (tick == 33) world.meta.ask(IncarnationDown{make_incarnation(NodeId(1), 1)});
+        world.pass(1);
+    }
+    CHECK(wait.step(world.meta.state, view, world.clock.time) == Outcome::TimedOut);
+    CHECK((world.node(2).group->leading() || world.node(3).group->leading()));
+}
+
+TEST_CASE("a founder waits for a balanced cluster, but not for ever") {
+    using Outcome = FoundingWait::Outcome;
+    WaitingFounder founder(form_of({"n1", "n2", "n3"}, 3, 1));
+    founder.start(2, 3);
+    REQUIRE(founder.at(0) == Outcome::Waiting);
+    SECTION("until the last one has started") {
+        founder.start(1, 1);
+        CHECK(founder.at(1) == Outcome::Done);
+    }
+    SECTION("five seconds for one that never starts") {
+        CHECK(founder.at(4) == Outcome::Waiting);
+        CHECK(founder.at(5) == Outcome::TimedOut);
+    }
+    SECTION("ten seconds while nothing moves") {
+        founder.start(1, 1);
+        founder.view.leader_of = [](GroupId) { return NodeId(2); };
+        CHECK(founder.at(1) == Outcome::Waiting);
+        CHECK(founder.at(10) == Outcome::Waiting);
+        CHECK(founder.at(11) == Outcome::TimedOut);
+    }
+    SECTION("thirty seconds in all") {
+        founder.start(1, 1);
+        founder.view.unsettled = true;
+        for (int second = 1; second <= 30; ++second) {
+            const NodeId leader(second % 2 == 0 ? 1U : 2U);
+            founder.view.leader_of = [leader](GroupId) { return leader; };
+            CHECK(founder.at(second) == (second < 30 ? Outcome::Waiting : Outcome::TimedOut));
+        }
+    }
+}
+
+TEST_CASE("a founder waits for moves that are not planned yet") {
+    FormCluster form = form_of({"n1", "n2", "n3", "n4", "n5"}, 3, 64);
+    form.groups = founding_groups(5, 3, 64);
+    WaitingFounder founder(form);
+    founder.start(1, 5);
+    CHECK(founder.at(0) == FoundingWait::Outcome::Waiting);
+}
+
+TEST_CASE("a node that joins waits like a founder only up to the expected size") {
+    WaitingFounder founder(form_of({"n1", "n2"}, 1, 8));
+    REQUIRE(founder.meta.ask(JoinNode{"n3", "n3"}).node == NodeId(3));
+    founder.start(1, 3);
+    CHECK(founder.at(0) == FoundingWait::Outcome::Waiting);
+    founder.view.expected_nodes = 2;
+    CHECK(founder.at(0) == FoundingWait::Outcome::Done);
 }

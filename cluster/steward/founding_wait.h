@@ -1,0 +1,55 @@
+// Decides when a founder of a new cluster may become ready: when no replica has to move and each
+// shard is led by its preferred node. Its first clients then meet no leadership transfer.
+//
+// A restored cluster begins with one node, so those that join it up to the expected size count as
+// founders too. The wait is bounded, because a cluster also serves with its leaders elsewhere.
+//
+// Pure; time is an argument, any monotonic clock. Thread: the worker of `meta`, with each tick of a
+// node's first incarnation. Owner: ClusterNodes. Errors: none. Spec: docs/membership.md.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "cluster/meta/meta_state.h"
+#include "proto/base/ids.h"
+
+namespace quorate::cluster {
+
+class FoundingWait {
+  public:
+    static constexpr std::chrono::seconds kAbsentMax{5};  // for a founder that does not run
+    // Without progress. A founder of release 0.4.0 or earlier transfers after up to 8 s.
+    static constexpr std::chrono::seconds kStalledMax{10};
+    static constexpr std::chrono::seconds kTotalMax{30};
+
+    enum class Outcome : uint8_t { Waiting, Done, TimedOut };
+
+    struct View {
+        NodeId self;
+        uint32_t expected_nodes = 0;
+        // This node is about to cause moves: it is unfit, or its zone is not recorded yet.
+        bool unsettled = false;
+        std::function<NodeId(GroupId)> leader_of;  // 0: unknown
+    };
+
+    // Requires: every earlier call answered Waiting.
+    [[nodiscard]] Outcome step(const MetaState& meta, const View& view,
+                               std::chrono::nanoseconds now);
+
+  private:
+    struct Progress {
+        std::size_t pending_groups = 0;
+        uint64_t target_versions = 0;  // their sum, which rises with each planned move
+        bool operator==(const Progress&) const = default;
+    };
+
+    std::optional<std::chrono::nanoseconds> began_;
+    Progress progress_;
+    std::chrono::nanoseconds progress_at_{};
+};
+
+}  // namespace quorate::cluster
