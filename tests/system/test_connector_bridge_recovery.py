@@ -7,6 +7,7 @@ from lib.bridge_cases import needs_mosquitto
 from lib.bridge_connector import Case, Recovery, bridge, url_of
 from lib.client import Closed
 from lib.scripted_broker import ScriptedBroker
+from lib.wait import DEADLINE
 
 
 @needs_mosquitto
@@ -59,5 +60,6 @@ class WithScript(Case):
             server.start()
             self.assertEqual(here.message().payload, b"bad", name)
             here.publish(f"{name}/a", b"end", qos=1)
-            server.join()
+            server.join(DEADLINE)
+            self.assertFalse(server.is_alive(), f"{name}: the last message did not arrive")
             self.assertEqual(accepted, {*payloads[1:], b"end"}, name)

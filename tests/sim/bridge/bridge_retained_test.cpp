@@ -8,6 +8,7 @@
 #include "broker/connector/bridge/core/mutants.h"
 #include "tests/sim/bridge/world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 namespace quorate::sim::bridges {
 namespace {
@@ -181,7 +182,7 @@ TEST_CASE("retained messages end up the same on both sides", "[bridge]") {
     }
 }
 
-TEST_CASE("each story of retained messages catches its mutant", "[bridge][mutants]") {
+MUTANT_CASE("each story of retained messages catches its mutant", "[bridge][mutants]") {
     for (const Story& story : kStories) {
         INFO(story.name);
         CHECK_FALSE(ends_well(story, mqtt::ProtocolVersion::V311, story.flaw));
@@ -248,15 +249,24 @@ TEST_CASE("what the remote sends while its messages are restored does not return
 TEST_CASE("a retained message that makes the remote disconnect is repeated ever more seldom",
           "[bridge]") {
     World w(mqtt::ProtocolVersion::V311);
-    w.remote.verdict = [](const mqtt::Message& m) {
-        return m.payload == "bad" ? RemoteBroker::kHangUp : mqtt::ReasonCode::Success;
+    int attempts = 0;
+    w.remote.verdict = [&attempts](const mqtt::Message& m) {
+        if (m.payload != "bad") return mqtt::ReasonCode::Success;
+        ++attempts;
+        return RemoteBroker::kHangUp;
     };
     link(w, GENERATE(false, true));
     w.shard.retain("out/door", "bad", kLive);
-    w.run(18'000);
+    w.run(6000);
+    const int at_first = attempts;
+    w.run(12'000);
+    attempts = 0;
     const uint64_t before = w.tally.of(connector::Counter::Retries);
     w.run(6000);
     CHECK(w.tally.of(connector::Counter::Retries) <= before + 4);
+    CHECK(attempts < at_first);
+    attempts = 0;
+    CHECK(w.run_until([&] { return attempts > 0; }, 48'000));
 }
 
 TEST_CASE("the state topic is forwarded by a rule that matches it", "[bridge]") {
