@@ -5,6 +5,7 @@ import unittest
 
 from lib.case import quorate_only
 from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.volume import FULL, STOPPED
 from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of
 from lib.wait import DEADLINE, wait_until
 
@@ -83,7 +84,7 @@ class SmallVolumes(VolumeCase):
         writer = self.client(first, "writer")
         self.accept(writer, SIZE // 3 // PAYLOAD_BYTES)
         for node, disk in list(zip(self.nodes, self.disks))[1:]:
-            self.fill_until_full(disk, node)
+            disk.fill_until(node, FULL, STOPPED)
         self.assertLess(len(self.flood(writer, range(400))), 100)
         self.client(self.nodes[1], "clean")
         wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
@@ -135,8 +136,8 @@ class SmallVolumes(VolumeCase):
 
         def fill_again():
             """A start frees space, and reclaims more afterwards."""
-            for disk in self.disks:
-                disk.fill()
+            for node, disk in zip(self.nodes, self.disks):
+                disk.fill_until(node, FULL, STOPPED)
             return all(node.metric("quorate_disk_state") for node in self.nodes)
 
         def retain():

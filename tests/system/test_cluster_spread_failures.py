@@ -12,7 +12,7 @@ from lib.nodes import Nodes
 from lib.recovery import offline_ctl
 from lib.shared_group import spread
 from lib.spread_case import EAGER, SpreadCase
-from lib.volume import MIB, NoVolume, Volume
+from lib.volume import FULL, MIB, STOPPED, NoVolume, Volume
 
 
 class FailureCase(SpreadCase):
@@ -146,7 +146,7 @@ class FullDisks(FailureCase):
                 self.skipTest(f"cannot make a volume here: {error}")
             node.data_dir = self.disks[-1].data_dir
         self.addCleanup(self.nodes.stop)
-        self.nodes.start().await_balance()
+        self.nodes.start()
 
     def test_new_messages_are_refused_and_one_member_takes_the_backlog(self):
         group = self.group_with_backlog()
@@ -154,8 +154,8 @@ class FullDisks(FailureCase):
         group.wait(lambda: feeder.acknowledged, "the publisher has its session")
 
         def refuses():
-            for disk in self.disks:
-                disk.fill(leave=8 * MIB)  # also what the node has reclaimed
+            for node, disk in zip(self.nodes, self.disks):
+                disk.fill_until(node, FULL, STOPPED, leave=8 * MIB)
             return feeder.refused and all(node.metric("quorate_disk_state") for node in self.nodes)
         group.wait(refuses, "a publish is refused")
         group.members[0].away = False

@@ -15,7 +15,7 @@ from lib.fixture_connector import put_definitions
 from lib.history import history, list_histories, number_of, read_history
 from lib.nodes import CTL
 from lib.volatile import BINARY
-from lib.volume import MIB
+from lib.volume import FULL, MIB
 from lib.volume_cases import VolumeCase, payload
 from lib.wait import wait_until
 
@@ -112,8 +112,7 @@ class HistoryStorage(VolumeCase):
         accepted = self.accept(self.client(node, "writer"), 30)
         reader = self.client(node, "reader")
         reader.subscribe("out/#", qos=1)
-        volume.fill(leave=12 * MIB)
-        wait_until(lambda: node.metric("quorate_disk_state") == 1, "the disk is full")
+        volume.fill_until(node, FULL, leave=12 * MIB)
         self.assertEqual(node.ctl("connector", "resume", "moved")[0], 0)
         self.assertCountEqual([each.topic for each in reader.messages(30)],
                               [f"out/{number}" for number in accepted])

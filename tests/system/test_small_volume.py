@@ -10,7 +10,7 @@ from lib import mqtt_wire as wire
 from lib.broker import Broker, command_line
 from lib.case import quorate_only
 from lib.nodes import CTL
-from lib.volume import MIB
+from lib.volume import FULL, MIB, STOPPED
 from lib.volume_cases import (DISK_IS_FULL, PAYLOAD_BYTES, QUOTA_EXCEEDED, SIZE, VolumeCase,
                               number_of, payload)
 from lib.wait import wait_until
@@ -135,7 +135,7 @@ class ForeignFile(NodeCase):
         self.offline_session(broker)
         self.accept(self.client(broker, "writer"), SIZE // 3 // PAYLOAD_BYTES)
         for _ in range(2):
-            self.fill_until_full(volume, broker)
+            volume.fill_until(broker, FULL, STOPPED)
             self.await_state(1)
             self.await_event(broker, "disk_full")
             clean = self.client(broker, "clean")
@@ -155,8 +155,7 @@ class ForeignFile(NodeCase):
         self.offline_session(broker)
         durable, writer = self.client(broker, "durable", True), self.client(broker, "writer")
         old = self.client(broker, "old", version=4)
-        self.disk.fill()
-        self.await_state(1)
+        self.disk.fill_until(broker, FULL)
         for client, topic, qos, retain in ((writer, "data/1", 1, False), (writer, "kept", 1, True),
                                            (writer, "data/1", 2, False), (durable, "t", 2, False)):
             answer = client.publish(topic, b"x", qos=qos, retain=retain)
@@ -181,8 +180,7 @@ class ForeignFile(NodeCase):
         writer.publish("state", b"old", qos=1, retain=True)
         reader.subscribe("state")
         self.assertEqual(reader.message().payload, b"old")
-        self.disk.fill()
-        self.await_state(1)
+        self.disk.fill_until(broker, FULL)
         for value, stored in ((b"new", [b"new"]), (b"larger" * 100, [])):
             writer.publish("state", value, retain=True)
             self.assertEqual(reader.message().payload, value)
@@ -199,8 +197,7 @@ class ForeignFile(NodeCase):
     def test_a_stopped_node_tells_clients_and_operators_why(self):
         broker = self.start(self.volume(), {"storage.disk_stop": 97})
         self.offline_session(broker)
-        self.disk.fill()
-        self.await_state(2)
+        self.disk.fill_until(broker, STOPPED)
         with broker.client() as client:
             answer = client.connect("clean")
             self.assertEqual((answer.code, answer.props.get("reason_string")),
@@ -266,8 +263,7 @@ class Thresholds(NodeCase):
         volume.fill(leave=volume.size() // 4)
         broker = self.start(volume, {"storage.disk_high_water": 80, "storage.disk_stop": 85})
         self.assertEqual(broker.metric("quorate_disk_state"), 0)
-        volume.fill(leave=volume.size() // 6)
-        self.await_state(1)
+        volume.fill_until(broker, FULL, leave=volume.size() // 6)
 
     def test_free_bytes_count_on_a_large_volume_unless_a_threshold_is_set(self):
         volume = self.volume(400 << 30, "ext4")

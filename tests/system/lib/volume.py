@@ -6,7 +6,10 @@ import shutil
 import subprocess
 import tempfile
 
+from lib.wait import wait_until
+
 MIB = 1 << 20
+FULL, STOPPED = 1, 2  # values of quorate_disk_state
 
 
 class NoVolume(Exception):
@@ -78,6 +81,17 @@ class Volume:
                     if error.errno != errno.ENOSPC:
                         raise
                     step //= 2
+
+    def fill_until(self, node, *states, leave=0):
+        """Fills until the node reports one of these disk states. One fill is not enough: a node
+        reclaims space at any time, also before its next check."""
+        def reported():
+            if node.metric("quorate_disk_state") in states:
+                return True
+            self.fill(leave)
+            return False
+        self.fill(leave)
+        wait_until(reported, lambda: f"a disk state in {states}:\n{node.output()[-3000:]}")
 
     def unfill(self):
         os.remove(self.ballast)

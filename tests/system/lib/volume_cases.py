@@ -77,12 +77,6 @@ class VolumeCase(unittest.TestCase):
         wait_until(enough, lambda: f"{count} accepted, not {len(accepted)}", 180)
         return accepted
 
-    def fill_until_full(self, volume, broker):
-        """A node with data reclaims space at any time, also between a fill and its next check."""
-        volume.fill()
-        wait_until(lambda: broker.metric("quorate_disk_state") or volume.fill(),
-                   lambda: f"the disk is full:\n{broker.output()[-3000:]}")
-
     def await_event(self, broker, event):
         wait_until(lambda: any(f"event={event}" in line.split()
                                for line in broker.lines[broker.mark:]),
