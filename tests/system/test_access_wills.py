@@ -175,7 +175,6 @@ class AmongOthers(ClusterCase):
 
     def test_a_rule_for_one_node_s_listener_fits_no_will_that_came_by_another_s(self):
         first, second, _ = self.nodes
-        self.nodes.await_spread()
         url, names = second.listeners()[0]["url"], [f"device{n}" for n in range(24)]
 
         def leave_then(rules):

@@ -14,10 +14,6 @@ from lib.wait import wait_until
 class ThreeNodes(MessageCases, ClusterCase):
     options = OPTIONS
 
-    def setUp(self):
-        super().setUp()
-        self.nodes.await_balance()
-
 
 class Failing(ClusterCase):
     options = OPTIONS

@@ -40,7 +40,7 @@ class OneShard(unittest.TestCase):
     def setUp(self):
         self.nodes = Nodes(3, {"cluster.shards": 1, "mqtt.max_outbox_messages": 1})
         self.addCleanup(self.nodes.stop)
-        self.nodes.start().await_balance()
+        self.nodes.start()
         groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
         self.groups = {each["name"]: each["leader"] for each in groups}
         self.by_id = {each["id"]: self.nodes[int(name[1:]) - 1]

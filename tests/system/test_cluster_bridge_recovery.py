@@ -17,7 +17,6 @@ class FailOver(Case):
     def test_the_next_holder_sends_what_was_retained_during_the_outage(self):
         other = self.mosquitto(f"persistence true\npersistence_location {self.folder}/\n")
         self.put({"home": bridge(url_of(other), "home/#")})
-        self.nodes.await_balance()
         self.await_state("home")
         other.shut_down()
         holder = self.await_state("home", "retrying")

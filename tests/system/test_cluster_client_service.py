@@ -16,7 +16,7 @@ class ThreeNodes(ClientCases, unittest.TestCase):
     def setUpClass(cls):
         cls.nodes = Nodes(3, make_options(cls))
         cls.addClassCleanup(cls.nodes.stop)
-        cls.nodes.start().await_balance()
+        cls.nodes.start()
 
     def partial(self, *words):
         code, out, err = self.nodes[0].ctl("-o", "json", "--timeout", "30s", "client", *words)

@@ -22,7 +22,6 @@ class Failover(BacnetCase):
         super().setUp()
         self.device = b.Device(1, {SETPOINT: b.analog(0), SENSOR: b.analog(42)})
         self.ours = self.station(self.device)
-        self.nodes.await_balance()
         self.put({"d": self.definition([entry("a", self.ours.address, 1, [
             point("set", "analog-value:1", write=WRITABLE), point("sensor", "analog-input:1")])],
             every="10s", timeout="30s")})

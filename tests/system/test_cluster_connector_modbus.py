@@ -17,7 +17,6 @@ class Failover(ConnectorCase):
     def test_polling_moves_and_no_write_is_repeated(self) -> None:
         device = ModbusDevice({0: 0, 1: 42})
         self.addCleanup(device.close)
-        self.nodes.await_balance()
         self.put({"d": {"to": "d", "modbus": {
             "address": device.address, "every": "50ms", "timeout": "30s",
             "points": [{"name": "a", "holding": 0, "write": {"max_age": "10m"}},
@@ -48,7 +47,6 @@ class Failover(ConnectorCase):
     def test_a_node_that_is_cut_off_frees_the_only_connection_of_a_gateway(self) -> None:
         gateway = ModbusGateway({1: {0: 1}})
         self.addCleanup(gateway.close)
-        self.nodes.await_balance()
         self.put({"d": {"to": "d", "modbus": {"address": gateway.address, "retain": True,
                                               "points": [{"name": "a", "holding": 0}]}}})
         holder = self.await_state("d")
@@ -63,7 +61,6 @@ class Failover(ConnectorCase):
         units = range(1, 7)
         gateway = ModbusGateway({unit: {0: unit} for unit in (*units, 9)})
         self.addCleanup(gateway.close)
-        self.nodes.await_balance()
 
         def definition(unit: int) -> Any:
             return {"to": f"u{unit}", "retry": {"max": "500ms"}, "modbus": {

@@ -21,7 +21,6 @@ class Failover(OpcuaCase):
     def move(self, fault: Callable[[Any], Any], sessions: int = 10) -> Any:
         """The node that ran the connector before the fault."""
         self.server.start({"a": ("Int32", 0), "b": ("Int32", 42)})
-        self.nodes.await_balance()
         definition = self.definition([*points("a", write=WRITE), *points("b")], every="1s",
                                      timeout="30s")
         self.put({"d": {**definition, "to": "d"}})

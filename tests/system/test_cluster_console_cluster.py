@@ -133,7 +133,7 @@ class Healthy(PagesCase):
                                   [40, 3, False], [45, 2, True]])
 
     def test_the_matrix_shows_the_leaders_and_a_cell_s_details(self):
-        self.nodes.await_balance()
+        self.nodes.await_balance()  # another test drains a node
         self.log_in("read")
         self.visit("nodes")
         self.await_drawn(leader=GROUPS, follower=2 * GROUPS)
@@ -175,7 +175,6 @@ class Healthy(PagesCase):
         self.assert_presentable("nodes-large")
 
     def test_an_operator_drains_and_undrains_a_node(self):
-        self.nodes.await_spread()
         client = self.client(self.nodes[1])
         token = self.log_in("operate")
         self.visit("nodes")

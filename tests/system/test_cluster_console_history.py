@@ -52,7 +52,6 @@ class History(ConsoleCase):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
         self.browser.driver.execute_cdp_cmd(
             "Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.folder})
-        self.nodes.await_balance()
         self.writer = self.client(self.nodes[1], self.new_id("gateway-"))
 
     def put(self, text):

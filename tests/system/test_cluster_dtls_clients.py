@@ -16,7 +16,7 @@ class ThreeNodes(LibraryCases, LibraryCase):
         cls.nodes = Nodes(3, OPTIONS)
         cls.addClassCleanup(cls.nodes.stop)
         cls.prepare_nodes(cls.nodes)
-        cls.nodes.start().await_balance()
+        cls.nodes.start()
 
 
 if __name__ == "__main__":

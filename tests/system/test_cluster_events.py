@@ -8,11 +8,6 @@ from lib.presence_cases import Presence
 class Events(Presence.Events):
     count = 3
 
-    @classmethod
-    def setUpClass(cls) -> None:
-        super().setUpClass()
-        cls.nodes.await_balance()  # a notice can be lost while a leader moves
-
 
 class Changes(Presence.Changes):
     count = 3

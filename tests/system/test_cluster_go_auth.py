@@ -16,7 +16,7 @@ class ThreeNodes(AclCases, unittest.TestCase):
         cls.addClassCleanup(cls.store.stop)
         nodes = Nodes(3, {**cls.store.options(), "cluster.shards": 3})
         cls.addClassCleanup(nodes.stop)
-        nodes.start().await_balance()  # QoS 0 is lost when a leader moves
+        nodes.start()
         cls.near, cls.far = nodes[0], nodes[1]
 
 

@@ -190,7 +190,6 @@ class PartialOutage(HealthCase):
 
     def test_a_shard_whose_leader_runs_without_a_majority_is_leaderless_on_every_node(self):
         nodes = self.start(self.cluster(5, {"cluster.shards": 5}))
-        nodes.await_spread()
         groups = asked(nodes[0], "raft", "groups")["groups"]
 
         def lost(dead):

@@ -17,7 +17,7 @@ class Following(HistoryCase):
         super().setUp()
         self.nodes.await_ready()
         self.put_history("h", "load/#")
-        self.nodes.await_balance()
+        self.nodes.await_balance()  # after the fault of the previous test
         self.leader = history_leader(self.nodes, "h")
         self.first, self.second = self.nodes.others(self.leader)
 

@@ -96,7 +96,6 @@ class Largest(LargeCase):
         return [node.metric("quorate_raft_leader_changes_total") for node in self.nodes]
 
     def test_others_are_served_and_no_leader_changes(self):
-        self.nodes.await_balance()
         reader, writer = self.durable(self.nodes[2]), self.client(self.nodes[0])
         reader.subscribe("large", qos=1)
         listener, talker = self.durable(self.nodes[1]), self.client(self.nodes[0])

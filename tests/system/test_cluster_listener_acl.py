@@ -15,7 +15,7 @@ class ThreeNodes(ListenerAclCases, unittest.TestCase):
         cls.addClassCleanup(nodes.stop)
         for node in nodes:
             write_files(node, FILES)
-        nodes.start().await_balance()
+        nodes.start()
         cls.nodes = list(nodes)
 
 

@@ -58,7 +58,6 @@ class Quorum(ClusterLogCase):
     def test_only_the_loss_of_a_majority_is_logged_as_one_and_only_once(self):
         nodes = self.nodes().start()
         first, second, third = nodes
-        nodes.await_balance()
         self.assertEqual(first.ctl("node", "drain", "n2", "--wait")[0], 0)
         self.assertEqual(logged(first, "node_command_completed")[0]["node_name"], "n2")
         self.assertGreater(await_logged(first, "raft_summary")[0]["leader_changes"], 0)

@@ -5,7 +5,6 @@ import unittest
 
 from lib.case import statement
 from lib.cluster_case import ClusterCase
-from lib.nodes import MOVE_DEADLINE
 from lib.wait import wait_until
 
 TAKEN_OVER = 0x8E
@@ -19,21 +18,7 @@ class Publishing(ClusterCase):
         for durable in (False, True):
             for qos in (0, 1, 2):
                 with self.subTest(qos=qos, durable=durable):
-                    wait_until(lambda: self.holds_unless_leaders_move(durable, qos),
-                               "leaders stay where they are", 2 * MOVE_DEADLINE)
-
-    def holds_unless_leaders_move(self, durable, qos):
-        """A young cluster spreads them, and then QoS 1 may come twice and QoS 0 not at all."""
-        def moves():
-            return sum(node.metric("quorate_raft_leader_changes_total") for node in self.nodes)
-        before = moves()
-        try:
-            self.from_all_to_all(self.durable if durable else self.client, qos)
-        except AssertionError:
-            if qos == 2 or moves() == before:
-                raise
-            return False
-        return True
+                    self.from_all_to_all(self.durable if durable else self.client, qos)
 
     def from_all_to_all(self, make, qos):
         topic = self.topic(self.new_id())

@@ -83,7 +83,6 @@ class Changing(MetricsCase):
 
     def test_compactions_a_drain_a_death_and_a_replacement_can_be_followed(self):
         first, _, last = self.nodes
-        self.nodes.await_spread()
         writer = self.client(first)
         wait_until(lambda: writer.publish("large", os.urandom(500_000), 1, retain=True)
                    and first.metric("quorate_compaction_total", result="ok"), "a compaction")

@@ -18,7 +18,7 @@ class ThreeNodes(SharedCases, SnCase):
         cls.addClassCleanup(cls.nodes.stop)
         for node in cls.nodes:
             prepare(node)
-        cls.nodes.start().await_balance()
+        cls.nodes.start()
 
     def fall_asleep(self, number):
         """A sleeper with a topic ID from REGISTER, one from SUBACK and one from the gateway."""

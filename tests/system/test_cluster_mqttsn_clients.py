@@ -18,7 +18,7 @@ class ThreeNodes(DeviceCases, SnCase):
         cls.addClassCleanup(cls.nodes.stop)
         for node in cls.nodes:
             prepare(node, DEVICE_LISTENERS)
-        cls.nodes.start().await_balance()
+        cls.nodes.start()
 
     def test_without_a_quorum_a_publish_gets_no_puback(self):
         """Sorts last, because it leaves one node."""

@@ -7,10 +7,6 @@ from lib.order_rules import LIVE_ONLY, ROUNDS, OrderRules, burst, payloads
 
 
 class ThreeNodes(OrderRules, ClusterCase):
-    def setUp(self):
-        super().setUp()
-        self.nodes.await_balance()  # a leader that moves may repeat a QoS 1 message
-
     def connect(self, place, client_id=None, durable=False, **options):
         return (self.durable if durable else self.client)(self.nodes[place], client_id, **options)
 

@@ -69,7 +69,6 @@ class Transfers(ClusterCase):
 
     def begin(self):
         """Clients use nodes 1 and 2; node 3 leads some shards."""
-        self.nodes.await_spread()
         self.topics = [self.topic(str(n)) for n in range(TOPICS)]
         clients = [self.client(self.nodes[n], keep_alive=600) for n in range(2)]
         clients += [self.durable(self.nodes[n % 2], keep_alive=600) for n in range(6)]

@@ -24,7 +24,6 @@ class ThreeNodes(OverviewCase):
         nodes = Nodes(3, OPTIONS)
         self.addCleanup(nodes.stop)
         first, second, third = nodes.start()
-        nodes.await_spread()
         ids = [first.listed()[f"n{node.number}"]["id"] for node in nodes]
 
         self.assert_healthy(first, "All 3 nodes are healthy.")

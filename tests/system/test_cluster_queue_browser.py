@@ -16,7 +16,6 @@ class ThreeNodes(queue_cases.QueueCases, unittest.TestCase):
         cls.addClassCleanup(cls.nodes.stop)
         queue_cases.add_other_listeners(cls.nodes[0])
         cls.nodes.start()
-        cls.nodes.await_balance()
 
     def restart(self):
         for node in self.nodes:

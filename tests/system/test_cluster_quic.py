@@ -17,7 +17,7 @@ class Streams(StreamCases, ClusterCase):
     def setUpClass(cls):
         cls._shared = Nodes(3, transports=("quic", "tcp"))
         cls.addClassCleanup(cls._shared.stop)
-        cls._shared.start().await_balance()
+        cls._shared.start()
 
     def quic_node(self):
         return self.nodes[0]

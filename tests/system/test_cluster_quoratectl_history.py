@@ -16,7 +16,6 @@ class Follow(HistoryCase):
 
     def test_no_position_is_skipped_or_repeated_when_the_leader_dies(self):
         self.put_history("plant", "plant/#")
-        self.nodes.await_balance()
         groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
         led_by = next(each["leader"] for each in groups
                       if each["name"] == f"shard-{history_shard('plant')}")

@@ -14,11 +14,6 @@ from lib.wait import wait_until
 class ThreeNodes(RetainedDeleteCases, ClusterCase):
     options = OPTIONS
 
-    def setUp(self):
-        """A step whose leader hands over is not counted."""
-        super().setUp()
-        self.nodes.await_balance()
-
 
 class Failing(Retaining, ClusterCase):
     options = OPTIONS

@@ -114,7 +114,8 @@ class RollingRestart(ClusterCase):
         return steps
 
     def test_nothing_is_lost_and_no_shard_pauses_for_longer_than_is_allowed(self):
-        self.nodes.await_spread()
+        if self.binary != BINARY:  # releases up to 0.4.0 are ready before their leaders spread
+            self.nodes.await_spread()
         service = Service(self.nodes)
         pairs = [(TimedSubscriber(service, f"{shard}-delivered", [topic]),
                   TimedPublisher(service, f"{shard}-acknowledged", topic, 1 + n % 2))

@@ -45,7 +45,6 @@ class SlowSubscriber(ClusterCase):
     def test_every_acknowledged_message_arrives_in_order(self):
         session = ("-i", "archive", "-c", "-t", "plant/#")
         self.assertEqual(self.mosquitto("mosquitto_sub", self.nodes[0], *session, "-E").wait(60), 0)
-        self.nodes.await_spread()
         victim = self.leader_of("archive")
         survivors = self.nodes.others(victim)
         # It reads only as fast as this test empties its pipe, and ends by itself when it starves.

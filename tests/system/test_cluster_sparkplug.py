@@ -9,11 +9,6 @@ from lib.sparkplug_cases import AwareRules, BacklogRule, SparkplugCase
 class Aware(AwareRules, SparkplugCase):
     count = 3
 
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.nodes.await_balance()
-
 
 class FailOver(BacklogRule, SparkplugCase):
     count = 3

@@ -14,17 +14,12 @@ from lib.wait import wait_until
 class ThreeNodes(TreeCases, ClusterCase):
     options = OPTIONS
 
-    def setUp(self):
-        super().setUp()
-        self.nodes.await_balance()
-
 
 class Failing(ClusterCase):
     options = OPTIONS
     own = True
 
     def test_the_tree_is_whole_without_one_node_and_names_the_shards_without_two(self):
-        self.nodes.await_balance()
         writer, names = self.client(self.nodes[0]), [f"t/{at:02}" for at in range(20)]
         for name in names:
             writer.publish(name, "v", qos=1, retain=True)

@@ -15,7 +15,7 @@ class ThreeNodes(TrafficCases, unittest.TestCase):
     def setUpClass(cls):
         cls.nodes = Nodes(3, OPTIONS, TRANSPORTS, LISTENERS)
         cls.addClassCleanup(cls.nodes.stop)
-        cls.nodes.start().await_balance()
+        cls.nodes.start()
 
     # Its name sorts last, because it leaves no whole cluster for other tests.
     def test_without_a_node_the_lists_have_the_others_and_name_it(self):

@@ -83,7 +83,6 @@ class Zones(LoadCase):
     def test_killing_the_zone_of_the_meta_leader_loses_nothing_and_all_are_served(self) -> None:
         nodes = self.six_nodes(ZONES)
         self.await_spread(nodes[0])
-        nodes.await_balance()
         leader = next(each["leader"] for each in groups(nodes[0]) if each["name"] == "meta")
         lost = next(each["zone"] for each in nodes[0].listed().values() if each["id"] == leader)
         survivors = [node for node, zone in zip(nodes, ZONES) if zone != lost]

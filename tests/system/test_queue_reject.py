@@ -35,7 +35,6 @@ class AmongOthers(ClusterCase):
     options = OPTIONS
 
     def test_publishers_of_every_node_are_told_0x97_until_the_queue_has_room(self):
-        self.nodes.await_spread()
         assert_told(self, self.client(self.nodes[0]), [self.client(node) for node in self.nodes])
 
 

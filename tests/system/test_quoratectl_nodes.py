@@ -101,6 +101,7 @@ class Running(CtlCase):
         self.assertEqual((preferred()[0], sorted(preferred())), (to, [1, 2, 3]))
         self.assertRegex(self.nodes[0].ctl("cluster", "topology")[1],
                          "shard-0" + " +voter" * (to - 1) + " +leader")
+        self.nodes.await_balance()  # the shard given in exchange must not move in the next test
 
     def test_a_ban_holds_on_every_node_when_it_is_answered_until_it_is_taken_back_or_over(self):
         name = self.new_id()

@@ -166,7 +166,7 @@ def pods(load: Load) -> Iterator[list[tuple[Broker, MemoryCgroup]]]:
             stack.callback(broker.stop)
             group.confine(broker)
         if cluster:
-            cluster.start().await_balance()
+            cluster.start()
         else:
             brokers[0].start()
         yield list(zip(brokers, groups))

@@ -199,7 +199,6 @@ class Faults:
 
     def begin_load(self):
         self.put({"sink": self.definition()})
-        self.nodes.await_balance()
         holder = self.await_state("sink")
         self.publishers = [
             Publisher(self.client(f"p{node.number}", node, clean=False, keep_alive=0,

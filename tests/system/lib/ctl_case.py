@@ -13,11 +13,6 @@ OK, FAILURE, USAGE, NOT_FOUND, DENIED, UNAVAILABLE, CONFLICT, PARTIAL = range(8)
 class CtlCase(ClusterCase):
     options = {"cluster.shards": 4}
 
-    def setUp(self):
-        """QoS 1 may come twice while a leader moves, and these tests count messages."""
-        super().setUp()
-        self.nodes.await_balance()
-
     def asked(self, *arguments, node=0):
         """The answer, which has to be whole."""
         code, out, err = self.nodes[node].ctl("-o", "json", *arguments)

@@ -83,8 +83,6 @@ class FlowCase(BrokerCase):
                       else SpreadBroker(cls.node_count, options, ("tcp",), None))
         cls.addClassCleanup(cls.broker.stop)
         cls.broker.start()
-        if cls.node_count > 1:
-            cls.broker.nodes.await_balance()  # a new leader logs a limit again
         cls.servers = [cls.broker] if cls.node_count == 1 else list(cls.broker.nodes)
 
     def total(self, name, **labels):

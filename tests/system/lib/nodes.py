@@ -117,6 +117,7 @@ class Nodes:
         return len(self.nodes)
 
     def start(self):
+        """A new cluster is balanced when it is ready. A restarted one needs `await_balance`."""
         for node in self.nodes:
             node.launch()
         return self.await_ready()

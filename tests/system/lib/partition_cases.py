@@ -71,8 +71,6 @@ class Cases:
             self.put({"wide": self.sink(partitions=64, qos0="persist")})
             wait_until(lambda: [self.routes(f"p/{number}") for number in range(4)] == [1] * 4,
                        "each topic leads to one shard", MOVE_DEADLINE)
-            if self.count > 1:
-                self.nodes.await_balance()
             # QoS 2 of a durable session comes through the outbox.
             for turn, qos in enumerate((1, 2, 0)):
                 self.publish(range(turn * TOPICS, (turn + 1) * TOPICS), qos)

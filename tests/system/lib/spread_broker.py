@@ -18,8 +18,7 @@ class SpreadBroker:
         self.turns = itertools.cycle(self.nodes)
 
     def start(self):
-        # One node leads everything at first. The hand-over is no part of a conformance test.
-        self.nodes.start().await_spread()
+        self.nodes.start()
         return self
 
     def stop(self):

@@ -11,10 +11,6 @@ EAGER = {"shared.spread_rate": 1}
 class SpreadCase(ClusterCase):
     options = EAGER
 
-    def setUp(self):
-        super().setUp()
-        self.nodes.await_balance()  # a leader that moves may repeat QoS 1
-
     def group(self):
         group = Group(self.nodes, self.new_id("g"))
         self.addCleanup(group.stop)
