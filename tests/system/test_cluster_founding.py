@@ -27,16 +27,16 @@ class Founding(unittest.TestCase):
             groups = ask(CTL, nodes[-1], "cluster", "topology")["groups"]
             return [each for each in groups if each["name"].startswith("shard")]
 
-        def terms() -> list[str]:
+        def terms() -> dict[str, int]:
             """They also show a leadership that has moved away and back."""
-            page = nodes[-1].http("/metrics/groups")[1]
-            return sorted(line for line in page.splitlines()
-                          if "_term{" in line and "shard" in line)
+            return {each["group"]: each["term"]
+                    for each in ask(CTL, nodes[-1], "raft", "status")["replicas"]
+                    if each["role"] == "leader" and each["group"].startswith("shard")}
 
         at_ready, terms_at_ready = shards(), terms()
         self.assertEqual([each for each in at_ready if each["leader"] != each["wanted"][0]], [])
         self.assertEqual(len({each["leader"] for each in at_ready}), len(nodes))
-        self.assertTrue(terms_at_ready)
+        self.assertEqual(len(terms_at_ready), len(at_ready))
         let_pass(TRANSFER_DELAY_SECONDS)
         self.assertEqual(shards(), at_ready)
         self.assertEqual(terms(), terms_at_ready)
