@@ -103,6 +103,9 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     reconfigurer_->note_will_rights();
     collector_.open(*cluster_, *credentials_);
     if (auto failure = failure_of(1, http_first ? Status() : open_http())) return failure;
+    // The baseline, or changes before the first supervise() would never be logged.
+    if (const auto summary = cluster_->summary(); summary.ok())
+        raft_summary_.observe(*summary, node_.clock.now(), node_.log.as("cluster"));
     open_inspector();
     if (auto failure = failure_of(1, open_admin())) return failure;
     if (auto failure = failure_of(1, open_console())) return failure;
