@@ -21,35 +21,27 @@ quorate_library(quorate_bench_load
         load/retained.cpp
         load/sessions.cpp
         load/visits.cpp
-    PRIVATE_DEPS fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json Threads::Threads)
+    DEPS fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json Threads::Threads)
 
 quorate_executable(quorate-bench SOURCES load/main.cpp DEPS quorate_bench_load fmt::fmt)
 
 # raft_bench: the Raft core alone. A library again, which the unit tests run with tiny numbers.
 quorate_library(quorate_bench_raft
     SOURCES raft/core_benchmark.cpp raft/simulated_groups.cpp
-    DEPS quorate_raft)
-find_package(Git QUIET)
-set(commit unknown)
-if(GIT_FOUND)
-    execute_process(COMMAND ${GIT_EXECUTABLE} describe --always --dirty
-                    WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
-                    OUTPUT_VARIABLE described OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-    if(described)
-        set(commit "${described}")
-    endif()
-endif()
+    DEPS quorate_cluster)
 quorate_executable(raft_bench SOURCES raft/main.cpp DEPS quorate_bench_raft fmt::fmt)
 set_source_files_properties(raft/main.cpp PROPERTIES
-                            COMPILE_DEFINITIONS "QUORATE_BENCH_COMMIT=\"${commit}\"")
+                            COMPILE_DEFINITIONS "QUORATE_BENCH_COMMIT=\"${QUORATE_REVISION}\"")
 
 # What a link between two nodes costs; see link/README.md.
 quorate_executable(link_bench SOURCES link/link_bench.cpp
-                   DEPS quorate_link quorate_jemalloc fmt::fmt CLI11::CLI11)
+                   DEPS quorate_cluster quorate_jemalloc fmt::fmt CLI11::CLI11)
 
 # The server of opcua.py.
 if(TARGET quorate_open62541)
     quorate_executable(opcua_load_server SOURCES opcua_server/main.cpp
-                       DEPS quorate_base quorate_open62541)
+                       DEPS quorate_proto quorate_open62541)
     add_dependencies(quorate-bench opcua_load_server)  # the tests build only the programs
 endif()
+
+quorate_optimize(2 quorate_bench_load link_bench)

@@ -2,12 +2,14 @@
 // with its mutant (reliability.md 2.7, and the last section of the rules).
 //
 // In the product `mutated` is constant false and costs nothing. With QUORATE_MUTANTS the mutant
-// that `rule_mutant` names is in force: only libraries of tests are compiled so.
+// that `rule_mutant` names is in force.
 //
 // Thread: one; the test's.
 #pragma once
 
 #include <cstdint>
+
+#include "proto/base/mutants.h"
 
 namespace quorate::cluster {
 
@@ -124,15 +126,9 @@ enum class RuleMutant : uint8_t {
     HistoryAfterQueues,      // G13: a disk budget trims queues before histories
 };
 
-#ifdef QUORATE_MUTANTS
 inline RuleMutant rule_mutant = RuleMutant::None;
 [[nodiscard]] inline bool mutated(RuleMutant mutant) {
-    return rule_mutant == mutant;
+    return kWithMutants && rule_mutant == mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(RuleMutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::cluster

@@ -1,10 +1,6 @@
-quorate_library(quorate_config
-    SOURCES address.cpp checks.cpp command_line.cpp config.cpp held_options.cpp option_list.cpp option_text.cpp paths.cpp reload.cpp rule_list.cpp scalar.cpp
-            udp_checks.cpp units.cpp yaml_document.cpp yaml_loader.cpp
-            mosquitto/bridge_topic.cpp mosquitto/bridges.cpp
-            mosquitto/conf_file.cpp mosquitto/convert.cpp mosquitto/directives.cpp
-            mosquitto/go_auth.cpp
-            mosquitto/limit_options.cpp mosquitto/listeners.cpp mosquitto/machine.cpp
-            mosquitto/yaml_writer.cpp
-    DEPS quorate_base
-    PRIVATE_DEPS quorate_address_range quorate_yaml fmt::fmt CLI11::CLI11)
+target_sources(quorate_config PRIVATE
+    address.cpp checks.cpp command_line.cpp config.cpp held_options.cpp mosquitto/bridge_topic.cpp
+    mosquitto/bridges.cpp mosquitto/conf_file.cpp mosquitto/convert.cpp mosquitto/directives.cpp
+    mosquitto/go_auth.cpp mosquitto/limit_options.cpp mosquitto/listeners.cpp mosquitto/machine.cpp
+    mosquitto/yaml_writer.cpp option_list.cpp option_text.cpp paths.cpp reload.cpp rule_list.cpp
+    scalar.cpp udp_checks.cpp units.cpp yaml_document.cpp yaml_loader.cpp)

@@ -16,14 +16,10 @@ add_custom_command(
     DEPENDS embed.cmake ${web_files} "${QUORATE_CHART_JS}" "${runbook}"
     VERBATIM)
 quorate_library(quorate_console_assets SOURCES "${assets}")
+target_link_libraries(broker_server PRIVATE quorate_console_assets)
 
-# The part without I/O, which the unit tests and the fuzz target link.
-quorate_library(quorate_console_router
-    SOURCES failure.cpp http.cpp json_text.cpp methods.cpp router.cpp sessions.cpp
-    DEPS quorate_net
-    PRIVATE_DEPS fmt::fmt quorate_beast nlohmann_json::nlohmann_json protobuf::libprotobuf
-                 OpenSSL::Crypto)
-quorate_library(quorate_console
-    SOURCES admin_calls.cpp browser_connection.cpp console_server.cpp
-    DEPS quorate_admin quorate_net
-    PRIVATE_DEPS quorate_console_router quorate_console_assets fmt::fmt gRPC::grpc++ OpenSSL::SSL)
+target_sources(broker_server PRIVATE
+    admin_calls.cpp browser_connection.cpp console_server.cpp failure.cpp methods.cpp router.cpp
+    sessions.cpp)
+target_sources(broker_http PRIVATE http.cpp)
+target_sources(broker_auth PRIVATE json_text.cpp)

@@ -1,10 +1,10 @@
 option(QUORATE_QUIC "Serve MQTT on quic:// listeners (needs ngtcp2 and GnuTLS)" ON)
-# Compiled in every build, so that it cannot fall behind server.h.
-quorate_library(quorate_quic_unavailable SOURCES unavailable.cpp DEPS quorate_frontend)
 if(NOT QUORATE_QUIC)
-    add_library(quorate_quic ALIAS quorate_quic_unavailable)
+    target_sources(broker_edge PRIVATE unavailable.cpp)
     return()
 endif()
+# No program links it. It is declared so that it cannot fall behind server.h.
+quorate_library(quorate_quic_unavailable SOURCES unavailable.cpp DEPS broker_dependencies)
 
 pkg_check_modules(NGTCP2 IMPORTED_TARGET libngtcp2>=0.12.1 libngtcp2_crypto_gnutls gnutls>=3.7.2)
 if(NOT NGTCP2_FOUND)
@@ -12,9 +12,7 @@ if(NOT NGTCP2_FOUND)
                         "libngtcp2-crypto-gnutls-dev and libgnutls28-dev, or configure with "
                         "-DQUORATE_QUIC=OFF.")
 endif()
-quorate_library(quorate_quic
-    SOURCES abort_guard.cpp answer_routes.cpp connection.cpp connection_ids.cpp connection_set.cpp
-            credentials.cpp data_streams.cpp handshake.cpp ngtcp2_adapter.cpp send_buffer.cpp
-            server.cpp
-    DEPS quorate_frontend
-    PRIVATE_DEPS PkgConfig::NGTCP2 OpenSSL::SSL OpenSSL::Crypto fmt::fmt)
+target_link_libraries(broker_dependencies INTERFACE PkgConfig::NGTCP2)
+target_sources(broker_edge PRIVATE
+    abort_guard.cpp answer_routes.cpp connection.cpp connection_ids.cpp connection_set.cpp
+    credentials.cpp data_streams.cpp handshake.cpp ngtcp2_adapter.cpp send_buffer.cpp server.cpp)

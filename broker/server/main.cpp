@@ -10,5 +10,5 @@ const char* malloc_conf =
 #endif
 
 int main(int argc, char** argv) {
-    return quorate::broker::run_server(argc, argv);
+    return quorate::broker::run_server(argc, argv, QUORATE_REVISION);
 }

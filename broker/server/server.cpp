@@ -31,11 +31,6 @@
 #include "proto/base/log.h"
 #include "proto/base/version.h"
 
-// Of the source tree it was built from, as `git describe` names it.
-#ifndef QUORATE_REVISION
-#define QUORATE_REVISION "unknown"
-#endif
-
 namespace quorate::broker {
 namespace {
 
@@ -157,7 +152,7 @@ void hasten_backup_poller(const Config& config) {
     ::setenv("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100", /*overwrite=*/0);
 }
 
-int run(StartBroker& start, const ServerSeams& seams) {
+int run(StartBroker& start, const char* revision, const ServerSeams& seams) {
     hasten_backup_poller(start.config);
     // Before any thread is made, the log's too: all inherit it. A thread that does not block them
     // would take a signal that comes while the main thread is busy, and end the process.
@@ -173,7 +168,7 @@ int run(StartBroker& start, const ServerSeams& seams) {
     ::umask(077);
     raise_descriptor_limit();
     forbid_core_dumps();
-    const BuildInfo build{release_version(), QUORATE_REVISION, __VERSION__};
+    const BuildInfo build{release_version(), revision, __VERSION__};
     PidFile pid_file(start.pid_file);
     CarryOver carried(start.config, **logger);
     for (bool announced = false;;) {
@@ -213,7 +208,7 @@ int restore(const Config& config, const std::string& file) {
 
 }  // namespace
 
-int run_server(int argc, char** argv, const ServerSeams& seams) {
+int run_server(int argc, char** argv, const char* revision, const ServerSeams& seams) {
     // gRPC's threads may still use OpenSSL while the process exits.
     ::OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
     // With its epoll engine every thread that waits in gRPC serves all sockets of the process: the
@@ -258,7 +253,7 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
         return hash_password(hash->user, hash->form);
     if (const auto* token = std::get_if<HashToken>(&parsed))
         return hash_token(token->name, token->role);
-    return run(std::get<StartBroker>(parsed), seams);
+    return run(std::get<StartBroker>(parsed), revision, seams);
 }
 
 }  // namespace quorate::broker

@@ -22,6 +22,8 @@ struct ServerSeams {
     std::function<void(cluster::ClusterOptions&)> adjust_cluster;
 };
 
-[[nodiscard]] int run_server(int argc, char** argv, const ServerSeams& seams = {});
+// `revision` names the source tree. It comes from main(), so that a commit changes no library.
+[[nodiscard]] int run_server(int argc, char** argv, const char* revision,
+                             const ServerSeams& seams = {});
 
 }  // namespace quorate::broker

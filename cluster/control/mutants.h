@@ -1,10 +1,12 @@
 // Deliberate mistakes of this folder, one at a time: a check counts only when it catches them.
 //
-// In the product `mutated` is constant false. The library quorate_control_mutants is the same code
-// with QUORATE_CONTROL_MUTANTS defined; a test sets `control_mutant`. Thread: one; the test's.
+// In the product `mutated` is constant false. In a build with QUORATE_MUTANTS,
+// a test sets `control_mutant`. Thread: one; the test's.
 #pragma once
 
 #include <cstdint>
+
+#include "proto/base/mutants.h"
 
 namespace quorate::cluster {
 
@@ -23,15 +25,9 @@ enum class ControlMutant : uint8_t {
     RejoinUsedId,         // keeper: a copy begins anew under an id that an earlier one had
 };
 
-#ifdef QUORATE_CONTROL_MUTANTS
 inline ControlMutant control_mutant = ControlMutant::None;
 [[nodiscard]] inline bool mutated(ControlMutant mutant) {
-    return control_mutant == mutant;
+    return kWithMutants && control_mutant == mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(ControlMutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::cluster

@@ -1,3 +1,1 @@
-quorate_library(quorate_lease
-    SOURCES table_granter.cpp table_holder.cpp
-    DEPS quorate_base)
+target_sources(cluster_raft PRIVATE table_granter.cpp table_holder.cpp)

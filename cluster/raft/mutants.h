@@ -1,14 +1,16 @@
 // Known bugs that can be switched on one at a time in builds for tests, so that a check that does
 // not catch them is known to be worth nothing.
 //
-// In the library of the server `mutated` is the constant false. The library quorate_raft_mutants is
-// the same code with QUORATE_MUTANTS defined; a test sets `active_mutant` before it makes nodes.
+// In the product `mutated` is the constant false. In a build with QUORATE_MUTANTS,
+// a test sets `active_mutant` before it makes nodes.
 // *Thread*: one at a time. *Owner*: the test.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <string_view>
+
+#include "proto/base/mutants.h"
 
 namespace quorate::raft {
 
@@ -68,15 +70,9 @@ inline constexpr std::array<std::string_view, 25> kMutantNames = {
     "StrangersHeard",
 };
 
-#ifdef QUORATE_MUTANTS
 inline Mutant active_mutant = Mutant::None;
 [[nodiscard]] inline bool mutated(Mutant mutant) {
-    return mutant == active_mutant;
+    return kWithMutants && mutant == active_mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(Mutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::raft

@@ -1,3 +1,1 @@
-quorate_library(quorate_routes
-    SOURCES directory.cpp directory_table.cpp
-    DEPS quorate_topics quorate_mqtt quorate_base)
+target_sources(cluster_routing PRIVATE directory.cpp directory_table.cpp)

@@ -1,5 +1,4 @@
-quorate_library(quorate_sessions
-    SOURCES dead_letters.cpp message_store.cpp outbox.cpp outbox_source.cpp packet_ids.cpp queue.cpp repeat_filter.cpp
-            client_facts.cpp replay_holds.cpp session.cpp
-            session_index.cpp session_table.cpp shared_dispatcher.cpp shared_groups.cpp subscription_index.cpp
-    DEPS quorate_base quorate_mqtt quorate_storage quorate_topics)
+target_sources(cluster_state PRIVATE
+    client_facts.cpp dead_letters.cpp message_store.cpp outbox.cpp outbox_source.cpp packet_ids.cpp
+    queue.cpp repeat_filter.cpp replay_holds.cpp session.cpp session_index.cpp session_table.cpp
+    shared_dispatcher.cpp shared_groups.cpp subscription_index.cpp)

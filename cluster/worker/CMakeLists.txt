@@ -1,17 +1,13 @@
-quorate_library(quorate_worker
-    SOURCES budget_enforcer.cpp flow/history_budget.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
-            flow/queue_supervisor.cpp flow/trim_plan.cpp leader/count_sums.cpp
-            leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
-            leader/outbox_watch.cpp leader/route_driver.cpp leader/session_feed.cpp
-            leader/outbox_driver.cpp leader/shard_look.cpp leader/shard_runner.cpp
-            leader/shared_flights.cpp leader/shared_leader.cpp leader/user_tally.cpp
-            leader/part_balancer.cpp leader/spread_leader.cpp publish/part_chooser.cpp
-            leader/wildcards_runner.cpp publish/copy_desk.cpp publish/live_relay.cpp
-            publish/node_routes.cpp publish/owner.cpp publish/sequencer.cpp publish/stream_desk.cpp
-            publish/transfer_drain.cpp leadership_rounds.cpp retained_replayer.cpp
-            services/body_cache.cpp services/lane_pacer.cpp survey_responder.cpp
-            services/worker_lanes.cpp standalone_worker.cpp worker_mode.cpp worker_nodes.cpp
-            worker_router.cpp leader/client_announcer.cpp
-            history/history_desk.cpp history/history_followers.cpp history/history_thread.cpp
-    DEPS quorate_exchange quorate_meta quorate_steward
-    PRIVATE_DEPS fmt::fmt)
+target_sources(cluster_worker PRIVATE
+    budget_enforcer.cpp flow/history_budget.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
+    flow/queue_supervisor.cpp flow/trim_plan.cpp history/history_desk.cpp
+    history/history_followers.cpp history/history_thread.cpp leader/client_announcer.cpp
+    leader/count_sums.cpp leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
+    leader/outbox_driver.cpp leader/outbox_watch.cpp leader/part_balancer.cpp
+    leader/route_driver.cpp leader/session_feed.cpp leader/shard_look.cpp leader/shard_runner.cpp
+    leader/shared_flights.cpp leader/shared_leader.cpp leader/spread_leader.cpp
+    leader/user_tally.cpp leader/wildcards_runner.cpp leadership_rounds.cpp publish/copy_desk.cpp
+    publish/live_relay.cpp publish/node_routes.cpp publish/owner.cpp publish/part_chooser.cpp
+    publish/sequencer.cpp publish/stream_desk.cpp publish/transfer_drain.cpp retained_replayer.cpp
+    services/body_cache.cpp services/lane_pacer.cpp services/worker_lanes.cpp standalone_worker.cpp
+    survey_responder.cpp worker_mode.cpp worker_nodes.cpp worker_router.cpp)

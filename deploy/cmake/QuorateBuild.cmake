@@ -1,12 +1,14 @@
-# How every target of the project is compiled: the language level, warnings, sanitizers, and the two
-# functions that declare a library and a test. A library is one folder; it lists its sources by name.
+# How every target of the project is compiled: the language level, warnings, sanitizers, and the
+# functions that declare targets. A layer is one library, made of batches; each folder adds its
+# sources to a batch by name.
 
 option(QUORATE_TESTS "Build the tests" ON)
 # A new compiler's warning is for developers to fix, and must not stop a user's build.
 option(QUORATE_WERROR "Treat warnings as errors" ${QUORATE_TESTS})
 option(QUORATE_FUZZ "Build the libFuzzer targets (clang only)" OFF)
+option(QUORATE_MUTANTS "Let tests switch on deliberate bugs; never for a server in use" OFF)
 option(QUORATE_JEMALLOC "Link jemalloc into the server" ON)
-option(QUORATE_UNITY "Compile the sources of a target in batches, which is about twice as fast" ON)
+option(QUORATE_UNITY "Compile the sources of a target in batches, which is several times as fast" ON)
 set(QUORATE_SANITIZE "" CACHE STRING "Sanitizers: empty, address (with undefined) or thread")
 
 set(CMAKE_CXX_STANDARD 20)
@@ -37,6 +39,9 @@ if(QUORATE_WERROR)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     target_compile_options(quorate_flags INTERFACE -Wthread-safety)
+elseif(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+    # gcc 12 sees overlapping copies in inlined std::string concatenation (GCC bug 105651).
+    target_compile_options(quorate_flags INTERFACE -Wno-restrict)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUORATE_SANITIZE)
     target_compile_options(quorate_flags INTERFACE -fstack-protector-strong
@@ -54,6 +59,12 @@ if(QUORATE_SANITIZE STREQUAL "address")
                                                    -fno-sanitize=null,object-size,vptr
                                                    -fno-sanitize-recover=all)
     target_link_options(quorate_flags INTERFACE -fsanitize=address,undefined)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+        # Both shorten the build and keep every check: the instruction selector of -O0, and, where
+        # speed does not matter, checks by a call instead of inline.
+        target_compile_options(quorate_flags INTERFACE "SHELL:-mllvm -fast-isel")
+        set(QUORATE_OUTLINED_CHECKS -fsanitize-address-outline-instrumentation)
+    endif()
 elseif(QUORATE_SANITIZE STREQUAL "thread")
     target_compile_options(quorate_flags INTERFACE -fsanitize=thread)
     target_link_options(quorate_flags INTERFACE -fsanitize=thread)
@@ -66,6 +77,9 @@ if(QUORATE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 if(QUORATE_FUZZ)
     target_compile_options(quorate_flags INTERFACE -fsanitize=fuzzer-no-link)
+endif()
+if(QUORATE_MUTANTS)
+    target_compile_definitions(quorate_flags INTERFACE QUORATE_MUTANTS)
 endif()
 
 # Messages name files from the project's root, so a compiler cache serves every checkout.
@@ -81,30 +95,54 @@ function(quorate_unity name)
     if(NOT QUORATE_UNITY)
         return()
     endif()
-    set_target_properties(${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 10)
+    set_target_properties(${name} PROPERTIES UNITY_BUILD ON
+                                             UNITY_BUILD_BATCH_SIZE ${QUORATE_BATCH_SIZE})
     set_source_files_properties(${QUORATE_UNITY_EXCLUSIONS} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
     # gcc takes an included source for a header and warns about its file-local types.
     target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 endfunction()
 
-# quorate_optimize(level name ...): for code that no message passes through, where -O3 only makes
-# the build longer. Under a sanitizer it is not optimized at all, which halves its time to compile.
+# quorate_optimize(level name ...): 3 for code that every message passes through, 2 for what some
+# do, and 1 or g for the rest. Under a sanitizer the rest is not optimized at all, which halves its
+# time to compile.
 function(quorate_optimize level)
     foreach(name IN LISTS ARGN)
-        if(TARGET ${name} AND QUORATE_SANITIZE)
-            target_compile_options(${name} PRIVATE -O0)
-        elseif(TARGET ${name})
-            target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:${level}>)
+        if(QUORATE_SANITIZE AND level MATCHES "[1g]")
+            target_compile_options(${name} PRIVATE -O0 ${QUORATE_OUTLINED_CHECKS})
+        else()
+            target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O${level}>)
         endif()
     endforeach()
 endfunction()
 
-# quorate_library(name SOURCES a.cpp ... DEPS lib ... [PRIVATE_DEPS lib ...])
-# DEPS are what the headers expose, PRIVATE_DEPS what only the sources use.
+# gcc stops inlining when a unit has grown by 40 %. In the largest batches of the message path,
+# that costs up to 5 % more instructions per message.
+function(quorate_inline_more)
+    foreach(name IN LISTS ARGN)
+        target_compile_options(${name} PRIVATE
+            $<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:--param=inline-unit-growth=80>)
+    endforeach()
+endfunction()
+
+# quorate_batches(name ... [LEVEL level] DEPS lib ...): each is one translation unit, which folders
+# fill with target_sources. A library or program contains the batches that its DEPS name.
+function(quorate_batches)
+    cmake_parse_arguments(ARG "" "LEVEL" "DEPS" ${ARGN})
+    foreach(name IN LISTS ARG_UNPARSED_ARGUMENTS)
+        add_library(${name} OBJECT)
+        target_link_libraries(${name} PUBLIC quorate_flags ${ARG_DEPS})
+        quorate_unity(${name})
+        if(DEFINED ARG_LEVEL)
+            quorate_optimize(${ARG_LEVEL} ${name})
+        endif()
+    endforeach()
+endfunction()
+
+# quorate_library(name [SOURCES a.cpp ...] DEPS lib ...)
 function(quorate_library name)
-    cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
+    cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
-    target_link_libraries(${name} PUBLIC quorate_flags ${ARG_DEPS} PRIVATE ${ARG_PRIVATE_DEPS})
+    target_link_libraries(${name} PUBLIC quorate_flags ${ARG_DEPS})
     quorate_unity(${name})
 endfunction()
 
@@ -116,40 +154,19 @@ function(quorate_executable name)
     quorate_unity(${name})
 endfunction()
 
-# Compiles a target of tests at the level QUORATE_TEST_LEVEL of its folder, with the precompiled
-# headers of that level (tests/CMakeLists.txt).
-function(quorate_test_headers name)
-    target_compile_options(${name} PRIVATE -O${QUORATE_TEST_LEVEL})
-    if(TARGET quorate_test_headers_${QUORATE_TEST_LEVEL})
-        target_precompile_headers(${name} REUSE_FROM quorate_test_headers_${QUORATE_TEST_LEVEL})
+# quorate_generated(name folder a.pb.cc ...): the output of protoc, with its headers in the folder.
+# Sanitizers need every object of a program; generated code has no need of the warnings.
+function(quorate_generated name folder)
+    add_library(${name} STATIC ${ARGN})
+    target_include_directories(${name} SYSTEM PUBLIC "${folder}")
+    target_link_libraries(${name} PUBLIC protobuf::libprotobuf)
+    target_compile_options(${name} PRIVATE -w)
+    if(QUORATE_SANITIZE STREQUAL "address")
+        target_compile_options(${name} PRIVATE -fsanitize=address,undefined -fno-sanitize=vptr)
+    elseif(QUORATE_SANITIZE STREQUAL "thread")
+        target_compile_options(${name} PRIVATE -fsanitize=thread)
     endif()
-endfunction()
-
-# quorate_test(name SOURCES a.cpp ... DEPS lib ...): a Catch2 program, run by ctest under its name.
-function(quorate_test name)
-    cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
-    add_executable(${name} ${ARG_SOURCES})
-    target_link_libraries(${name} PRIVATE quorate_flags ${ARG_DEPS} quorate_catch)
-    quorate_unity(${name})
-    quorate_test_headers(${name})
-    # gcc 12 sees overlapping copies in inlined std::string concatenation that are none (GCC bug
-    # 105651); tests concatenate freely.
-    target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
-    add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES TIMEOUT 600)
-endfunction()
-
-# quorate_fuzzer(name SOURCES a.cpp ... DEPS lib ...): a libFuzzer program with QUORATE_FUZZ.
-# Otherwise one that repeats inputs, built with the tests so that it cannot fall behind the code.
-function(quorate_fuzzer name)
-    cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
     if(QUORATE_FUZZ)
-        add_executable(${name} ${ARG_SOURCES})
-        target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-    else()
-        add_executable(${name} ${ARG_SOURCES})
-        target_link_libraries(${name} PRIVATE quorate_fuzz_replay)
-        quorate_test_headers(${name})
+        target_compile_options(${name} PRIVATE -fsanitize=fuzzer-no-link)
     endif()
-    target_link_libraries(${name} PRIVATE quorate_flags ${ARG_DEPS})
 endfunction()

@@ -36,6 +36,8 @@ install(SCRIPT "${CMAKE_CURRENT_LIST_DIR}/QuorateInstall.cmake")
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME quorate)
+# For dpkg, only a tilde sorts a development version before its release.
+string(REPLACE "-" "~" CPACK_PACKAGE_VERSION "${QUORATE_VERSION}")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Clustered MQTT broker that acknowledges only what a quorum holds")
 set(CPACK_PACKAGE_CONTACT "Quorate maintainers <quorate@localhost>")
 # So that QuorateInstall.cmake sees the real prefix.

@@ -1,4 +1,1 @@
-quorate_library(quorate_audit_chain
-    SOURCES audit_chain.cpp
-    DEPS quorate_base
-    PRIVATE_DEPS OpenSSL::Crypto fmt::fmt nlohmann_json::nlohmann_json)
+target_sources(proto_formats PRIVATE audit_chain.cpp)

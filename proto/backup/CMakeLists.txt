@@ -1,1 +1,1 @@
-quorate_library(quorate_backup_file SOURCES backup_file.cpp DEPS quorate_base)
+target_sources(proto_formats PRIVATE backup_file.cpp)

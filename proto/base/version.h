@@ -1,4 +1,4 @@
-// The release that this build belongs to, from project() in the top CMakeLists.txt.
+// The release that this build belongs to, from the top CMakeLists.txt.
 //
 // Thread: any. Errors: none.
 #pragma once

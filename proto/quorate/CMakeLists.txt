@@ -18,18 +18,8 @@ foreach(name link admin nodes shards upkeep connectors histories diagnostics vie
     list(APPEND generated "${stem}.pb.cc" "${stem}.grpc.pb.cc")
 endforeach()
 
-add_library(quorate_wire STATIC ${generated})
-target_include_directories(quorate_wire SYSTEM PUBLIC "${generated_root}")
-target_link_libraries(quorate_wire PUBLIC gRPC::grpc++ protobuf::libprotobuf)
+quorate_generated(quorate_wire "${generated_root}" ${generated})
+target_link_libraries(quorate_wire PUBLIC gRPC::grpc++)
+quorate_optimize(1 quorate_wire)
 # The services are one batch, which parses gRPC's headers once. The messages share file-local names.
 set_target_properties(quorate_wire PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_MODE GROUP)
-# Sanitizers need every object of a program; the generated code has no need of the warnings.
-target_compile_options(quorate_wire PRIVATE -w)
-if(QUORATE_SANITIZE STREQUAL "address")
-    target_compile_options(quorate_wire PRIVATE -fsanitize=address,undefined -fno-sanitize=vptr)
-elseif(QUORATE_SANITIZE STREQUAL "thread")
-    target_compile_options(quorate_wire PRIVATE -fsanitize=thread)
-endif()
-if(QUORATE_FUZZ)
-    target_compile_options(quorate_wire PRIVATE -fsanitize=fuzzer-no-link)
-endif()

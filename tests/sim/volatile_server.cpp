@@ -93,5 +93,5 @@ int main(int argc, char** argv) {
         const int fifo = ::open(faults, O_RDWR | O_CLOEXEC);
         if (fifo >= 0) std::thread([fifo] { read_faults(disk, fifo); }).detach();
     };
-    return quorate::broker::run_server(argc, argv, seams);
+    return quorate::broker::run_server(argc, argv, "unknown", seams);
 }

@@ -294,6 +294,9 @@ class OneDefinition(Sample):
         self.assert_bad(rules.one_definition, {
             "tests/unit/a/a.cpp": "namespace q { struct X {}; }", "proto/b.h":
             "namespace q {\nclass [[nodiscard]] X {};\n}"}, "also defined at proto/b.h:2")
+        self.assert_bad(rules.one_definition, {
+            "tests/unit/a/a.cpp": "struct T {};", "tests/unit/b/b.cpp": "struct T {};"},
+            "also defined at tests/unit/a/a.cpp:1")
 
     def test_names_of_a_file_alone_and_of_other_programs_may_repeat(self):
         hidden = ("namespace q {\nnamespace {\nstruct X { int a; };\n}\n"
@@ -301,7 +304,7 @@ class OneDefinition(Sample):
         self.assert_good(rules.one_definition, {
             "broker/a.cpp": hidden, "broker/b.cpp": hidden,
             "broker/c.h": "namespace q {\nstruct X;\nclass Z {\n  public:\n    struct X {};\n};\n",
-            "tests/unit/a/a.cpp": "struct T {};", "tests/unit/b/b.cpp": "struct T {};",
+            "tests/unit/a/a.cpp": "struct T {};", "tests/sim/b/b.cpp": "struct T {};",
             "tests/fuzz/a.cpp": "struct T {};", "tests/fuzz/b.cpp": "struct T {};"})
 
 

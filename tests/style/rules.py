@@ -358,7 +358,7 @@ def program_of(path):
     if path.startswith("tests/fuzz/") and path.endswith(".cpp"):
         return path
     if path.startswith("tests/"):
-        return os.path.dirname(path)
+        return "/".join(path.split("/")[:2])  # its folders share programs
     return "bench" if path.startswith("bench/") else "product"
 
 

@@ -87,7 +87,7 @@ class Alone(unittest.TestCase):
 
     def test_both_programs_and_the_chart_have_the_version_of_the_project(self):
         root = pathlib.Path(ROOT)
-        version = re.search(r"project\(quorate VERSION (\S+)",
+        version = re.search(r"set\(QUORATE_VERSION (\S+)\)",
                             (root / "CMakeLists.txt").read_text())[1]
         level = json.loads(self.ctl("-o", "json", "version")[1])["feature_level"]
         self.assertGreaterEqual(level, 13)

@@ -1,3 +1,2 @@
-quorate_library(quorate_connector_api
-    SOURCES dead_letter.cpp dialer.cpp interrupt.cpp listing.cpp secrets.cpp
-    DEPS quorate_base quorate_mqtt quorate_pem)
+target_sources(connector_core PRIVATE
+    dead_letter.cpp dialer.cpp interrupt.cpp listing.cpp secrets.cpp)

@@ -6,6 +6,8 @@
 
 #include <cstdint>
 
+#include "proto/base/mutants.h"
+
 namespace quorate::broker::connector::gateway {
 
 enum class WriteMutant : uint8_t {
@@ -16,15 +18,9 @@ enum class WriteMutant : uint8_t {
     RetryUnanswered,    // a write without an answer is repeated
 };
 
-#ifdef QUORATE_MUTANTS
 inline WriteMutant write_mutant = WriteMutant::None;
 [[nodiscard]] inline bool mutated(WriteMutant mutant) {
-    return write_mutant == mutant;
+    return kWithMutants && write_mutant == mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(WriteMutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::broker::connector::gateway

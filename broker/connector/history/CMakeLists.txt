@@ -1,4 +1,1 @@
-quorate_library(quorate_connector_history
-    SOURCES history.cpp
-    DEPS quorate_connector_definition
-    PRIVATE_DEPS quorate_config fmt::fmt)
+target_sources(connector_gateways PRIVATE history.cpp)

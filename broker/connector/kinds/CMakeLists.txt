@@ -1,30 +1,20 @@
-quorate_library(quorate_connector_kinds SOURCES kinds.cpp DEPS quorate_connector_definition)
-set(readers "")
-foreach(kind bacnet bridge history http kafka modbus postgres republish)
-    set(reader nullptr)
-    if(TARGET quorate_connector_${kind})
-        set(reader read_${kind})
-        target_link_libraries(quorate_connector_kinds PRIVATE quorate_connector_${kind})
-    endif()
+set(kinds bacnet http kafka modbus postgres)
+set(options BACNET HTTP_CONNECTOR KAFKA MODBUS POSTGRES)
+set(readers QUORATE_READ_BRIDGE=read_bridge QUORATE_READ_HISTORY=read_history
+            QUORATE_READ_REPUBLISH=read_republish)
+foreach(kind option IN ZIP_LISTS kinds options)
     string(TOUPPER ${kind} name)
-    list(APPEND readers QUORATE_READ_${name}=${reader})
+    list(APPEND readers "QUORATE_READ_${name}=$<IF:$<BOOL:${QUORATE_${option}}>,read_${kind},nullptr>")
 endforeach()
-if(NOT TARGET quorate_connector_opcua)
-    target_compile_definitions(quorate_connector_kinds PRIVATE ${readers} QUORATE_READ_OPCUA=nullptr)
-    return()
-endif()
-target_compile_definitions(quorate_connector_kinds PRIVATE ${readers} QUORATE_READ_OPCUA=read_opcua)
-# The property is that of the program being linked.
-set(wanted "$<NOT:$<BOOL:$<TARGET_PROPERTY:QUORATE_WITHOUT_OPCUA>>>")
-target_link_libraries(quorate_connector_kinds
-                      INTERFACE "$<${wanted}:$<LINK_ONLY:quorate_connector_opcua>>")
 
-# The server as Debian 12 gets it: for the tests, and to be installed where `quorate` uses the
-# unpacked open62541. Its own kinds.cpp displaces the library's, and all other code is shared.
-if(QUORATE_TESTS)
-    quorate_executable(quorate-without-opcua
-        SOURCES kinds.cpp "${PROJECT_SOURCE_DIR}/broker/server/main.cpp"
-        DEPS quorate_server quorate_jemalloc)
-    target_compile_definitions(quorate-without-opcua PRIVATE ${readers} QUORATE_READ_OPCUA=nullptr)
-    set_target_properties(quorate-without-opcua PROPERTIES QUORATE_WITHOUT_OPCUA TRUE)
+function(quorate_kinds name opcua_reader)
+    quorate_batches(${name} LEVEL 1 DEPS broker_dependencies)
+    target_sources(${name} PRIVATE kinds.cpp)
+    target_compile_definitions(${name} PRIVATE ${readers} QUORATE_READ_OPCUA=${opcua_reader})
+endfunction()
+
+# A program links one of the two.
+quorate_kinds(kinds_without_opcua nullptr)
+if(TARGET connector_opcua)
+    quorate_kinds(kinds_with_opcua read_opcua)
 endif()

@@ -1,4 +1,1 @@
-quorate_library(quorate_connector_republish
-    SOURCES output_maker.cpp republish.cpp rule_pump.cpp
-    DEPS quorate_connector_sink
-    PRIVATE_DEPS fmt::fmt)
+target_sources(connector_core PRIVATE output_maker.cpp republish.cpp rule_pump.cpp)

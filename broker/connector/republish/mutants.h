@@ -1,10 +1,12 @@
 // Deliberate bugs in RulePump, one at a time, which tests/sim/republish must catch. In the product
-// `mutated` is constant false; only tests are compiled with QUORATE_MUTANTS.
+// `mutated` is constant false; see proto/base/mutants.h.
 //
 // Thread: one; the test's.
 #pragma once
 
 #include <cstdint>
+
+#include "proto/base/mutants.h"
 
 namespace quorate::broker::connector {
 
@@ -15,15 +17,9 @@ enum class PumpMutant : uint8_t {
     GoneCountsAsDone,  // all inputs of a Forward are forgotten because one has left the queue
 };
 
-#ifdef QUORATE_MUTANTS
 inline PumpMutant pump_mutant = PumpMutant::None;
 [[nodiscard]] inline bool mutated(PumpMutant mutant) {
-    return pump_mutant == mutant;
+    return kWithMutants && pump_mutant == mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(PumpMutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::broker::connector

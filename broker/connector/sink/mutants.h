@@ -1,10 +1,12 @@
 // Deliberate bugs in sinks, one at a time, which tests/sim/sinks must catch. In the product
-// `mutated` is constant false; only tests are compiled with QUORATE_MUTANTS.
+// `mutated` is constant false; see proto/base/mutants.h.
 //
 // Thread: one; the test's.
 #pragma once
 
 #include <cstdint>
+
+#include "proto/base/mutants.h"
 
 namespace quorate::broker::connector {
 
@@ -35,15 +37,9 @@ enum class SinkMutant : uint8_t {
     QueueUnlimited,  // the session is attached without the connector's queue limits
 };
 
-#ifdef QUORATE_MUTANTS
 inline SinkMutant sink_mutant = SinkMutant::None;
 [[nodiscard]] inline bool mutated(SinkMutant mutant) {
-    return sink_mutant == mutant;
+    return kWithMutants && sink_mutant == mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(SinkMutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::broker::connector

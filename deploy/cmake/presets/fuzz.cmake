@@ -1,7 +1,3 @@
 # cmake -C deploy/cmake/presets/fuzz.cmake -S . -B build-fuzz -G Ninja
-# clang alone has libFuzzer.
-include("${CMAKE_CURRENT_LIST_DIR}/clang.cmake")
-set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "")
-set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1" CACHE STRING "")  # for the reasons in tsan.cmake
-set(QUORATE_SANITIZE address CACHE STRING "")
+include("${CMAKE_CURRENT_LIST_DIR}/asan.cmake")
 set(QUORATE_FUZZ ON CACHE BOOL "")

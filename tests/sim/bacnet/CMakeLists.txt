@@ -1,5 +1,5 @@
-if(TARGET quorate_connector_bacnet)
-    quorate_test(bacnet_simulation_test
-        SOURCES model_device.cpp site_simulation.cpp site_simulation_test.cpp
-        DEPS quorate_connector_bacnet)
+if(NOT QUORATE_BACNET)
+    return()
 endif()
+target_sources(connector_simulation_test_1 PRIVATE
+    model_device.cpp site_simulation.cpp site_simulation_test.cpp)

@@ -6,6 +6,7 @@
 #include "broker/connector/bridge/core/mutants.h"
 #include "tests/sim/bridge/world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 namespace quorate::sim::bridges {
 namespace {
@@ -84,7 +85,7 @@ TEST_CASE("messages wait while the remote refuses everything", "[bridge]") {
     CHECK(waits_for_a_correction(code, qos, GENERATE(1, 5)));
 }
 
-TEST_CASE("a denial that is blamed at once is caught", "[bridge][mutants]") {
+MUTANT_CASE("a denial that is blamed at once is caught", "[bridge][mutants]") {
     const Mutation mutation(connector::bridge::Mutant::DenialBlamed);
     CHECK_FALSE(waits_for_a_correction(Code::NotAuthorized, mqtt::QoS::AtLeastOnce, 1));
 }
@@ -211,8 +212,9 @@ TEST_CASE("a slow remote that keeps answering is never late", "[bridge]") {
     CHECK(timeouts_of_a_slow_remote(qos, false) == 0);
 }
 
-TEST_CASE("a slow remote that answers in batches gets smaller ones", "[bridge][mutants]") {
+TEST_CASE("a slow remote that answers in batches gets smaller ones", "[bridge]") {
     CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) <= 4);
+    if (!kWithMutants) return;
     const Mutation mutation(connector::bridge::Mutant::WindowKept);
     CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) > 6);
 }

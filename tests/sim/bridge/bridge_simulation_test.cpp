@@ -9,6 +9,7 @@
 #include "broker/connector/bridge/core/mutants.h"
 #include "tests/sim/bridge/world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 namespace quorate::sim::bridges {
 namespace {
@@ -300,7 +301,7 @@ TEST_CASE("the bridge survives each crash schedule", "[bridge]") {
     }
 }
 
-TEST_CASE("each crash schedule catches its mutant", "[bridge][mutants]") {
+MUTANT_CASE("each crash schedule catches its mutant", "[bridge][mutants]") {
     for (const Schedule& schedule : kSchedules) {
         INFO(schedule.name);
         CHECK_FALSE(holds_with(schedule, schedule.mutant));

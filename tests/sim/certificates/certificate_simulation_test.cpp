@@ -12,6 +12,7 @@
 #include "proto/mqtt/origin.h"
 #include "tests/sim/disk_simulation.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 namespace quorate::sim {
 namespace {
@@ -160,7 +161,7 @@ TEST_CASE("no delay or crash lets an older connection replace a certificate") {
     CHECK(crashes > 20);
 }
 
-TEST_CASE("edge nodes notice a store that does not compare writers", "[mutants]") {
+MUTANT_CASE("edge nodes notice a store that does not compare writers", "[mutants]") {
     cluster::rule_mutant = RuleMutant::OlderWriterRetained;
     EdgeNodes world;
     const DiskSimulationResult result = simulate_edge_nodes(1, world);

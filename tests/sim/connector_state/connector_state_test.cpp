@@ -4,6 +4,7 @@
 #include "tests/sim/connector_state/partition_world.h"
 #include "tests/sim/connector_state/record_world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 namespace quorate::sim {
 namespace {
@@ -78,7 +79,7 @@ TEST_CASE("no crash breaks a promise of a shard to the partitions of a connector
     CHECK(crashes > 100);
 }
 
-TEST_CASE("administrators and partitions notice what breaks their promises", "[mutants]") {
+MUTANT_CASE("administrators and partitions notice what breaks their promises", "[mutants]") {
     CHECK(seeds_that_notice<RecordWorld>(RuleMutant::ConnectorOverwritten) > 2);
     for (const RuleMutant mutant : {RuleMutant::PartitionIgnored, RuleMutant::PromotedForAll,
                                     RuleMutant::PromotedOnlyAttached, RuleMutant::ReleaseAllIgnored,

@@ -1,4 +1,3 @@
 # Every crash of every short story of a shard on one replica.
-quorate_library(quorate_crashes_sim SOURCES broker.cpp explorer.cpp story.cpp
-                DEPS quorate_group quorate_shard PRIVATE_DEPS fmt::fmt)
-quorate_test(crashes_test SOURCES crashes_test.cpp DEPS quorate_crashes_sim fmt::fmt)
+target_sources(cluster_sim_1 PRIVATE broker.cpp explorer.cpp story.cpp)
+target_sources(simulation_test_1 PRIVATE crashes_test.cpp)

@@ -1,6 +1,7 @@
 #include "cluster/mutants.h"
 #include "tests/sim/dead_letters/letter_world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::sim::letters {
@@ -24,7 +25,7 @@ TEST_CASE("no crash or election loses or repeats a redriven message", "[R-12]") 
     CHECK(counts.crashes_before_ack > 10);
 }
 
-TEST_CASE("the far side notices what breaks the rule of dead letters", "[R-12][mutants]") {
+MUTANT_CASE("the far side notices what breaks the rule of dead letters", "[R-12][mutants]") {
     constexpr uint64_t kSeedsMax = 40;
     for (const RuleMutant mutant : {RuleMutant::LetterRedelivered, RuleMutant::RedriveBesideQueued,
                                     RuleMutant::RedriveByRejection}) {

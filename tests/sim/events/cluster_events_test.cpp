@@ -184,7 +184,7 @@ TEST_CASE("a rolling upgrade makes no event before its last node, and late ones 
     CHECK(scene.story("pump") == Story{"late"});
 }
 
-TEST_CASE("random faults keep M16, and its checker notices each mutant", "[M16][mutants]") {
+TEST_CASE("random faults keep M16, and its checker notices each mutant", "[M16]") {
     const auto outcome_of = [](uint64_t seed) {
         Plan plan;
         plan.seed = seed;
@@ -202,6 +202,7 @@ TEST_CASE("random faults keep M16, and its checker notices each mutant", "[M16][
         CHECK(outcome.violation.empty());
         CHECK(outcome.counts[Count::ClientEvents] > 10);
     }
+    if (!kWithMutants) return;
     using enum cluster::RuleMutant;
     for (const auto& [mutant, expected] : {std::pair{NoEventAtNodeDown, "M16:"},
                                            {NewcomerAnnouncedFirst, "M16:"},

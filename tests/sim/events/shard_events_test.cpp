@@ -1,6 +1,7 @@
 #include "cluster/mutants.h"
 #include "tests/sim/events/event_world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::sim::events {
@@ -26,7 +27,7 @@ TEST_CASE("no crash, election or step of the clock breaks the order of events", 
     }
 }
 
-TEST_CASE("the checks of a shard's events notice each mutant", "[R-14][mutants]") {
+MUTANT_CASE("the checks of a shard's events notice each mutant", "[R-14][mutants]") {
     using enum cluster::RuleMutant;
     constexpr uint64_t kSeedsMax = 20;
     for (const auto& [mutant, expected] : {std::pair{NoEventAtNodeDown, "M16:"},

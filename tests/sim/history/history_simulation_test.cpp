@@ -3,6 +3,7 @@
 #include "cluster/mutants.h"
 #include "tests/sim/history/history_world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::sim::histories {
@@ -23,7 +24,7 @@ TEST_CASE("a history has no holes, and counts what it deletes", "[R-16][M17]") {
         CHECK(count > (test::kWhole ? 20U : 0U));
 }
 
-TEST_CASE("the checks of a history notice each mutant", "[R-16][mutants]") {
+MUTANT_CASE("the checks of a history notice each mutant", "[R-16][mutants]") {
     using enum cluster::RuleMutant;
     constexpr uint64_t kSeedsMax = 40;
     for (const auto& [mutant, expected] :

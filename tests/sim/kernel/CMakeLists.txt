@@ -1,2 +1,2 @@
 # Virtual time and simulated wires, for every layer of the simulator.
-quorate_library(quorate_sim_kernel SOURCES campaign.cpp last_words.cpp wires.cpp DEPS quorate_base)
+target_sources(cluster_sim_1 PRIVATE campaign.cpp last_words.cpp wires.cpp)

@@ -5,6 +5,7 @@
 
 #include "broker/connector/gateway/mutants.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 namespace quorate::sim {
 namespace {
@@ -53,7 +54,7 @@ TEST_CASE("under faults no Modbus command is written twice, and every result is 
     CHECK(simulate_writes(1, true) == runs.front());
 }
 
-TEST_CASE("the simulation catches each bug in the Modbus write protocol", "[mutants]") {
+MUTANT_CASE("the simulation catches each bug in the Modbus write protocol", "[mutants]") {
     CHECK(caught(WriteMutant::WriteBeforeCommit, WriteViolation::WrittenTwice));
     CHECK(caught(WriteMutant::NoFence, WriteViolation::WrittenTwice));
     CHECK(caught(WriteMutant::AgeCheckedOnce, WriteViolation::WrittenTooOld));

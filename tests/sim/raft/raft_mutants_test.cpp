@@ -17,6 +17,7 @@
 #include "proto/base/assert.h"
 #include "tests/sim/raft/simulation.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 using namespace quorate;
 using namespace quorate::sim;
@@ -78,7 +79,8 @@ bool noticed(const std::string& name, raft::Mutant mutant, HolderMutant holder) 
 
 }  // namespace
 
-TEST_CASE("every known bug of the core breaks an invariant within the seeds of one change") {
+MUTANT_CASE("every known bug of the core breaks an invariant within the seeds of one change",
+            "[mutants]") {
     for (std::size_t i = 1; i < raft::kMutantNames.size(); ++i) {
         const std::string name(raft::kMutantNames[i]);
         INFO(name);

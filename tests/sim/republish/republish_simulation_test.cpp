@@ -2,6 +2,7 @@
 #include "cluster/mutants.h"
 #include "tests/sim/republish/rule_world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::sim::republish {
@@ -33,7 +34,7 @@ TEST_CASE("each input gives all its outputs or one dead letter, once and in orde
     CHECK(counts.gone > 20);
 }
 
-TEST_CASE("the subscriber notices what breaks Forward", "[R-15][mutants]") {
+MUTANT_CASE("the subscriber notices what breaks Forward", "[R-15][mutants]") {
     using enum cluster::RuleMutant;
     for (const auto mutant :
          {ForwardWithoutOutputs, ForwardOfOldEpoch, ForwardRepeatApplied, ForwardFillsOutbox}) {
@@ -44,7 +45,7 @@ TEST_CASE("the subscriber notices what breaks Forward", "[R-15][mutants]") {
     cluster::rule_mutant = None;
 }
 
-TEST_CASE("the subscriber notices what breaks the pump", "[R-15][mutants]") {
+MUTANT_CASE("the subscriber notices what breaks the pump", "[R-15][mutants]") {
     using enum connector::PumpMutant;
     for (const auto mutant : {TwoInFlight, PastDeadLetter, GoneCountsAsDone}) {
         INFO("mutant " << static_cast<int>(mutant));

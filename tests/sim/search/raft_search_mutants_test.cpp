@@ -15,6 +15,7 @@
 #include "proto/base/assert.h"
 #include "tests/sim/search/raft_search.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 
 using namespace quorate;
 using namespace quorate::sim;
@@ -84,8 +85,8 @@ bool noticed(const Case& each) {
 
 }  // namespace
 
-TEST_CASE(
-    "every known bug of the core that fits a small scope is found by searching it [mutants]") {
+MUTANT_CASE("every known bug of the core that fits a small scope is found by searching it",
+            "[mutants]") {
     for (const Case& each : kCases) {
         INFO(raft::kMutantNames[static_cast<std::size_t>(each.mutant)]);
         CHECK(noticed(each));

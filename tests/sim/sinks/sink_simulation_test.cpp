@@ -6,6 +6,7 @@
 #include "tests/sim/sinks/random_run.h"
 #include "tests/sim/sinks/world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::sim::sinks {
@@ -46,6 +47,7 @@ void check_schedule(const Setup& setup, const std::function<void(World&)>& sched
     CHECK(sound.checker().stored() == totals.stored);
     CHECK(sound.checker().repeats() == totals.repeats);
     CHECK(sound.checker().dead_letters() == totals.dead_letters);
+    if (!kWithMutants) return;
     for (const Caught& each : mutants) {
         const MutantScope scope(each.mutant);
         World world(setup);
@@ -404,7 +406,7 @@ TEST_CASE("random faults break no promise") {
         CHECK(count >= 20);
 }
 
-TEST_CASE("random faults find the mutants that lose or repeat messages", "[mutants]") {
+MUTANT_CASE("random faults find the mutants that lose or repeat messages", "[mutants]") {
     using enum SinkMutant;
     for (const SinkMutant mutant :
          {AckBeforeWrite, CursorIgnored, NoFence, AckBeforeDeadLetter, WritePastDeadLetter,

@@ -1,4 +1,3 @@
 # Sleeping clients on a replicated shard.
-quorate_test(sleepers_simulation_test
-             SOURCES replica_set.cpp sleeper_world.cpp sleepers_simulation_test.cpp
-             DEPS quorate_rules_mutants fmt::fmt)
+target_sources(simulation_test_1 PRIVATE sleeper_world.cpp sleepers_simulation_test.cpp)
+target_sources(cluster_sim_1 PRIVATE replica_set.cpp)

@@ -1,6 +1,7 @@
 #include "cluster/mutants.h"
 #include "tests/sim/sleepers/sleeper_world.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::sim::sleepers {
@@ -35,7 +36,7 @@ TEST_CASE("no crash or election breaks a promise to a sleeping client", "[R-11]"
     CHECK(counts.associations_freed > 100);
 }
 
-TEST_CASE("sleeping clients notice what breaks their promises", "[R-11][mutants]") {
+MUTANT_CASE("sleeping clients notice what breaks their promises", "[R-11][mutants]") {
     CHECK(noticed(true));
     for (const RuleMutant mutant :
          {RuleMutant::TopicIdsNotLoaded, RuleMutant::TopicIdReused,

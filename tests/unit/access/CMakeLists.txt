@@ -1,4 +1,3 @@
-quorate_test(access_test
-    SOURCES access_rules_test.cpp ban_list_test.cpp client_id_rule_test.cpp filter_sets_test.cpp
-            go_auth_rules_test.cpp rules_text_test.cpp
-    DEPS quorate_access)
+target_sources(security_test_1 PRIVATE
+    access_rules_test.cpp ban_list_test.cpp client_id_rule_test.cpp filter_sets_test.cpp
+    go_auth_rules_test.cpp rules_text_test.cpp)

@@ -1,3 +1,1 @@
-quorate_test(audit_test
-    SOURCES audit_chain_test.cpp audit_gate_test.cpp audit_log_test.cpp
-    DEPS quorate_audit)
+target_sources(security_test_1 PRIVATE audit_chain_test.cpp audit_gate_test.cpp audit_log_test.cpp)

@@ -1,3 +1,3 @@
-quorate_test(backup_test SOURCES backup_file_test.cpp DEPS quorate_backup_file)
-quorate_test(restore_test SOURCES restore_test.cpp overlay_state_test.cpp shard_reconciler_test.cpp
-             DEPS quorate_backup quorate_faulty_files)
+target_sources(storage_test_1 PRIVATE
+    backup_file_test.cpp overlay_state_test.cpp shard_reconciler_test.cpp)
+target_sources(storage_test_2 PRIVATE restore_test.cpp)

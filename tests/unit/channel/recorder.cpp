@@ -102,40 +102,40 @@ const char* name_of(Channel::State state) {
     return "?";
 }
 
-std::vector<std::string> Recorder::take_log() {
+std::vector<std::string> HostRecorder::take_log() {
     read_output();
     return std::exchange(log_, {});
 }
 
-void Recorder::read_output() {
+void HostRecorder::read_output() {
     for (const std::string& packet : test::text_of(version, std::exchange(output, {}))) {
         log_.push_back("<- " + packet);
     }
 }
 
-void Recorder::note(std::string line) {
+void HostRecorder::note(std::string line) {
     read_output();
     log_.push_back(std::move(line));
 }
 
-std::byte* Recorder::prepare(std::size_t size) {
+std::byte* HostRecorder::prepare(std::size_t size) {
     room_.resize(size);
     return reinterpret_cast<std::byte*>(room_.data());
 }
 
-void Recorder::commit(std::size_t size) {
+void HostRecorder::commit(std::size_t size) {
     REQUIRE(size <= room_.size());
     CHECK(!closed());
     output.append(room_, 0, size);
 }
 
-void Recorder::close(const CloseCause& cause) {
+void HostRecorder::close(const CloseCause& cause) {
     CHECK(!closed());
     close_cause = cause;
     note(fmt::format("close {} {}", hex(cause.reason), cause.text));
 }
 
-AuthOutcome Recorder::authenticate(const AuthenticateRequest& request) {
+AuthOutcome HostRecorder::authenticate(const AuthenticateRequest& request) {
     std::string line = fmt::format("authenticate {}", name_of(request.step));
     if (!request.client_id.empty()) line += fmt::format(" id={}", request.client_id);
     if (request.username) line += fmt::format(" user={}", *request.username);
@@ -146,7 +146,7 @@ AuthOutcome Recorder::authenticate(const AuthenticateRequest& request) {
     return auth;
 }
 
-void Recorder::attach(const AttachRequest& request) {
+void HostRecorder::attach(const AttachRequest& request) {
     std::string line = fmt::format("attach id={}", request.client_id);
     if (request.client_id_assigned) line += " assigned";
     if (request.clean_start) line += " clean";
@@ -163,8 +163,8 @@ void Recorder::attach(const AttachRequest& request) {
     attach_waits = true;
 }
 
-void Recorder::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
-                      MessageNumber highest_written) {
+void HostRecorder::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
+                          MessageNumber highest_written) {
     ++detaches;
     CHECK(detaches == 1);
     std::string line = fmt::format("detach {}", name_of(how));
@@ -172,7 +172,7 @@ void Recorder::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
     note(line + fmt::format(" highest={}", highest_written.value()));
 }
 
-PublishVerdict Recorder::publish(const InboundPublish& publish) {
+PublishVerdict HostRecorder::publish(const InboundPublish& publish) {
     std::string line = fmt::format("publish {}", text_of(publish.message));
     if (publish.packet_id.value() != 0) {
         line += fmt::format(" id={} ticket={}", publish.packet_id.value(), publish.ticket);
@@ -183,11 +183,11 @@ PublishVerdict Recorder::publish(const InboundPublish& publish) {
     return verdict;
 }
 
-void Recorder::release(PacketId packet_id) {
+void HostRecorder::release(PacketId packet_id) {
     note(fmt::format("release {}", packet_id.value()));
 }
 
-void Recorder::subscribe(SubscribeRequest&& request) {
+void HostRecorder::subscribe(SubscribeRequest&& request) {
     std::string line = fmt::format("subscribe {}", request.packet_id.value());
     for (const SubscribeEntry& entry : request.entries) {
         line += fmt::format(" {}:{}", entry.filter, static_cast<int>(entry.qos));
@@ -202,7 +202,7 @@ void Recorder::subscribe(SubscribeRequest&& request) {
     note(line);
 }
 
-void Recorder::unsubscribe(UnsubscribeRequest&& request) {
+void HostRecorder::unsubscribe(UnsubscribeRequest&& request) {
     std::string line = fmt::format("unsubscribe {}", request.packet_id.value());
     for (const UnsubscribeEntry& entry : request.entries) {
         line += " " + entry.filter;
@@ -211,7 +211,7 @@ void Recorder::unsubscribe(UnsubscribeRequest&& request) {
     note(line);
 }
 
-void Recorder::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
+void HostRecorder::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
     std::string line = fmt::format("acknowledge {} {}", number.value(), name_of(kind));
     if (shared_ticket != 0) line += fmt::format(" shared={}", shared_ticket);
     note(line);

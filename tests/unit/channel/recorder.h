@@ -1,5 +1,5 @@
-// `Recorder`: a ChannelHost that writes down everything a channel does, and `Bench`: a channel with
-// its recorder, its input buffer and its clock, driven by lines of text.
+// `HostRecorder`: a ChannelHost that writes down everything a channel does, and `Bench`: a channel
+// with its recorder, its input buffer and its clock, driven by lines of text.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@
 
 namespace quorate::broker::test {
 
-class Recorder : public ChannelHost {
+class HostRecorder : public ChannelHost {
   public:
     // What it will answer; tests change these at any time.
     PublishVerdict verdict;
@@ -81,7 +81,7 @@ class Bench {
     OfferResult offer(std::string_view topic, mqtt::QoS qos, std::string_view payload = "x");
 
     ChannelContext context;
-    Recorder recorder;
+    HostRecorder recorder;
     LoopTime now{1000};
     std::unique_ptr<Channel> channel;
     std::string input;  // not yet consumed

@@ -1,5 +1,5 @@
-if(TARGET quorate_connector_bacnet)
-    quorate_test(connector_bacnet_test
-        SOURCES client_test.cpp codec_test.cpp definition_test.cpp device_reader_test.cpp
-        DEPS quorate_connector_bacnet)
+if(NOT QUORATE_BACNET)
+    return()
 endif()
+target_sources(connector_test_1 PRIVATE
+    client_test.cpp codec_test.cpp definition_test.cpp device_reader_test.cpp)

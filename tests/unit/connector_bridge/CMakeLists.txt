@@ -1,1 +1,1 @@
-quorate_test(connector_bridge_test SOURCES bridge_test.cpp DEPS quorate_connector_bridge)
+target_sources(connector_test_1 PRIVATE bridge_test.cpp)

@@ -1,4 +1,3 @@
-quorate_test(connector_definition_test
-    SOURCES condition_test.cpp definition_test.cpp loop_graph_test.cpp sparkplug_decoder_test.cpp
-            template_test.cpp value_readers_test.cpp
-    DEPS quorate_connector_definition)
+target_sources(connector_test_1 PRIVATE
+    condition_test.cpp definition_test.cpp loop_graph_test.cpp sparkplug_decoder_test.cpp
+    template_test.cpp value_readers_test.cpp)

@@ -1,3 +1,2 @@
-quorate_test(connector_gateway_test
-    SOURCES attachment_test.cpp listing_test.cpp payloads_test.cpp point_value_test.cpp
-    DEPS quorate_connector_gateway)
+target_sources(connector_test_1 PRIVATE
+    attachment_test.cpp listing_test.cpp payloads_test.cpp point_value_test.cpp)

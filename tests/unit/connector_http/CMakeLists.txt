@@ -1,5 +1,4 @@
-if(TARGET quorate_connector_http)
-    quorate_test(connector_http_test
-        SOURCES request_test.cpp response_link_test.cpp
-        DEPS quorate_connector_http)
+if(NOT QUORATE_HTTP_CONNECTOR)
+    return()
 endif()
+target_sources(connector_test_1 PRIVATE request_test.cpp response_link_test.cpp)

@@ -1,5 +1,4 @@
-if(TARGET quorate_connector_kafka)
-    quorate_test(connector_kafka_test
-        SOURCES producer_test.cpp record_test.cpp
-        DEPS quorate_connector_kafka)
+if(NOT QUORATE_KAFKA)
+    return()
 endif()
+target_sources(connector_test_1 PRIVATE producer_test.cpp record_test.cpp)

@@ -1,4 +1,4 @@
-if(TARGET quorate_opcua_core)
-    quorate_test(connector_opcua_test SOURCES gateway_test.cpp values_test.cpp
-                 DEPS quorate_opcua_core)
+if(NOT TARGET connector_opcua)
+    return()
 endif()
+target_sources(connector_test_1 PRIVATE gateway_test.cpp values_test.cpp)

@@ -1,4 +1,4 @@
-if(TARGET quorate_connector_postgres)
-    quorate_test(connector_postgres_test SOURCES postgres_test.cpp socket_relay_test.cpp
-                 DEPS quorate_connector_postgres)
+if(NOT QUORATE_POSTGRES)
+    return()
 endif()
+target_sources(connector_test_1 PRIVATE postgres_test.cpp socket_relay_test.cpp)

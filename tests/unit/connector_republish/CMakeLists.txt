@@ -1,3 +1,1 @@
-quorate_test(connector_republish_test
-    SOURCES outputs_test.cpp rule_pump_test.cpp
-    DEPS quorate_connector_republish)
+target_sources(connector_test_1 PRIVATE outputs_test.cpp rule_pump_test.cpp)

@@ -1,1 +1,1 @@
-quorate_test(connector_sink_test SOURCES blame_test.cpp sink_pump_test.cpp DEPS quorate_connector_sink)
+target_sources(connector_test_1 PRIVATE blame_test.cpp sink_pump_test.cpp)

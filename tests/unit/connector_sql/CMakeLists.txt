@@ -1,3 +1,4 @@
-if(QUORATE_SQL)
-    quorate_test(connector_sql_test SOURCES sql_sink_test.cpp sql_test.cpp DEPS quorate_connector_sink)
+if(NOT QUORATE_SQL)
+    return()
 endif()
+target_sources(connector_test_1 PRIVATE sql_sink_test.cpp sql_test.cpp)

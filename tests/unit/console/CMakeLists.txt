@@ -1,2 +1,1 @@
-quorate_test(console_test SOURCES http_test.cpp router_test.cpp
-             DEPS quorate_console_router quorate_wire)
+target_sources(admin_test_1 PRIVATE http_test.cpp router_test.cpp)

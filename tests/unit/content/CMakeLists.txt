@@ -1,3 +1,2 @@
-quorate_test(content_test
-    SOURCES content_text_test.cpp json_schema_test.cpp payload_checks_test.cpp
-    DEPS quorate_content quorate_sparkplug)
+target_sources(security_test_2 PRIVATE
+    content_text_test.cpp json_schema_test.cpp payload_checks_test.cpp)

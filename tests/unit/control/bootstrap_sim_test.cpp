@@ -4,6 +4,7 @@
 #include "cluster/control/mutants.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/control/bootstrap_world.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::cluster {
@@ -56,7 +57,7 @@ std::string run(uint64_t seed, Seen& seen) {
     return "";
 }
 
-// A failure is repeated with QUORATE_BOOTSTRAP_SEED=<seed> control_test "<name>".
+// A failure is repeated with QUORATE_BOOTSTRAP_SEED=<seed> rules_test "<name>".
 TEST_CASE("No start under faults makes two clusters out of one, and a sound one makes one") {
     const char* chosen = std::getenv("QUORATE_BOOTSTRAP_SEED");
     const uint64_t first = chosen != nullptr ? std::strtoull(chosen, nullptr, 10) : 1;
@@ -73,7 +74,7 @@ TEST_CASE("No start under faults makes two clusters out of one, and a sound one 
     CHECK(seen.joins > 500);
 }
 
-TEST_CASE("The checker of clusters catches each mistake of the bootstrap", "[mutants]") {
+MUTANT_CASE("The checker of clusters catches each mistake of the bootstrap", "[mutants]") {
     for (const ControlMutant mutant :
          {ControlMutant::AnswerBeforePersist, ControlMutant::AcceptTwice,
           ControlMutant::FormByMajority, ControlMutant::SilentSeedIgnored,

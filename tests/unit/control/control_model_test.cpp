@@ -7,6 +7,7 @@
 #include "cluster/control/mutants.h"
 #include "cluster/control/placement.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/mutant_case.h"
 #include "tests/unit/rounds.h"
 
 namespace quorate::cluster {
@@ -102,7 +103,7 @@ std::string run(uint64_t seed, Seen& seen) {
     return settled ? "" : "never settles: " + model.describe();
 }
 
-// A failure is repeated with QUORATE_CONTROL_SEED=<seed> control_test "<name>".
+// A failure is repeated with QUORATE_CONTROL_SEED=<seed> rules_test "<name>".
 TEST_CASE("No order of moves, faults and operators loses a majority, and all of them settle",
           "[R-8]") {
     const char* chosen = std::getenv("QUORATE_CONTROL_SEED");
@@ -139,8 +140,8 @@ TEST_CASE("Zones that change amid moves and faults lose no majority, and the mov
     }
 }
 
-TEST_CASE("The checker of majorities catches each mistake of reconciler and keeper",
-          "[mutants][R-8]") {
+MUTANT_CASE("The checker of majorities catches each mistake of reconciler and keeper",
+            "[mutants][R-8]") {
     for (const ControlMutant mutant :
          {ControlMutant::ChangeUnreported, ControlMutant::PromoteLaggard,
           ControlMutant::LeaseIgnored, ControlMutant::DeleteConfigured,

@@ -1,5 +1,4 @@
-quorate_test(ctl_test
-    SOURCES admin_client_test.cpp certificates_test.cpp checks_test.cpp command_line_test.cpp
-            contexts_test.cpp flow_test.cpp history_test.cpp output_test.cpp settings_test.cpp
-            waiting_test.cpp
-    DEPS quorate_ctl quorate_wire OpenSSL::SSL)
+target_sources(tools_test_1 PRIVATE
+    admin_client_test.cpp certificates_test.cpp checks_test.cpp command_line_test.cpp
+    contexts_test.cpp flow_test.cpp history_test.cpp output_test.cpp settings_test.cpp
+    waiting_test.cpp)

@@ -94,6 +94,7 @@ struct Sized : StateMachine {
 
 TEST_CASE("after a power cut no key of a half received snapshot is among the old ones", "[R-8]") {
     CHECK(survives_half_a_snapshot());
+    if (!kWithMutants) return;
     const WithMutant mutant(RuleMutant::IngestIntoLivePrefix);
     CHECK_FALSE(survives_half_a_snapshot());
 }
@@ -129,6 +130,7 @@ TEST_CASE("a part of a snapshot that will not be completed gives its space back"
 
 TEST_CASE("a replica whose disk forgot its vote does not vote under its old promise", "[R-8][R6]") {
     CHECK(votes_once());
+    if (!kWithMutants) return;
     const WithMutant mutant(RuleMutant::KeepReplicaId);
     CHECK_FALSE(votes_once());
 }

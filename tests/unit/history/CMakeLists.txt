@@ -1,3 +1,1 @@
-quorate_test(history_log_test
-    SOURCES forward_test.cpp history_log_test.cpp requeue_test.cpp
-    DEPS quorate_shard quorate_shard_testing)
+target_sources(state_test_2 PRIVATE forward_test.cpp history_log_test.cpp requeue_test.cpp)

@@ -1,3 +1,3 @@
-quorate_test(lease_test SOURCES lease_script_test.cpp table_holder_test.cpp DEPS quorate_lease)
-target_compile_definitions(lease_test
-    PRIVATE LEASE_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/scripts")
+target_sources(state_test_1 PRIVATE lease_script_test.cpp table_holder_test.cpp)
+target_compile_definitions(state_test_settings INTERFACE
+    LEASE_SCRIPTS="tests/unit/lease/scripts")

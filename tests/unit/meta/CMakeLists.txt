@@ -1,2 +1,3 @@
-quorate_test(meta_test SOURCES meta_script_test.cpp meta_state_test.cpp DEPS quorate_meta)
-target_compile_definitions(meta_test PRIVATE META_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/scripts")
+target_sources(state_test_1 PRIVATE meta_script_test.cpp meta_state_test.cpp)
+target_compile_definitions(state_test_settings INTERFACE
+    META_SCRIPTS="tests/unit/meta/scripts")

@@ -1,1 +1,1 @@
-quorate_test(publish_codecs_test SOURCES json_body_test.cpp DEPS quorate_publish_codecs)
+target_sources(security_test_2 PRIVATE json_body_test.cpp)

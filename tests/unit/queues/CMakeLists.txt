@@ -1,3 +1,1 @@
-quorate_test(queues_test
-    SOURCES queue_rules_test.cpp
-    DEPS quorate_queues)
+target_sources(security_test_2 PRIVATE queue_rules_test.cpp)

@@ -1,7 +1,6 @@
-if(QUORATE_QUIC)
-    pkg_check_modules(QUIC_TEST REQUIRED IMPORTED_TARGET gnutls libngtcp2)
-    quorate_test(quic_test
-        SOURCES abort_guard_test.cpp data_streams_test.cpp handshake_test.cpp quic_rig.cpp
-                send_buffer_test.cpp server_test.cpp
-        DEPS quorate_quic quorate_net_support OpenSSL::Crypto PkgConfig::QUIC_TEST)
+if(NOT QUORATE_QUIC)
+    return()
 endif()
+target_sources(net_test_2 PRIVATE
+    abort_guard_test.cpp data_streams_test.cpp handshake_test.cpp quic_rig.cpp send_buffer_test.cpp
+    server_test.cpp)

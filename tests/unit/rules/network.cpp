@@ -12,6 +12,7 @@ namespace quorate::cluster::rules {
 void schedule(const Play& play, std::initializer_list<RuleMutant> mutants) {
     rule_mutant = RuleMutant::None;
     CHECK(play() == "");
+    if (!kWithMutants) return;
     for (const RuleMutant mutant : mutants) {
         rule_mutant = mutant;
         const Violation seen = play();

@@ -1,3 +1,2 @@
-quorate_test(sessions_test
-    SOURCES dispatcher_test.cpp queue_test.cpp records_test.cpp repeat_filter_test.cpp
-    DEPS quorate_sessions)
+target_sources(state_test_1 PRIVATE dispatcher_test.cpp queue_test.cpp records_test.cpp)
+target_sources(state_test_2 PRIVATE repeat_filter_test.cpp)

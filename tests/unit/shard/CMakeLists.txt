@@ -1,11 +1,9 @@
-quorate_library(quorate_shard_testing
-    SOURCES harness.cpp script.cpp script_print.cpp
-    DEPS quorate_shard quorate_catch)
-quorate_test(shard_test
-    SOURCES origins_test.cpp
-            answer_codec_test.cpp command_test.cpp limits_test.cpp model_test.cpp retain_test.cpp script_test.cpp wildcard_test.cpp
-            accounting_test.cpp end_session_test.cpp gateway_test.cpp partition_test.cpp queue_ages_test.cpp session_claims_test.cpp visits_test.cpp
-            events_test.cpp parts_test.cpp
-    DEPS quorate_shard quorate_shard_testing)
-target_compile_definitions(shard_test
-    PRIVATE SHARD_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/scripts")
+target_sources(state_test_2 PRIVATE
+    accounting_test.cpp command_test.cpp end_session_test.cpp events_test.cpp gateway_test.cpp
+    limits_test.cpp model_test.cpp origins_test.cpp partition_test.cpp parts_test.cpp
+    queue_ages_test.cpp retain_test.cpp script_test.cpp session_claims_test.cpp visits_test.cpp
+    wildcard_test.cpp)
+target_sources(quorate_cluster_support PRIVATE harness.cpp script.cpp script_print.cpp)
+target_sources(state_test_3 PRIVATE answer_codec_test.cpp)
+target_compile_definitions(state_test_settings INTERFACE
+    SHARD_SCRIPTS="tests/unit/shard/scripts")

@@ -1,3 +1,1 @@
-quorate_test(sparkplug_payload_test
-    SOURCES payload_test.cpp
-    DEPS quorate_sparkplug_payload)
+target_sources(proto_test_1 PRIVATE payload_test.cpp)

@@ -1,3 +1,1 @@
-quorate_test(steward_test
-    SOURCES group_steward_test.cpp move_test.cpp table_lease_test.cpp
-    DEPS quorate_steward)
+target_sources(group_test_3 PRIVATE group_steward_test.cpp move_test.cpp table_lease_test.cpp)

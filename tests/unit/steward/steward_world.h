@@ -27,7 +27,7 @@ namespace quorate::cluster::test {
 inline constexpr GroupId kTable = kWildcardsGroup;
 
 // Moved by hand.
-struct TestClock final : Clock {
+struct StewardClock final : Clock {
     [[nodiscard]] std::chrono::nanoseconds now() const override { return time; }
     [[nodiscard]] std::chrono::milliseconds wall() const override { return {}; }
     std::chrono::nanoseconds time{std::chrono::seconds(100)};
@@ -54,14 +54,14 @@ struct TableMachine final : StateMachine {
     sim::ToyMachine toy;
     TableLease* lease = nullptr;
     Group* group = nullptr;
-    const TestClock* clock = nullptr;
+    const StewardClock* clock = nullptr;
     bool shows = true;
     std::chrono::nanoseconds led_since{};
 };
 
 struct StewardNode final : MessageSink, storage::LogSink {
-    StewardNode(NodeId self, GroupId of, TestClock& shared, const Log& log, TableLease::Send send,
-                GroupSteward::Report report)
+    StewardNode(NodeId self, GroupId of, StewardClock& shared, const Log& log,
+                TableLease::Send send, GroupSteward::Report report)
         : id(self),
           group_id(of),
           clock(shared),
@@ -101,7 +101,7 @@ struct StewardNode final : MessageSink, storage::LogSink {
 
     const NodeId id;
     const GroupId group_id;
-    TestClock& clock;
+    StewardClock& clock;
     storage::MemoryLogStore logs;
     storage::MemoryStateStore state;
     TableLease lease;
@@ -220,7 +220,7 @@ struct StewardWorld {
     }
 
     std::unique_ptr<Logger> logger = quiet();
-    TestClock clock;
+    StewardClock clock;
     Meta meta;
     uint64_t meta_index = 1;
     bool meta_answers = true;

@@ -1,3 +1,4 @@
-quorate_test(stream_test SOURCES gate_script_test.cpp shared_filter_test.cpp stream_script_test.cpp stream_test.cpp DEPS quorate_stream)
-target_compile_definitions(stream_test
-    PRIVATE STREAM_SCRIPTS="${CMAKE_CURRENT_SOURCE_DIR}/scripts")
+target_sources(state_test_1 PRIVATE gate_script_test.cpp stream_script_test.cpp stream_test.cpp)
+target_sources(state_test_3 PRIVATE shared_filter_test.cpp)
+target_compile_definitions(state_test_settings INTERFACE
+    STREAM_SCRIPTS="tests/unit/stream/scripts")

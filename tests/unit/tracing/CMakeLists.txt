@@ -1,3 +1,1 @@
-quorate_test(tracing_test
-    SOURCES span_exporter_test.cpp trace_context_test.cpp
-    DEPS quorate_tracing quorate_mqtt quorate_net_support quorate_wire)
+target_sources(security_test_1 PRIVATE span_exporter_test.cpp trace_context_test.cpp)

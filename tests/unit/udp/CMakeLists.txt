@@ -1,3 +1,1 @@
-quorate_test(udp_test
-    SOURCES udp_listener_test.cpp udp_socket_test.cpp
-    DEPS quorate_udp quorate_net_support)
+target_sources(net_test_2 PRIVATE udp_listener_test.cpp udp_socket_test.cpp)

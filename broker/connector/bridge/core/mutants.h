@@ -4,6 +4,8 @@
 
 #include <cstdint>
 
+#include "proto/base/mutants.h"
+
 namespace quorate::broker::connector::bridge {
 
 enum class Mutant : uint8_t {
@@ -31,15 +33,9 @@ enum class Mutant : uint8_t {
     ReplayBeforeImport,      // ours leave before its changes have arrived
 };
 
-#ifdef QUORATE_BRIDGE_MUTANTS
 inline Mutant bridge_mutant = Mutant::None;
 [[nodiscard]] inline bool mutated(Mutant mutant) {
-    return bridge_mutant == mutant;
+    return kWithMutants && bridge_mutant == mutant;
 }
-#else
-[[nodiscard]] constexpr bool mutated(Mutant /*mutant*/) {
-    return false;
-}
-#endif
 
 }  // namespace quorate::broker::connector::bridge

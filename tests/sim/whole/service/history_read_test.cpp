@@ -104,6 +104,7 @@ TEST_CASE("Every node reads what was acknowledged, and a follower is woken by th
 
 TEST_CASE("A deposed leader answers a read with an error; without its round, with a short page") {
     CHECK(HistoryScenario(2).read_at_deposed_leader().value().code == HistoryCode::Unavailable);
+    if (!kWithMutants) return;
     cluster::rule_mutant = cluster::RuleMutant::HistoryWithoutRound;
     const std::optional<HistoryPage> page = HistoryScenario(2).read_at_deposed_leader();
     cluster::rule_mutant = cluster::RuleMutant::None;

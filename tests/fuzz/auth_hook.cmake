@@ -1,2 +1,0 @@
-quorate_fuzzer(hook_formats_fuzz SOURCES hook_formats_fuzz.cpp DEPS quorate_hook quorate_mqtt)
-quorate_fuzzer(go_auth_acl_fuzz SOURCES go_auth_acl_fuzz.cpp DEPS quorate_access quorate_mqtt)

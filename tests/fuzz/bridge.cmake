@@ -1,1 +1,0 @@
-quorate_fuzzer(bridge_fuzz SOURCES bridge_fuzz.cpp DEPS quorate_connector_bridge)

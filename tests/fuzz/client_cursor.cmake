@@ -1,1 +1,0 @@
-quorate_fuzzer(client_cursor_fuzz SOURCES client_cursor_fuzz.cpp DEPS quorate_admin quorate_wire)

@@ -1,1 +1,0 @@
-quorate_fuzzer(console_fuzz SOURCES console_fuzz.cpp DEPS quorate_console_router quorate_wire)

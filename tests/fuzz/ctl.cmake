@@ -1,1 +1,0 @@
-quorate_fuzzer(ctl_duration_fuzz SOURCES ctl_duration_fuzz.cpp DEPS quorate_ctl)

@@ -1,1 +1,0 @@
-quorate_fuzzer(history_filter_fuzz SOURCES history_filter_fuzz.cpp DEPS quorate_history)

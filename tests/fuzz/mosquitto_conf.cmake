@@ -1,1 +1,0 @@
-quorate_fuzzer(mosquitto_conf_fuzz SOURCES mosquitto_conf_fuzz.cpp DEPS quorate_config)

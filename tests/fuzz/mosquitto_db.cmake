@@ -1,1 +1,0 @@
-quorate_fuzzer(mosquitto_db_fuzz SOURCES mosquitto_db_fuzz.cpp DEPS quorate_mosquitto_db)

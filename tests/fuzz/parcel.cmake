@@ -1,1 +1,0 @@
-quorate_fuzzer(parcel_fuzz SOURCES parcel_fuzz.cpp DEPS quorate_runtime)

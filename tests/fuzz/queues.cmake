@@ -1,1 +1,0 @@
-quorate_fuzzer(queue_rules_fuzz SOURCES queue_rules_fuzz.cpp DEPS quorate_queues)

@@ -1,1 +1,0 @@
-quorate_fuzzer(topic_search_fuzz SOURCES topic_search_fuzz.cpp DEPS quorate_admin quorate_mqtt)

@@ -1,1 +1,0 @@
-quorate_fuzzer(yaml_document_fuzz SOURCES yaml_document_fuzz.cpp DEPS quorate_config)
