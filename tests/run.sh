@@ -4,11 +4,14 @@
 #
 #   tests/run.sh                    style, unit tests, simulations, system and cluster tests
 #   tests/run.sh ci                 what .ci/run runs after that
+#   tests/run.sh sample [NAME ...]  jobs that CI omits, drawn by the seed; all suites, or these
 #   tests/run.sh all [PART ...]     everything with new seeds, or these parts of it
 #   tests/run.sh NAME ...           these suites or jobs: unit asan/cluster 'system/test_auth*'
 #
 #   --list           print the parts, the jobs and how long they take; run nothing
-#   --seed N         the seed of the random tests; default 1, and a new one for `all`
+#   --seed N         the seed of the random tests; default 1, and a new one for `sample` and `all`
+#   --minutes N      how long the jobs of `sample` take, after their builds; default 45
+#   --repeat N       run each job N times
 #   --strict         fail for a compiler warning, or a skip that runner/skips.txt does not list
 #   --record-times   write the jobs' times to tests/runner/times.txt
 #
@@ -17,7 +20,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 case "${1:-}" in
     -h | --help)
-        sed -n '2,15s/^# \{0,1\}//p' "$0"
+        sed -n '2,18s/^# \{0,1\}//p' "$0"
         exit 0
         ;;
 esac

@@ -2,18 +2,17 @@
 
 import dataclasses
 import functools
-import re
 import subprocess
+from pathlib import Path
 
-from jobs import BUILD, CORES, ROOT, Configuration, Job, Kind
+from jobs import BUILD, ROOT, Configuration, Job, Kind
 from tally import from_build
 
 RELEASE = Configuration("release", BUILD, ("-DCMAKE_BUILD_TYPE=Release", "-DQUORATE_TESTS=ON"))
-# With libFuzzer's instrumentation, so that one build serves the tests and the fuzzers.
-ASAN = Configuration("asan", BUILD.with_name(BUILD.name + "-asan"),
-                     ("-C", "deploy/cmake/presets/fuzz.cmake"))
-TSAN = Configuration("tsan", BUILD.with_name(BUILD.name + "-tsan"),
-                     ("-C", "deploy/cmake/presets/tsan.cmake"))
+ASAN, TSAN, FUZZ, MUTANTS = (
+    Configuration(name, BUILD.with_name(f"{BUILD.name}-{name}"),
+                  ("-C", f"deploy/cmake/presets/{name}.cmake"))
+    for name in ("asan", "tsan", "fuzz", "mutants"))
 # What system tests start. These are built first, and the rest while the system tests run.
 PROGRAMS = ("quorate", "quoratectl", "quorate-bench", "quorate-volatile")
 # As a target of a job: it runs ninja itself, so it must wait until the directory is not in use.
@@ -34,13 +33,17 @@ def configure(configuration: Configuration) -> None:
         raise ConfigureError(f"CMake cannot configure {configuration.directory}:\n{done.stdout}")
 
 
-def test_programs(configuration: Configuration, folder: str) -> list[str]:
-    """The names of the Catch2 programs that are declared below a folder of tests/."""
-    configure(configuration)
-    listing = subprocess.run(["ctest", "--show-only", "--test-dir",
-                              configuration.directory / "tests" / folder],
-                             capture_output=True, text=True, check=True)
-    return re.findall(r"^ +Test +#\d+: (\S+)$", listing.stdout, re.MULTILINE)
+def test_sources() -> list[tuple[str, Path]]:
+    """Each Catch2 program with each of its sources. All configurations have the same."""
+    configure(RELEASE)
+    lines = (RELEASE.directory / "tests/sources.txt").read_text(encoding="utf-8").splitlines()
+    return [(program, ROOT / source) for program, source in map(str.split, lines)]
+
+
+def compilers() -> int:
+    """How many may run at once."""
+    return int(subprocess.run([ROOT / "deploy/build-jobs.sh"], capture_output=True,
+                              check=True).stdout)
 
 
 def with_builds(jobs: list[Job]) -> list[Job]:
@@ -48,7 +51,7 @@ def with_builds(jobs: list[Job]) -> list[Job]:
     builds: list[Job] = []
     ordered = [job for job in jobs if job.configuration is None]
     for stage in ("programs", "tests"):
-        for configuration in (RELEASE, ASAN, TSAN):
+        for configuration in (RELEASE, ASAN, TSAN, FUZZ, MUTANTS):
             users = [job for job in jobs if job.configuration is configuration
                      and set(PROGRAMS).issuperset(job.targets) == (stage == "programs")]
             if not users:
@@ -56,7 +59,8 @@ def with_builds(jobs: list[Job]) -> list[Job]:
             configure(configuration)
             targets = dict.fromkeys(target for job in users for target in job.targets)
             build = Job(f"build/{configuration.name}-{stage}",
-                        ("ninja", "-C", str(configuration.directory), "-j", str(CORES), *targets),
+                        ("ninja", "-C", str(configuration.directory), "-j", str(compilers()),
+                         *targets),
                         Kind.BUILD, from_build, seconds_max=BUILD_SECONDS_MAX)
             builds.append(build)
             ordered += [dataclasses.replace(job, after=(*job.after, build.name)) for job in users]

@@ -14,6 +14,7 @@ ROOT = HERE.parents[1]
 BUILD = ROOT / os.environ.get("QUORATE_BUILD_DIR", "build")
 LOGS = BUILD / "test-logs"
 CORES = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or len(os.sched_getaffinity(0)))
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorate")
 PYTHON = "/usr/bin/python3"
 
 
@@ -91,9 +92,10 @@ class Costs:
     UNKNOWN = Cost(20, 10)
     CPU_FACTORS = {"asan": 2, "tsan": 4}
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
-        self._known = {name: Cost(*map(float, rest.split()))
+    def __init__(self, *paths: Path) -> None:
+        """A later file overrides an earlier one, and `record` writes the last."""
+        self._path = paths[-1]
+        self._known = {name: Cost(*map(float, rest.split())) for path in paths if path.exists()
                        for name, rest in read_list(path).items()}
 
     def of(self, job: Job) -> Cost:
@@ -108,6 +110,9 @@ class Costs:
 
     def record(self, measured: Mapping[str, Cost]) -> None:
         self._known.update(measured)
-        self._path.write_text(self.HEADER + "".join(
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        partial = self._path.with_suffix(f".{os.getpid()}")
+        partial.write_text(self.HEADER + "".join(
             f"{name} {cost.seconds:.0f} {cost.cpu_seconds:.0f}\n"
             for name, cost in sorted(self._known.items())), encoding="utf-8")
+        partial.replace(self._path)

@@ -2,6 +2,7 @@
 
 import argparse
 import concurrent.futures as futures
+import contextlib
 import os
 import random
 import re
@@ -10,27 +11,35 @@ import sys
 from pathlib import Path
 
 import plans
+import sample
 from builds import ConfigureError, with_builds
-from jobs import CORES, HERE, LOGS, Cost, Costs, Job, Kind, matches, read_list
+from jobs import CACHE, CORES, HERE, LOGS, Cost, Costs, Job, Kind, matches, read_list
+from load import LoadMeter
 from process import GRACE_SECONDS, Outcome, Process
-from report import PROGRESS_SECONDS, Report, minutes
+from report import Report, minutes
 from schedule import Schedule
 from suites import FIXED_SEED
 from tally import Tally
 
+TIMES, LOCAL_TIMES = HERE / "times.txt", CACHE / "times.txt"
+POLL_SECONDS = 0.5
+SAMPLE_MINUTES = 45
+# For all failed jobs together, so that a run in which everything fails does not take twice as long.
+RERUN_SECONDS_MAX = 300
 NO_COST = Cost(0, 0)
 COMPILER_WARNING = re.compile(r"^\S+:\d+: warning: .*$", re.MULTILINE)
 
 
 def run(schedule: Schedule, report: Report, logs: Path) -> None:
     processes: dict[futures.Future[Outcome], Process] = {}
+    load = LoadMeter()
     with futures.ThreadPoolExecutor(max(1, len(schedule.waiting))) as pool:
         try:
             while schedule.waiting or schedule.running:
-                for job in schedule.start():
+                for job in schedule.start(load.free_cores()):
                     process = Process(job, logs)
                     processes[pool.submit(process.wait)] = process
-                done, _ = futures.wait(processes, PROGRESS_SECONDS / 3, futures.FIRST_COMPLETED)
+                done, _ = futures.wait(processes, POLL_SECONDS, futures.FIRST_COMPLETED)
                 for future in done:
                     del processes[future]
                     outcome = future.result()
@@ -43,6 +52,23 @@ def run(schedule: Schedule, report: Report, logs: Path) -> None:
                 for process in processes.values():
                     process.signal(number)
                 futures.wait(processes, GRACE_SECONDS)
+
+
+def rerun_alone(outcomes: list[Outcome], logs: Path) -> dict[str, str]:
+    """Labels each failed job that had deadlines and neighbours. It has failed either way."""
+    timed = [each for each in outcomes if each.job.kind is Kind.TIMED and each.log]
+    labels, left = {}, float(RERUN_SECONDS_MAX)
+    for each in timed if len(timed) > 1 else ():
+        if each.tally.failed and each.cost.seconds <= left:
+            print(f"running {each.job.name} again, alone", flush=True)
+            process = Process(each.job, logs)
+            try:
+                again = process.wait()
+            finally:
+                process.signal(signal.SIGTERM)
+            left -= again.cost.seconds
+            labels[each.job.name] = "fails alone too" if again.tally.failed else "passes alone"
+    return labels
 
 
 def unlisted_skips(outcomes: list[Outcome], listed: list[str]) -> list[str]:
@@ -67,12 +93,27 @@ def announce(title: str, jobs: list[Job], costs: Costs) -> None:
 
 def run_plan(title: str, plan: plans.Plan, seed: int, options: argparse.Namespace) -> Tally:
     chosen = plans.select(plan, seed)
+    if options.minutes:
+        # By the committed times, so that a seed draws the same jobs again.
+        chosen = sample.draw(chosen, seed, 60 * options.minutes, Costs(TIMES), CORES)
+        if not chosen:
+            raise plans.UnknownName(f"no job that CI omits matches {' '.join(plan.take)} and fits "
+                                    f"into {minutes(60 * options.minutes)}")
+    if options.repeat == 1 or options.list:
+        return run_jobs(title, chosen, LOGS, options)
+    runs = [run_jobs(f"{title}, run {number} of {options.repeat}", chosen, LOGS / f"run-{number}",
+                     options) for number in range(1, options.repeat + 1)]
+    print(f"{sum(not each.failed for each in runs)} of {options.repeat} runs passed")
+    return sum(runs, Tally())
+
+
+def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namespace) -> Tally:
     left_out = [job for job in chosen if matches(job.name, os.getenv("QUORATE_SKIP", "").split())]
     for job in chosen:
         if job not in left_out and any(each.name in job.after for each in left_out):
             left_out.append(job)
     jobs = with_builds([job for job in chosen if job not in left_out])
-    costs = Costs(HERE / "times.txt")
+    costs = Costs(TIMES, LOCAL_TIMES)
     announce(title, jobs, costs)
     if options.list:
         print(*(f"  {job.name}" for job in jobs), sep="\n")
@@ -80,8 +121,8 @@ def run_plan(title: str, plan: plans.Plan, seed: int, options: argparse.Namespac
     report = Report(jobs + left_out)
     for job in left_out:
         report.add(Outcome(job, Tally(skips=("all: left out by QUORATE_SKIP",)), NO_COST, None))
-    run(Schedule(jobs, costs, CORES), report, LOGS)
-    report.close()
+    run(Schedule(jobs, costs, CORES), report, logs)
+    report.close(rerun_alone(report.outcomes, logs / "alone"))
     total = sum((each.tally for each in report.outcomes), Tally())
     if options.strict:
         for name in unlisted_skips(report.outcomes, list(read_list(HERE / "skips.txt"))):
@@ -90,9 +131,12 @@ def run_plan(title: str, plan: plans.Plan, seed: int, options: argparse.Namespac
         if warnings := compiler_warnings(report.outcomes):
             print("FAILED: the compiler printed warnings:", *warnings, sep="\n    ")
             total += Tally(failed=1)
+    measured = {each.job.name: each.cost for each in report.outcomes
+                if each.tally.passed and not each.tally.failed}
+    with contextlib.suppress(OSError):  # a home directory may be read-only
+        Costs(LOCAL_TIMES).record(measured)
     if options.record_times:
-        costs.record({each.job.name: each.cost for each in report.outcomes
-                      if each.tally.passed and each.job.kind is not Kind.BUILD})
+        Costs(TIMES).record(measured)
     return total
 
 
@@ -101,8 +145,17 @@ def parse_arguments() -> argparse.Namespace:
     for flag in ("--list", "--strict", "--record-times"):
         parser.add_argument(flag, action="store_true")
     parser.add_argument("--seed", type=int, default=os.environ.get("QUORATE_SEED"))
+    parser.add_argument("--repeat", type=int, default=1)
+    parser.add_argument("--minutes", type=int)
     parser.add_argument("names", nargs="*")
     options = parser.parse_intermixed_args()
+    for flag, value in ("--repeat", options.repeat), ("--minutes", options.minutes):
+        if value is not None and value < 1:
+            parser.error(f"{flag} is {value}; expected 1 or more")
+    if options.names[:1] == ["sample"]:
+        options.minutes = options.minutes or SAMPLE_MINUTES
+    elif options.minutes:
+        parser.error("--minutes applies only to tests/run.sh sample")
     if options.seed is not None and not 0 <= options.seed < 2 ** 32:
         parser.error(f"the seed is {options.seed}; expected 0 to {2 ** 32 - 1}")
     for part in options.names[1:] if options.names[:1] == ["all"] else ():
@@ -116,11 +169,14 @@ def main() -> int:
     # In unit tests the variable means "only this seed", so each job gets the seed in its own way.
     os.environ.pop("QUORATE_SEED", None)
     names, seed = options.names, FIXED_SEED if options.seed is None else options.seed
-    if names[:1] == ["all"]:
-        chosen = {f"all {name}": plans.PARTS[name] for name in names[1:] or plans.PARTS}
+    if names[:1] in (["all"], ["sample"]):
         if options.seed is None:
             seed = random.SystemRandom().randrange(FIXED_SEED + 1, 10 ** 6)
         print(f"the seed is {seed}; --seed {seed} repeats this run", flush=True)
+    if names[:1] == ["all"]:
+        chosen = {f"all {name}": plans.PARTS[name] for name in names[1:] or plans.PARTS}
+    elif names[:1] == ["sample"]:
+        chosen = {"sample": plans.Plan(tuple(names[1:] or ["*"]), beyond_ci=True)}
     elif names == ["ci"]:
         chosen = {"the rest of CI": plans.CI}
     else:

@@ -17,9 +17,11 @@ class Plan:
 
     take: tuple[str, ...]
     leave: tuple[str, ...] = ()
+    beyond_ci: bool = False  # also leaves out what CI runs
 
     def has(self, name: str) -> bool:
-        return matches(name, self.take) and not matches(name, self.leave)
+        return (matches(name, self.take) and not matches(name, self.leave)
+                and not (self.beyond_ci and in_ci(name)))
 
 
 def plan(take: str, leave: str = "") -> Plan:
@@ -40,7 +42,7 @@ CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "compile/rel
 PARTS = {
     "system": plan("style lint unit seeds compile system interop helm upgrade"),
     "cluster": plan("cluster cluster-conformance quic-conformance"),
-    "simulation": plan("sim search"),
+    "simulation": plan("sim search mutants"),
     "asan-unit": plan("asan/unit asan/sim asan/seeds"),
     "asan-system": plan("asan/system asan/quic-conformance asan/interop"),
     "asan-cluster": plan("asan/cluster/test_cluster_[a-f]*"),
@@ -63,6 +65,10 @@ PARTS = {
     "debian-12": plan("clean-root/bookworm"),
     "debian-13": plan("clean-root", "clean-root/bookworm"),
 }
+
+
+def in_ci(name: str) -> bool:
+    return QUICK.has(name) or CI.has(name)
 
 
 def select(chosen: Plan, seed: int) -> list[Job]:

@@ -41,8 +41,9 @@ class Process:
         # A report in a file of its own fails the job, also if the test expected an exit or a kill.
         for name in set(SANITIZER_VARIABLES) & set(job.env):
             env[name] += f" log_path='{self._log}.sanitizer'"
-        # Through a launcher, a program that is missing is a failure in the log.
-        launcher = ["chrt", "--idle", "0"] if job.kind in IDLE_KINDS else ["env"]
+        # Through a launcher, a program that is missing is a failure in the log. `nice` keeps idle
+        # work out of the load that LoadMeter sees.
+        launcher = ["nice", "chrt", "--idle", "0"] if job.kind in IDLE_KINDS else ["env"]
         self._started = time.monotonic()
         with self._log.open("w", encoding="utf-8") as out:
             print("$", *(f"{name}='{value}'" for name, value in job.env.items()), *job.command,

@@ -79,7 +79,8 @@ class Report:
             self._say(f"{len(self.outcomes)} of {self._count} done, about {minutes(seconds_left)} "
                       f"left; running {', '.join(job.name for job in running)}")
 
-    def close(self) -> None:
+    def close(self, labels: dict[str, str]) -> None:
+        """`labels` are remarks on failed jobs, by name."""
         for outcome in self.outcomes:
             for skip in outcome.tally.skips:
                 print(f"skipped in {outcome.job.name}: {skip}")
@@ -94,7 +95,8 @@ class Report:
                       if each.tally.failed and each.log}:
             print("what failed:")  # again, because a long CI log is cut in the middle
             for name, log in failed.items():
-                print(f"  {name}", *(f"    {line}" for line in causes(log)), sep="\n")
+                print(f"  {name} ({labels[name]})" if name in labels else f"  {name}",
+                      *(f"    {line}" for line in causes(log)), sep="\n")
             print("to repeat what failed: tests/run.sh", *failed)
         used = sum(each.cost.cpu_seconds for each in self.outcomes)
         self._say(f"done, {clock(used)} of CPU time")

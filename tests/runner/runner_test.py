@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Tests of the runner: what it counts, what it starts together, and that no job is forgotten."""
 
+import argparse
 import contextlib
 import io
 import os
@@ -9,9 +10,14 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
+import builds
+import cases
+import load
 import main as runner
 import plans
+import sample
 import suites
 import tally
 from jobs import HERE, ROOT, Cost, Costs, Job, Kind, matches, read_list
@@ -31,7 +37,7 @@ def shell(name, script, **fields):
 def kind_of(name):
     if matches(name, ["accounting", "chaos", "kubernetes", "attacks"]):
         return Kind.ALONE
-    batch = ["*sim", "*seeds", "search", "fuzz", "lint", "compile"]
+    batch = ["*sim", "*seeds", "search", "mutants", "fuzz", "lint", "compile"]
     return Kind.BATCH if matches(name, batch) else Kind.TIMED
 
 
@@ -119,9 +125,80 @@ class Processes(WithFolder):
         report, printed = Report(jobs), io.StringIO()
         with contextlib.redirect_stdout(printed):
             runner.run(Schedule(jobs, self.costs(), 2), report, self.folder)
-            report.close()
+            report.close({})
         self.assertIn("what failed:\n  s/a\n    ERROR: test_a\n    lib.client.Closed: by the",
                       printed.getvalue())
+
+
+class Repeats(WithFolder):
+    def run_jobs(self, *jobs, repeat=1):
+        options = argparse.Namespace(minutes=None, repeat=repeat, list=False, strict=False,
+                                     record_times=False)
+        printed = io.StringIO()
+        with (mock.patch.multiple(runner, LOGS=self.folder, LOCAL_TIMES=self.folder / "times.txt"),
+              mock.patch.object(plans, "select", return_value=list(jobs)),
+              contextlib.redirect_stdout(printed)):
+            return runner.run_plan("tests", plans.QUICK, 1, options), printed.getvalue()
+
+    def failing_once(self):
+        return shell("s/flaky", f"! mkdir -v {self.folder}/once")
+
+    def test_one_failure_in_three_runs_fails_and_keeps_its_log(self):
+        total, printed = self.run_jobs(self.failing_once(), repeat=3)
+        self.assertEqual(total, Tally(2, 1))
+        self.assertIn("2 of 3 runs passed", printed)
+        self.assertEqual(len(list(self.folder.glob("run-*/s/flaky.log"))), 3)
+
+    def test_a_job_that_passes_alone_is_labelled_and_still_fails(self):
+        total, printed = self.run_jobs(self.failing_once(), shell("s/broken", "false"),
+                                       shell("s/sound", "true"))
+        self.assertEqual(total, Tally(1, 2))
+        self.assertIn("s/flaky (passes alone)", printed)
+        self.assertIn("s/broken (fails alone too)", printed)
+        self.assertEqual(list(read_list(self.folder / "times.txt")), ["s/sound"])
+
+
+class Samples(WithFolder):
+    JOBS = [shell("old/build", "", kind=Kind.BUILD), shell("old/run", "", after=("old/build",)),
+            *(shell(f"{each.name}/{number}", "", configuration=each) for number in range(10)
+              for each in (builds.RELEASE, builds.ASAN, builds.TSAN, builds.FUZZ))]
+
+    def draw(self, seed):
+        """Each job takes a minute, and the whole machine."""
+        costs = self.costs("".join(f"{job.name} 60 120\n" for job in self.JOBS))
+        return [job.name for job in sample.draw(self.JOBS, seed, 6.5 * 60, costs, 2)]
+
+    def test_the_seed_decides_and_every_job_has_its_turn(self):
+        self.assertEqual(self.draw(7), self.draw(7))
+        self.assertEqual({name for seed in range(150) for name in self.draw(seed)},
+                         {job.name for job in self.JOBS})
+
+    def test_a_sample_fills_its_time_and_needs_one_further_build(self):
+        for seed in range(20):
+            drawn = self.draw(seed)
+            self.assertEqual(len(set(drawn) - {"old/build"}), 6)
+            self.assertEqual(len({name.split("/")[0] for name in drawn} - {"release", "asan"}), 1)
+            self.assertEqual("old/build" in drawn, "old/run" in drawn)
+
+    def test_a_sample_draws_from_what_ci_omits(self):
+        names = ["unit/raft", "chaos/kill", "asan/seeds/raft", "tsan/unit/raft", "sim/s1/2"]
+        self.assertEqual(list(filter(plans.Plan(("*",), beyond_ci=True).has, names)), names[3:])
+
+
+class CatchCases(unittest.TestCase):
+    FILES = [*ROOT.glob("tests/unit/**/*.cpp"), *ROOT.glob("tests/sim/**/*.cpp")]
+
+    def selected(self, **options):
+        return {file for each in cases.by_folder((("p", file) for file in self.FILES), **options)
+                for file in each.files}
+
+    def test_every_test_file_is_in_a_job(self):
+        self.assertEqual(self.selected(), {f for f in self.FILES if f.stem.endswith("_test")})
+
+    def test_every_test_file_that_sets_a_mutant_is_in_a_job_of_mutants(self):
+        setting = {file for file in self.selected() if "_mutant = " in file.read_text()}
+        self.assertTrue(setting)
+        self.assertLessEqual(setting, self.selected(only_mutants=True))
 
 
 class Scheduling(WithFolder):
@@ -138,6 +215,14 @@ class Scheduling(WithFolder):
     def test_fewer_jobs_overlap_under_a_sanitizer_that_they_were_not_measured_with(self):
         jobs = [(f"tsan/{name}", Kind.TIMED) for name in "abc"]
         self.assertEqual(self.started("a 10 2\nb 30 6\nc 20 4", *jobs), ["tsan/b", "tsan/c"])
+
+    def test_a_busy_machine_gets_one_job_with_deadlines_and_more_when_it_has_room(self):
+        schedule = Schedule([shell(name, "") for name in "abc"], self.costs(), 2)
+        self.assertEqual([len(schedule.start(free)) for free in (0, 0.4, 0.6, 2)], [1, 0, 1, 1])
+
+    def test_the_load_leaves_out_idle_work_and_other_processors(self):
+        stat = "cpu 9 9 9 9 9 9 9 9\ncpu0 100 700 50 900 30 0 25 25\ncpu1 9 9 9 9 9 9 9 9\n"
+        self.assertEqual(load.busy_seconds(stat, {0}), 200 / os.sysconf("SC_CLK_TCK"))
 
     def test_only_idle_work_runs_beside_an_exclusive_job(self):
         self.assertEqual(self.started("", ("timed", Kind.TIMED), ("batch", Kind.BATCH),

@@ -4,6 +4,7 @@ Most system tests wait for the product's timers, so several run at once. Builds 
 without deadlines take the processor time that is left, at idle priority.
 """
 
+import math
 from collections.abc import Iterable
 
 from jobs import Costs, Job, Kind
@@ -21,14 +22,15 @@ class Schedule:
         self.running: list[Job] = []
         self._passed: set[str] = set()
 
-    def start(self) -> list[Job]:
-        """The jobs to start now."""
+    def start(self, free_cores: float = math.inf) -> list[Job]:
+        """The jobs to start now. `free_cores` is what the machine has to spare at present."""
         started = []
         for job in list(self.waiting):
-            if self._passed.issuperset(job.after) and self._fits(job):
+            if self._passed.issuperset(job.after) and self._fits(job, free_cores):
                 self.waiting.remove(job)
                 self.running.append(job)
                 started.append(job)
+                free_cores -= self._load(job)
         return started
 
     def finish(self, job: Job, passed: bool) -> list[Job]:
@@ -75,7 +77,7 @@ class Schedule:
         return min(max(cost.cpu_seconds / max(cost.seconds, 1), LOAD_MIN),
                    TIMED_SHARE * self._cores)
 
-    def _fits(self, job: Job) -> bool:
+    def _fits(self, job: Job, free_cores: float) -> bool:
         kinds = [each.kind for each in self.running]
         if Kind.ALONE in (job.kind, *kinds):
             return not kinds
@@ -83,4 +85,7 @@ class Schedule:
             return Kind.BUILD not in kinds
         if job.kind is Kind.BATCH:
             return Kind.BUILD not in kinds and kinds.count(Kind.BATCH) < self._cores
+        # One job with deadlines always runs, however busy the machine is.
+        if Kind.TIMED in kinds and self._load(job) > free_cores:
+            return False
         return sum(map(self._load, (job, *self.running))) <= TIMED_SHARE * self._cores + 1e-9

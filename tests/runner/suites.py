@@ -1,12 +1,14 @@
 """The jobs of each suite. A suite finds its files and programs itself, so a new test is in it."""
 
 import os
+import platform
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator, Mapping
 
-from builds import ASAN, BUILD_SECONDS_MAX, DIRECTORY, PROGRAMS, RELEASE, TSAN
-from builds import configure, test_programs
+import cases
+from builds import ASAN, BUILD_SECONDS_MAX, DIRECTORY, FUZZ, MUTANTS, PROGRAMS, RELEASE, TSAN
+from builds import configure, test_sources
 from jobs import BUILD, CORES, HERE, LOGS, PYTHON, ROOT, Configuration, Job, Kind
 from jobs import matches, read_list
 from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip, from_unittest
@@ -44,7 +46,7 @@ def environment(configuration: Configuration) -> dict[str, str]:
         # gRPC is not instrumented: what it orders by atomics looks unordered.
         return {"TSAN_OPTIONS": "halt_on_error=1 ignore_noninstrumented_modules=1 "
                                 f"suppressions='{ROOT}/tests/tsan.supp'"}
-    if configuration is RELEASE:
+    if configuration in (RELEASE, MUTANTS):
         return {}
     names = ("llvm-symbolizer-16", "llvm-symbolizer-19", "llvm-symbolizer", "addr2line")
     symbolizer = next(filter(None, map(shutil.which, names)), "")
@@ -96,19 +98,23 @@ class Suites:
         yield script("lint/lint_test", "tests/lint/lint_test.py")
 
     def unit(self) -> Iterator[Job]:
-        return self._programs("unit", RELEASE, "unit", Kind.TIMED)
+        return self._programs("", RELEASE, "unit", Kind.TIMED)
 
     def seeds(self) -> Iterator[Job]:
         return self._corpora("seeds", RELEASE)
 
     def sim(self) -> Iterator[Job]:
-        yield from self._programs("sim", RELEASE, "sim", Kind.BATCH)
+        yield from self._programs("", RELEASE, "sim", Kind.BATCH)
         yield from simulations(self._seed)
 
     def search(self) -> Iterator[Job]:
-        yield Job("search/raft", (RELEASE.program("raft_search_test"),), Kind.BATCH, from_catch,
-                  {"QUORATE_SEARCH_WIDE": "1"}, configuration=RELEASE,
-                  targets=("raft_search_test",), seconds_max=BATCH_SECONDS_MAX)
+        search = next(each for each in cases.by_folder(test_sources()) if each.name == "sim/search")
+        yield Job("search/raft", (RELEASE.program(search.program), *search.arguments()), Kind.BATCH,
+                  from_catch, {"QUORATE_SEARCH_WIDE": "1"}, configuration=RELEASE,
+                  targets=(search.program,), seconds_max=BATCH_SECONDS_MAX)
+
+    def mutants(self) -> Iterator[Job]:
+        return self._programs("mutants/", MUTANTS, "*", Kind.BATCH)
 
     def compile(self) -> Iterator[Job]:
         """That every target builds, and that the sanitizers' configurations would."""
@@ -211,21 +217,26 @@ class Suites:
     def fuzz(self) -> Iterator[Job]:
         for name in self._fuzz_targets():
             yield Job(f"fuzz/{name}",
-                      (PYTHON, "tests/fuzz/run.py", "--build", str(ASAN.directory), "--artifacts",
+                      (PYTHON, "tests/fuzz/run.py", "--build", str(FUZZ.directory), "--artifacts",
                        str(LOGS / "fuzz"), "--seconds", FUZZ_SECONDS, "--seed", str(self._seed),
-                       name), Kind.BATCH, from_exit_code, environment(ASAN), configuration=ASAN,
+                       name), Kind.BATCH, from_exit_code, environment(FUZZ), configuration=FUZZ,
                       targets=(f"{name}_fuzz",),
                       seconds_max=BATCH_SECONDS_MAX + 10 * int(FUZZ_SECONDS))
 
     def clean_root(self) -> Iterator[Job]:
+        """On the host's own release, the other suites have run the tests."""
+        host = platform.freedesktop_os_release().get("VERSION_CODENAME")
         for system in os.environ.get("CLEAN_ROOT_SUITE", "bookworm trixie").split():
+            env = {"CLEAN_ROOT_SUITE": system}
+            if system == host:
+                env["CLEAN_ROOT_TESTS"] = os.environ.get("CLEAN_ROOT_TESTS", "")
             yield Job(f"clean-root/{system}", ("bash", "tests/install/clean_root.sh"), Kind.ALONE,
-                      from_exit_code_or_skip, {"CLEAN_ROOT_SUITE": system}, seconds_max=2 * 3600)
+                      from_exit_code_or_skip, env, seconds_max=2 * 3600)
 
     def _sanitized(self, configuration: Configuration) -> Iterator[Job]:
         prefix = configuration.name
-        jobs = [*self._programs(f"{prefix}/unit", configuration, "unit", Kind.TIMED),
-                *self._programs(f"{prefix}/sim", configuration, "sim", Kind.BATCH),
+        jobs = [*self._programs(f"{prefix}/", configuration, "unit", Kind.TIMED),
+                *self._programs(f"{prefix}/", configuration, "sim", Kind.BATCH),
                 *self._corpora(f"{prefix}/seeds", configuration),
                 *self._system(f"{prefix}/system", configuration),
                 *self._cluster(f"{prefix}/cluster", configuration),
@@ -234,15 +245,18 @@ class Suites:
                 *self._interop(f"{prefix}/interop", configuration)]
         return (job for job in jobs if not matches(job.name, SANITIZER_EXCLUSIONS))
 
-    def _programs(self, suite: str, configuration: Configuration, folder: str,
+    def _programs(self, prefix: str, configuration: Configuration, folder: str,
                   kind: Kind) -> Iterator[Job]:
         # Cases tagged [mutants] break the code on purpose, to test a checker.
-        cases = () if configuration is RELEASE else ("~[mutants]~[.]",)
-        for name in test_programs(configuration, folder):
-            job = f"{suite}/{name}"
-            yield Job(job, (configuration.program(name), "--order", "decl", "--rng-seed",
-                            str(self._seed), *cases), self._kind(job, kind), from_catch,
-                      environment(configuration), configuration=configuration, targets=(name,),
+        without = "~[mutants]" if configuration in (ASAN, TSAN) else ""
+        for each in cases.by_folder(test_sources(), only_mutants=configuration is MUTANTS):
+            if not matches(each.name, [folder]):
+                continue
+            job = prefix + each.name
+            yield Job(job, (configuration.program(each.program), "--order", "decl", "--rng-seed",
+                            str(self._seed), *each.arguments(without)), self._kind(job, kind),
+                      from_catch, environment(configuration), configuration=configuration,
+                      targets=(each.program,),
                       seconds_max=BATCH_SECONDS_MAX if kind is Kind.BATCH else Job.seconds_max)
 
     def _fuzz_targets(self) -> list[str]:
@@ -252,8 +266,8 @@ class Suites:
 
     def _corpora(self, suite: str, configuration: Configuration) -> Iterator[Job]:
         for name in self._fuzz_targets():
-            yield Job(f"{suite}/{name}", (configuration.program(f"{name}_fuzz"), "-runs=0",
-                                          f"tests/fuzz/corpus/{name}"),
+            yield Job(f"{suite}/{name}", (PYTHON, "tests/fuzz/run.py", "--replay", "--build",
+                                          str(configuration.directory), name),
                       Kind.BATCH, from_exit_code, environment(configuration),
                       configuration=configuration, targets=(f"{name}_fuzz",),
                       seconds_max=BATCH_SECONDS_MAX)
