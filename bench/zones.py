@@ -22,7 +22,7 @@ from cluster_loads import TABLE, Figures, Meter, growth
 from clusters import BIN, ROOT, Quorate, absolute_path, free_ports, running
 from scale_out import findings, median, print_table
 
-RELAY = os.path.join(ROOT, "tests", "chaos", "lab", "faultlink.py")
+RELAY = os.path.join(ROOT, "tests", "system", "lib", "faultlink.py")
 SLOW_SYNC = """
 #include <time.h>
 extern "C" int fdatasync(int) {

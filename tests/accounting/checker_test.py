@@ -2,9 +2,9 @@
 
 import unittest
 
-from checker import GUARANTEES, Checker, listed_reasons
-from history import NEVER, Delivery, History, Message, Outage, Stay
-from plan import Reader, Subscription
+from lib.workload.checker import GUARANTEES, Checker, listed_reasons
+from lib.workload.history import NEVER, Delivery, History, Message, Outage, Stay
+from lib.workload.specs import Reader, Subscription
 
 SUBSCRIBED, SENT, ARRIVED, EVENT, RELEASED, END = 1, 10, 20, 30, 50, 100
 REASONS = frozenset({"expired", "too_large", "session_ended"})
@@ -13,7 +13,7 @@ REASONS = frozenset({"expired", "too_large", "session_ended"})
 class Forged(unittest.TestCase):
     def setUp(self):
         self.history, self.readers = History(), []
-        self.history.released = RELEASED
+        self.history.released, self.history.counters_died = RELEASED, -NEVER
 
     def publish(self, count, qos=1, topic="f/0", sent=SENT, acknowledged=True, **fields):
         return [self.history.add(Message("p", len(self.history.messages), topic, qos, sent,
@@ -30,8 +30,8 @@ class Forged(unittest.TestCase):
         stay.deliveries += [Delivery(each, at, each.qos, replayed, answered) for each in messages]
 
     def expect(self, kind, *rules, listed=REASONS):
-        checker = Checker([Subscription("s", "f", kind, tuple(self.readers))], self.history, listed)
-        findings = checker.findings(END)
+        self.history.subscriptions = [Subscription("s", "f", kind, tuple(self.readers))]
+        findings = Checker(self.history, listed).findings(END)
         self.assertEqual(tuple(each.partition(":")[0] for each in findings), rules, findings)
 
     def test_only_acknowledged_messages_that_match_are_owed(self):
@@ -54,6 +54,28 @@ class Forged(unittest.TestCase):
         self.expect("clean")
         self.deliver(stay, messages[2:])
         self.expect("clean", "lost")
+
+    def test_neither_a_later_session_nor_a_retained_copy_fills_a_gap(self):
+        first, messages = self.reader(ended=EVENT), self.publish(2)
+        self.deliver(first, messages[:1], replayed=True)
+        self.deliver(first, messages[1:])
+        self.history.stays["r0"].append(later := Stay(1, EVENT, EVENT))
+        self.deliver(later, messages[:1])
+        self.expect("clean", "lost")
+
+    def test_strict_order_covers_unacknowledged_messages_and_qos_0(self):
+        for qos in 0, 1:
+            self.setUp()
+            self.deliver(self.reader(durable=True), self.publish(2, qos, acknowledged=False)[::-1])
+            self.expect("durable", "order")
+            self.history.strict_order = False
+            self.expect("durable")
+
+    def test_qos_0_comes_once_and_at_qos_0(self):
+        stay = self.reader(durable=True)
+        self.deliver(stay, self.publish(1, 0, acknowledged=False) * 2)
+        stay.deliveries[0].qos = 1
+        self.expect("durable", "duplicate", "qos")
 
     def test_an_expired_message_needs_a_count_and_a_listed_reason(self):
         self.reader(durable=True)

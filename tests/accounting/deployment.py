@@ -6,7 +6,6 @@ import json
 import re
 import time
 
-from history import Outage
 from lib.broker import CALM
 from lib.cgroup import CgroupUnavailable, MemoryCgroup
 from lib.mqttsn import add_listeners
@@ -14,6 +13,9 @@ from lib.nodes import Node, Nodes
 from lib.partition import Partition
 from lib.presence import EVENTS_ON
 from lib.volume import NoVolume, Volume
+from lib.wait import DEADLINE
+from lib.workload.history import NEVER, Outage
+from lib.workload.site import Site
 
 DROPPED = re.compile(r'^quorate_publish_dropped_total\{reason="(\w+)"\} (\S+)', re.MULTILINE)
 REJOINS = re.compile(r"^quorate_node_rejoins_total (\S+)", re.MULTILINE)
@@ -30,10 +32,15 @@ class DefaultNode(Node):
                 if key not in CALM and (self.seeds or not key.startswith("cluster."))}
 
 
-class Site(Nodes):
-    def __init__(self, plan, history):
-        super().__init__(0)
-        self.history, self.plan, self.size = history, plan, plan.nodes
+class Deployment(Nodes, Site):
+    connect_seconds, back_off, may_refuse_subscriptions = DEADLINE, (0.05, 0.05), True
+
+    def __init__(self, plan):
+        Nodes.__init__(self, 0)
+        Site.__init__(self, [])
+        self.history.overloaded, self.history.strict_order = True, False
+        self.history.counters_died = -NEVER
+        self.plan, self.size, self.small_volumes = plan, plan.nodes, bool(plan.volume)
         self.ever = []  # removed nodes too
         self.limits, self.partition = contextlib.ExitStack(), None
         try:
@@ -70,16 +77,6 @@ class Site(Nodes):
 
     def node(self, number):
         return self.ever[number - 1]
-
-    def after(self, node):
-        nodes = list(self.nodes)
-        return next((each for each in nodes if each.number > node.number), nodes[0])
-
-    def ctl(self, node, *arguments):
-        code, out, errors = node.ctl(*arguments)
-        if code:
-            raise AssertionError(f"quoratectl {' '.join(arguments)}: exit code {code}: {errors}")
-        return out
 
     def groups(self):
         return json.loads(self.ctl(self[0], "-o", "json", "raft", "groups"))["groups"]

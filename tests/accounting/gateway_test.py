@@ -2,7 +2,7 @@
 
 import unittest
 
-from gateway import write_problems
+from lib.workload.gateway import write_problems
 
 
 def result(name, value):

@@ -3,15 +3,14 @@
 import dataclasses
 import random
 
-DEFAULT_WINDOW = 1024  # mqtt.max_inflight, which is all that bounds an MQTT 3 client
+from lib.workload.specs import DEFAULT_WINDOW, FIRMWARE_BYTES, Reader, Source, Subscription
+
 FLOOD = 110_000  # more than a shard's outbox holds
 JOBS = 8000  # the backlog of a back end
-LARGE_EVERY, LARGE_COUNT = 40, 3
 MIB = 1 << 20
 MEMORY_LIMIT = 1024 * MIB  # of the chart's default pod
 SQL_INPUT_BYTES = 256 << 10
 HOARDED_BYTES = 100_000  # of each message for a session that is away
-FLEET, FIRMWARE_BYTES = 400, 3_000_000  # their product exceeds the memory limit
 
 # Each table has the weights of its choices.
 RECEIVERS = {"clean": 2, "durable": 3, "shared-clean": 4, "shared-durable": 2, "shared-mixed": 4,
@@ -24,55 +23,6 @@ QOS = {0: 1, 1: 6, 2: 6}
 STANDALONE_EVENTS = {"kill": 4, "restart": 2, "reload": 1, "pause": 1}
 CLUSTER_EVENTS = {"drain": 3, "transfer": 2, "restart": 3, "reload": 1, "resize": 1, "kill": 4,
                   "pause": 1, "freeze": 1, "partition": 2}
-
-
-@dataclasses.dataclass(frozen=True)
-class Reader:
-    name: str
-    durable: bool = False
-    habit: str = "fast"
-    qos: int = 2
-    version: int = 5
-    window: int = DEFAULT_WINDOW
-    node: int = 1  # where it connects first
-    job_seconds: float = 0  # for a message, while it is slow
-
-
-@dataclasses.dataclass(frozen=True)
-class Subscription:
-    """Of FLOW/#. Only a shared one has several readers."""
-
-    name: str
-    flow: str
-    kind: str
-    readers: tuple[Reader, ...]
-    sql: bool = False  # of a rule
-
-    @property
-    def shared(self):
-        return self.kind.startswith("shared")
-
-
-@dataclasses.dataclass(frozen=True)
-class Source:
-    """A publisher on the topics FLOW/N."""
-
-    name: str
-    flow: str
-    durable: bool
-    qos: int
-    version: int
-    window: int
-    node: int
-    topics: int
-    burst: int  # messages before the first event
-    surge: int  # messages that race with each event
-    retained: bool  # every other message of a topic
-    expiry: int  # seconds, of every fifth message; 0 for none
-    large: int  # bytes of a few messages; 0 for none
-    will: bool
-    size: int = 0  # bytes of the other messages
-    spreads: bool = False  # before its burst, it publishes until the flow's group is spread
 
 
 @dataclasses.dataclass(frozen=True)
@@ -93,12 +43,13 @@ class Plan:
     memory: int = 0  # bytes of each node's memory cgroup; 0 for none
     presence: bool = False  # client events are on
     operator: Reader | None = None  # of a gateway; None for no gateway
+    churn: bool = False
 
     def __str__(self):
         lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders, "
                  f"volume {self.volume // MIB} MiB, memory {self.memory // MIB} MiB, "
                  f"client events {'on' if self.presence else 'off'}, "
-                 f"{'a' if self.operator else 'no'} gateway"]
+                 f"{'a' if self.operator else 'no'} gateway, churn {'on' if self.churn else 'off'}"]
         for each in self.subscriptions:
             lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
         return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
@@ -150,11 +101,11 @@ def draw_source(dice, name, flow, nodes, burst):
     source = Source(
         name, flow, durable=dice.chance(0.7), qos=dice.weighted(QOS), version=version,
         window=dice.weighted(SOURCE_WINDOWS), node=dice.randint(1, nodes),
-        topics=dice.choice((1, 12, 12)), burst=burst, surge=0, retained=dice.chance(0.4),
+        topics=dice.choice((1, 12, 12)), burst=burst, retained=2 * dice.chance(0.4),
         expiry=dice.choice((0, 0, 1, 3, 3600)) if version == 5 else 0,
         large=dice.choice((0, 0, 0, 0, 70_000, 1_000_000)), will=dice.chance(0.5))
     if burst >= JOBS:
-        return dataclasses.replace(source, qos=1, window=DEFAULT_WINDOW, surge=100, retained=False,
+        return dataclasses.replace(source, qos=1, window=DEFAULT_WINDOW, surge=100, retained=0,
                                    expiry=0)
     burst = min(burst, 30 * source.window)
     if source.retained and source.qos == 2 and nodes > 1:
@@ -207,7 +158,7 @@ def draw_events(dice, nodes, victims):
     table = STANDALONE_EVENTS if nodes == 1 else CLUSTER_EVENTS
     kinds = [dice.weighted(table) for _ in range(dice.randint(1, 2))]
     if "partition" in kinds:
-        # Its relays know only the first nodes, and one that does not read would block them.
+        # Its relay knows only the first nodes, and would take bytes for one that stands still.
         kinds = [each for each in kinds if each not in ("resize", "pause", "freeze")]
     # No event may name a node that has been removed.
     kinds = [each for each in kinds if each != "resize"] + ["resize"] * ("resize" in kinds)
@@ -222,7 +173,7 @@ def draw_hoard(dice, nodes, homes, volume):
     return Subscription("hoard", "hoard", "hoard", (reader,)), Source(
         "hoardp0", "hoard", durable=True, qos=1, version=5, window=dice.choice((1, 20)),
         node=dice.randint(1, nodes), topics=1, burst=volume // HOARDED_BYTES, surge=200,
-        retained=False, expiry=0, large=0, will=False, size=HOARDED_BYTES)
+        size=HOARDED_BYTES)
 
 
 def draw_broadcast(dice, nodes, homes):
@@ -231,8 +182,8 @@ def draw_broadcast(dice, nodes, homes):
                     job_seconds=0.02)
     return Subscription("fleet", "firmware", "fleet", (reader,)), Source(
         "firmwarep0", "firmware", durable=True, qos=1, version=5, window=20,
-        node=dice.randint(1, nodes), topics=1, burst=dice.choice((1, 2)), surge=2, retained=False,
-        expiry=0, large=FIRMWARE_BYTES, will=False)
+        node=dice.randint(1, nodes), topics=1, burst=dice.choice((1, 2)), surge=2,
+        large=FIRMWARE_BYTES)
 
 
 def with_limits(plan, dice, homes, victims):
@@ -295,4 +246,7 @@ def draw(seed, nodes=None):
         plan = dataclasses.replace(plan, operator=Reader(
             "operator", durable=True, node=gateway_dice.randint(1, nodes)))
     plan = with_limits(plan, Dice(f"{seed} limits"), homes, victims)
+    # A full disk refuses its sessions, and a fleet or a flood would starve its threads.
+    if not (plan.volume or plan.memory or flood):
+        plan = dataclasses.replace(plan, churn=Dice(f"{seed} churn").chance(2 / 3))
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

@@ -1,12 +1,10 @@
 """The check of client events on forged histories."""
 
-import types
 import unittest
 
-from history import History
-from plan import Reader, Subscription
-from presence import PresenceCheck, truth_problems
-from receivers import Fleet, Stage
+from lib.workload.history import Stay
+from lib.workload.presence import PresenceCheck, truth_problems
+from lib.workload.site import Site
 
 VISIT = [{"client_id": "c", "event": "connected"}, {"client_id": "c", "event": "disconnected"}]
 
@@ -23,11 +21,9 @@ class Truth(unittest.TestCase):
         self.assertEqual(len(truth_problems(VISIT[:1], {"c": 1}, {"c": False})), 1)
         self.assertEqual(len(truth_problems(VISIT, {"c": 1}, {"c": True})), 1)
 
-    def test_the_devices_of_a_fleet_count_as_connected(self):
-        site = types.SimpleNamespace(history=History(), nodes=[None], node=lambda _: None)
-        reader = Reader("fleet", True, "slow", 1, 5, 1024, 1, 0)
-        fleet = Fleet(reader, Subscription("fleet", "firmware", "fleet", (reader,)), site, Stage())
-        fleet.devices[0].client = object()
-        site.history.accepted += ["fleet-0", "fleet-1", "bystander"]
-        connected = PresenceCheck(site, [fleet]).connections()
-        self.assertEqual([connected[each] for each in site.history.accepted], [True, False, False])
+    def test_a_client_is_connected_from_its_connack_to_the_end_of_that_connection(self):
+        site = Site([None])
+        for name, stay in (("a", Stay(1, 0, accepted=1)), ("b", Stay(1, 0, accepted=1, ended=2)),
+                           ("b", Stay(1, 3))):
+            site.history.open(name, stay)
+        self.assertEqual(PresenceCheck(site).truth(), ({"a": 1, "b": 1}, {"a": True, "b": False}))

@@ -1,21 +1,20 @@
 """The readers, without a broker."""
 
 import socket
-import types
 import unittest
 
-from history import History
 from lib.client import Client
 from lib.transport import Stream
-from plan import Reader, Subscription
-from receivers import Fleet, Stage
+from lib.workload.receivers import Fleet
+from lib.workload.site import Site
+from lib.workload.specs import Reader, Subscription
 
 
 class Fleets(unittest.TestCase):
     def test_a_device_reads_while_those_before_it_take_their_time(self):
-        site = types.SimpleNamespace(history=History(), nodes=[None], node=lambda _: None)
+        site = Site([None])
         reader = Reader("fleet", True, "slow", 1, 5, 1024, 1, 0)
-        fleet = Fleet(reader, Subscription("fleet", "firmware", "fleet", (reader,)), site, Stage())
+        fleet = Fleet(reader, Subscription("fleet", "firmware", "fleet", (reader,)), site)
         first, second, last = fleet.devices = fleet.devices[:3]
         near, far = socket.socketpair()
         self.addCleanup(near.close)

@@ -2,7 +2,6 @@
 """Runs seeds of the random workload against QUORATE_BIN, and accounts for every message."""
 
 import argparse
-import datetime
 import itertools
 import signal
 import sys
@@ -10,34 +9,12 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "system"))
-
-from deployment import LIMITS_UNAVAILABLE  # noqa: E402
-from history import NEVER  # noqa: E402
-from lib.wait import DEADLINE  # noqa: E402
-from plan import draw  # noqa: E402
-from trial import Trial  # noqa: E402
-
-EPOCH = time.time() - time.monotonic()
-
-
-def clock(at):
-    """As in the nodes' logs."""
-    if at == NEVER:
-        return "never"
-    return f"{datetime.datetime.fromtimestamp(EPOCH + at, datetime.UTC):%H:%M:%S.%f}"[:-3]
-
-
-def history_lines(history):
-    for each in history.messages.values():
-        yield f"{clock(each.sent)} sent {each} {each!r}\n"
-    for reader, stays in history.stays.items():
-        for stay in stays:
-            yield (f"{clock(stay.opened)} {reader} connects to n{stay.node}, subscribed "
-                   f"{clock(stay.subscribed)}, ended {clock(stay.ended)} {stay.cut}\n")
-            for each in stay.deliveries:
-                yield (f"{clock(each.at)} {reader} got {each.message} qos={each.qos} "
-                       f"replayed={each.replayed} answered={each.answered}\n")
+from deployment import LIMITS_UNAVAILABLE
+from lib.wait import DEADLINE
+from lib.workload.history import NEVER
+from lib.workload.transcript import clock, history_lines
+from plan import draw
+from trial import Trial
 
 
 def report(trial, findings, logs):

@@ -6,7 +6,6 @@ import sys
 import unittest
 
 if __name__ == "__main__":
-    sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system"))
     result = unittest.TextTestRunner().run(unittest.defaultTestLoader.discover(
         os.path.dirname(os.path.abspath(__file__)), pattern="*_test.py"))
     failed = len(result.failures) + len(result.errors)

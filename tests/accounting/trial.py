@@ -3,19 +3,20 @@
 import time
 import traceback
 
-import bystanders
-from checker import Checker
-from deployment import Site
+from deployment import Deployment
 from events import EVENTS
-from gateway import Operator
-from history import History
 from lib.nodes import CTL
 from lib.shared_group import group_status, queued_in_parts
 from lib.wait import DEADLINE, wait_until, wait_until_still
+from lib.workload import bystanders
+from lib.workload.churn import add_churn
+from lib.workload.driver import Workload
+from lib.workload.gateway import Operator
+from lib.workload.presence import PresenceCheck
+from lib.workload.publishers import Publisher
+from lib.workload.readers import MqttReader
+from lib.workload.receivers import KINDS
 from plan import Dice
-from presence import PresenceCheck
-from publishers import Publisher
-from receivers import Stage, readers_of
 
 PHASE_DEADLINE = 300  # ends a phase in which messages flow for ever
 LULL_SECONDS = 0.4
@@ -25,20 +26,14 @@ SPREAD_DEADLINE = 60
 SPREAD_FILTER = "$share/spread/spread/#"
 
 
-class Trial:
+class Trial(Workload):
     """`patience`: the seconds without a delivery after which nothing more is expected."""
 
     def __init__(self, plan, patience):
-        self.plan, self.patience = plan, patience
-        self.history, self.stage = History(), Stage()
-        self.checker = Checker(plan.subscriptions, self.history)
-        self.site = Site(plan, self.history)
-        self.readers = [reader for each in plan.subscriptions
-                        for reader in readers_of(each, self.site, self.stage)]
-        self.publishers = [Publisher(each, self.site) for each in plan.sources]
+        super().__init__(Deployment(plan), patience)
+        self.plan, self.presence = plan, PresenceCheck(self.site)
         self.operators = [Operator(plan.operator, self.site)] if plan.operator else []
-        self.actors = self.readers + self.publishers + self.operators
-        self.presence = PresenceCheck(self.site, self.actors)
+        self.churners = []
         self.in_parts = None  # messages in the parts of the spread group, before the events
 
     def run(self):
@@ -47,24 +42,21 @@ class Trial:
             self.build_backlog()
             self.disturb()
             self.deliver()
-            findings = self.checker.findings(time.monotonic())
+            findings = self.findings()
             for each in self.operators:
                 findings += each.findings(self.patience)
             if self.plan.presence:
                 findings += self.presence.findings(self.patience)
-            return self.faults() + findings
+            return list(dict.fromkeys(self.faults() + findings))
         except Exception:
             return self.faults() + [f"aborted: {traceback.format_exc()}"]
         finally:
             self.note("end")
             for each in self.actors:
-                each.stopping = True
+                each.stop()
             self.presence.monitor.stop()
             self.site.stop()
-            for each in self.actors:
-                if each.ident:
-                    each.join()
-                each.close()
+            self.stop()
             for each in self.operators:
                 each.station.close()
 
@@ -78,17 +70,14 @@ class Trial:
     def build_backlog(self):
         self.note("start")
         self.site.start().await_health()
-        if self.plan.nodes > 1:
-            self.site.await_balance()
         if self.plan.presence:
             self.presence.monitor.begin()
-        for each in self.readers:
-            each.start()
+        for each in self.plan.subscriptions:
+            self.start_readers(each, KINDS.get(each.kind, MqttReader))
         self.await_readers()
         for each in self.operators:
-            each.begin()
-        for each in self.publishers:
-            each.start()
+            each.begin(self)
+        self.publish(*self.plan.sources, trickling=False)
         spreading = next((each for each in self.publishers if each.spec.spreads), None)
         if spreading:
             self.spread_group(spreading)
@@ -119,6 +108,10 @@ class Trial:
 
     def disturb(self):
         dice = Dice(f"{self.plan.seed} details")
+        if self.plan.churn:
+            before = len(self.actors)
+            add_churn(self, lasting=range(1, self.plan.nodes + 1))
+            self.churners = self.actors[before:]
         for each in self.publishers:
             each.trickling = True
         for event in self.plan.events:
@@ -138,10 +131,11 @@ class Trial:
 
     def deliver(self):
         self.note("slow readers hurry")
-        self.stage.hurried = True
+        self.stage.ending = True
         for each in self.publishers:
-            each.trickling, each.finishing = False, True
+            each.finishing = True
         self.await_publishers(lambda each: each.stopping)
+        self.await_all(self.churners, lambda each: each.settled(), "settle")
         self.await_deliveries(self.checker.healthy_are_served)
         self.note("all readers recover")
         self.history.released = time.monotonic()

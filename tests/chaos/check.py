@@ -4,32 +4,28 @@
 Prints what is wrong, then a line of figures for each. Exit status 0 only if nothing is.
 """
 
-import os
+import pickle
 import sys
-from collections import Counter
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "system")]
-# pylint: disable=wrong-import-position
-from judge import delivery, figures, reading, stories
-
-NEED_THE_END = (delivery.check_loss, stories.check_wills, stories.check_message_expiry)
+import figures
+from lib.workload.checker import Checker
+from lib.workload.history import NEVER
 
 
 def judge(run, strict=False):
     """(problems, figures) of a run. What is missing is told only of one that came to its end."""
-    checks = [*delivery.CHECKS, *stories.CHECKS, *figures.CHECKS]
-    if not run.noted("end", "load"):
-        checks = [each for each in checks if each not in NEED_THE_END]
-    problems = [each for check in checks for each in check(run)]
+    history = run.history
+    problems = Checker(history).findings(run.end, run.drained)
+    problems += [each for check in figures.CHECKS for each in check(run)]
     late, told = figures.judge_gaps(run, strict)
     slow, rates = figures.judge_rate(run, strict)
-    publishes = [each for each in run.of("publish") if each.details["qos"]]
-    outcomes = Counter(each.outcome for each in publishes)
-    told.update({"acknowledged": outcomes["ok"], "refused": outcomes["fail"],
-                 "unanswered": outcomes["info"] + outcomes["open"], "delivered": len(run.seen),
-                 "reads": sum(each.acknowledged for each in run.of("read")),
-                 "wills": len({each.payload for each in run.seen if each.client == "wills"})})
+    publishes = [each for each in history.messages.values() if each.qos and not each.is_will()]
+    told.update({"acknowledged": sum(each.acknowledged for each in publishes),
+                 "refused": sum(each.code >= 0x80 for each in publishes),
+                 "unanswered": sum(each.answered == NEVER for each in publishes),
+                 "delivered": history.deliveries(),
+                 "reads": sum(bool(each.value) for each in history.requests),
+                 "wills": sum(each.is_will() for each in history.arrived())})
     return problems + late + slow, {**told, **rates}
 
 
@@ -40,7 +36,8 @@ def main():
         return 2
     status = 0
     for path in paths:
-        problems, told = judge(reading.read(path), "--strict" in sys.argv)
+        with open(path, "rb") as source:
+            problems, told = judge(pickle.load(source), "--strict" in sys.argv)
         for each in problems[:40]:
             print(f"{path}: {each}")
         if len(problems) > 40:

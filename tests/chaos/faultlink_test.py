@@ -10,12 +10,12 @@ import threading
 import time
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "system")]
-# pylint: disable=wrong-import-position
+from lib import faultlink
 from lib.broker import free_port
+from lib.relay import LoopbackRelay
+from lib.wait import wait_until
 
-RELAY = os.path.join(HERE, "lab", "faultlink.py")
+RELAY = faultlink.__file__
 QUIET = 0.3
 
 
@@ -186,6 +186,37 @@ class Faultlink(unittest.TestCase):
         moved = self.burst(50)
         self.assertEqual(sorted(moved), list(range(50)))
         self.assertNotEqual(moved, sorted(moved))
+
+
+class InThread(unittest.TestCase):
+    def setUp(self):
+        echo = Echo(socket.SOCK_STREAM)
+        echo.start()
+        self.relay = LoopbackRelay(echo.port)
+        self.addCleanup(self.relay.stop)
+
+    def connect(self):
+        return self.enterContext(
+            socket.create_connection(faultlink.endpoint(self.relay.addresses[0])))
+
+    def echo(self, sock, seconds=30):
+        sock.settimeout(seconds)
+        sock.sendall(b"x")
+        self.assertEqual(sock.recv(1), b"x")
+
+    def test_a_cut_silences_old_and_new_connections_until_it_is_healed(self):
+        self.echo(old := self.connect())
+        self.relay.cut()
+        for each in old, self.connect():
+            self.assertRaises(TimeoutError, self.echo, each, QUIET)
+        self.relay.heal()
+        self.assertRaises(ConnectionError, self.echo, old)
+        self.echo(self.connect())
+
+    def test_a_connection_that_both_sides_have_ended_is_closed(self):
+        with self.connect() as sock:
+            self.echo(sock)
+        wait_until(lambda: not self.relay.connections, "the relay lets go")
 
 
 if __name__ == "__main__":

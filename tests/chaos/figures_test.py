@@ -3,18 +3,17 @@
 
 import unittest
 
-from forged_test import Forged, Forger, check, reading
+from forged_test import Forged, Forger
+from lib.workload.driver import Workload
+from lib.workload.publishers import Publisher
+from lib.workload.site import Site
+from lib.workload.specs import Source
 
 
 class Figures(Forged):
     def cut(self, minority=(), **details):
-        self.forger.note("fault", "begin", name="cut", nodes=[1], hit=[0], minority=list(minority),
-                         **details)
+        self.forger.begin("cut", minority, **details)
         self.forger.now += 10
-
-    def heal(self, **details):
-        self.forger.note("fault", "end", **details)
-        self.forger.note("fault", "recovered")
 
     def test_success_in_a_minority_is_found_and_in_the_majority_is_not(self):
         for node, count in ((1, 1), (2, 0)):
@@ -22,7 +21,7 @@ class Figures(Forged):
             forger.connect("gap0", node=node)
             self.cut(minority=[1])
             forger.publish("gap0", "gap0 1")
-            self.heal()
+            self.forger.heal()
             problems = [each for each in forger.problems() if each.startswith("M10")]
             self.assertEqual(bool(problems), bool(count), problems)
 
@@ -33,7 +32,7 @@ class Figures(Forged):
             forger.connect("gap0", node=1)
             self.cut(minority=[1, 2], held=held, shards=8)
             forger.subscribe("gap0", route)
-            self.heal()
+            self.forger.heal()
             problems = [each for each in forger.problems() if each.startswith("M10")]
             self.assertEqual(len(problems), count, problems)
 
@@ -41,7 +40,7 @@ class Figures(Forged):
         self.forger.connect("gap0", node=2)
         self.cut(minority=[1])
         self.forger.publish("gap0", "gap0 1")
-        self.heal(ready_in_minority=[1])
+        self.forger.heal(ready_in_minority=[1])
         problems = self.forger.problems()
         self.assertEqual(len([each for each in problems if "M10: ready" in each]), 1, problems)
 
@@ -52,8 +51,8 @@ class Figures(Forged):
         for n in range(12):
             self.forger.publish("gap1", f"gap1 {n}")
         self.forger.publish("gap0", "gap0 1")
-        self.heal()
-        problems, figures = check.judge(reading.Run(self.forger.lines))
+        self.forger.heal()
+        problems, figures = self.forger.judge()
         self.assertEqual(figures["hit"], 36.0)
         self.assertEqual(figures["spared"], 12.0)
         self.assertEqual(len([each for each in problems if each.startswith("gap")]), 2, problems)
@@ -62,16 +61,14 @@ class Figures(Forged):
         """Which kinds of gaps are too long when each probe once waits so long on a busy machine.
         That is after the nodes are back, and before the load ends."""
         forger = self.forger = Forger(step=0.0)
-        forger.note("fault", "begin", name="kill", nodes=[1], hit=[0],
-                    promised={"hit": 3.0, "spared": 0.2})
-        forger.note("fault", "end")
-        forger.note("fault", "recovered", pressure=0.9)
+        forger.begin("kill", promised={"hit": 3.0, "spared": 0.2})
+        forger.heal()
+        forger.run.pressure = 0.9
         for probe, gap in seconds.items():
             forger.connect(probe)
             for tenth in range(round(10 * gap), 100):
                 forger.now = tenth / 10
                 forger.publish(probe, f"{probe} {tenth}")
-        forger.note("load", "drain")
         return [each.split(": ")[1] for each in forger.problems(strict)]
 
     def test_a_strict_run_is_held_to_the_promise_however_busy_the_machine_was(self):
@@ -94,29 +91,31 @@ class Figures(Forged):
         self.assertEqual(self.waited(True, gap0=1.0, group=3.3), ["group"])
 
     def test_a_strict_run_with_less_load_than_was_asked_for_is_unknown(self):
-        self.forger.note("load", "begin", rate=2000)
+        self.forger.run.began, self.forger.run.rate = 0, 2000
         self.cut()
-        self.heal()
+        self.forger.heal()
         slow = "unknown: 0 publishes a second, 2000 were asked for"
         self.assertIn(slow, self.forger.problems(strict=True))
         self.assertNotIn(slow, self.forger.problems())
 
     def test_each_fault_of_a_pair_has_its_own_end(self):
         self.cut()
-        self.forger.note("fault", "begin", name="kill", nodes=[2], hit=[1])
-        self.heal(name="cut")
+        self.forger.begin("kill")
+        self.forger.heal()
         self.assertEqual([each for each in self.forger.problems() if "no end" in each],
                          ["unknown: the fault kill has no end"])
 
     def test_a_history_without_an_end_is_unknown(self):
-        problems, _ = check.judge(reading.Run(self.sound().lines))
+        problems, _ = self.sound().judge()
         self.assertEqual([each.split(":")[0] for each in problems], ["unknown"])
 
     def test_what_is_still_owed_at_the_end_is_told(self):
-        forger = self.sound()
-        forger.note("load", "end", owed=["p0: 3 open"])
-        problems, _ = check.judge(reading.Run(forger.lines))
-        self.assertEqual(problems, ["never settled: p0: 3 open"])
+        load = Workload(Site([None]), patience=0)
+        load.actors.append(publisher := Publisher(Source("p0", "c"), load.site))
+        publisher.quiet = True
+        load.settle()
+        publisher.make()
+        self.assertRaisesRegex(AssertionError, "p0.* settle", load.settle)
 
 
 if __name__ == "__main__":

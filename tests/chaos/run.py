@@ -5,13 +5,14 @@ Without names those that run with each change; `all` is every one, `list` tells 
 FIRST+SECOND is two at once, `pair` the two that the seed draws.
 QUORATE_CHAOS=all does the same from outside, QUORATE_SEED sets the seed: victims and moments follow
 from it. A line per fault, totals last; exit status 0 only if none failed. What a failed run leaves
-(history, plan, logs of the nodes) stays below QUORATE_CHAOS_DIR (build/chaos).
+(history, logs of the nodes) stays below QUORATE_CHAOS_DIR (build/chaos).
 """
 
 import argparse
 import gc
 import json
 import os
+import pickle
 import random
 import shutil
 import signal
@@ -20,14 +21,12 @@ import sys
 import time
 import traceback
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "system")]
-# pylint: disable=wrong-import-position
 import check
-from judge import figures, reading
+import figures
 from lab import catalog, network
 from lab.faults import AMONG, FAULTS, STRICT
+from lib.broker import ROOT
+from lib.workload.transcript import clock, history_lines
 
 PLACE = os.environ.get("QUORATE_CHAOS_DIR") or os.path.join(
     ROOT, os.environ.get("QUORATE_BUILD_DIR", "build"), "chaos")
@@ -35,24 +34,30 @@ ONE_SECONDS_MAX = 600
 COLUMNS = ("hit", "spared", "stranded", "group", "back", "clients late")
 
 
+def save(run, where):
+    with open(os.path.join(where, "history.pickle"), "wb") as out:
+        pickle.dump(run, out)
+    with open(os.path.join(where, "history.txt"), "w", encoding="utf-8") as out:
+        out.writelines(f"{clock(at)} {step}\n" for at, step in run.history.steps)
+        out.writelines(history_lines(run.history))
+
+
 def play(name, seed, where, strict):
     """In the namespaces of the run: plays one fault; exit status 1 if anything is wrong."""
     from lab.scene import Scene  # needs the namespaces
-    problems = []
+    gc.disable()  # its pauses would count as gaps, and a run ends within minutes
+    random.seed(seed)
+    problems, scene = [], Scene(catalog.find(name), seed, where)
     try:
-        problems += Scene(catalog.find(name), seed, where).play()
+        problems += scene.play()
     except Exception as error:  # pylint: disable=broad-except
         problems.append(f"{type(error).__name__}: {error}")
         with open(os.path.join(where, "error.txt"), "w", encoding="utf-8") as out:
             traceback.print_exc(file=out)
-    told = {}
-    gc.disable()  # a history is many objects, none of them garbage
-    try:
-        history = reading.read(os.path.join(where, "history.jsonl"))
-        found, told = check.judge(history, strict)
-        problems += found + figures.not_reached(history)
-    except (OSError, ValueError) as error:
-        problems.append(f"no history to judge: {error}")
+    found, told = check.judge(scene.run, strict)
+    problems += found + figures.not_reached(scene.run)
+    if problems or os.environ.get("QUORATE_CHAOS_KEEP"):
+        save(scene.run, where)
     for each in problems[:12]:
         print(f"  {each}")
     if len(problems) > 12:

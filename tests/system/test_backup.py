@@ -16,7 +16,9 @@ from lib.load import ROOM
 from lib.nodes import CTL, Nodes, without_progress
 from lib.users import ctl, hashed
 from lib.wait import wait_until
-from lib.workload import Publisher
+from lib.workload.driver import Workload
+from lib.workload.site import Site
+from lib.workload.specs import UNPACED, Source
 
 OK, FAILURE, USAGE, CONFLICT = 0, 1, 2, 6
 DIRECTORY_UNUSABLE = 3
@@ -180,19 +182,15 @@ class Several(BackupCase):
         keeper = self.durable(old[0], "keeper")
         keeper.subscribe("load/#", qos=2)
         keeper.disconnect()
-        publishers = [Publisher(old[n], f"p{n}", f"load/{n}", qos=2 - n % 2, window=10)
-                      for n in range(3)]
-        for publisher in publishers:
-            publisher.start()
-        wait_until(lambda: min(len(each.acknowledged) for each in publishers) > 100,
-                   "there is load")
-        before = {each.client_id: set(each.acknowledged) for each in publishers}
-        path = self.backup(old[1])
-        for publisher in publishers:
-            publisher.stop()
-        for publisher in publishers:
-            publisher.join(60)
-            self.assertIsNone(publisher.failure)
+        with Workload(Site(old)) as load:
+            publishers = load.publish(*(
+                Source(f"p{n}", "load", qos=2 - n % 2, window=10, node=n + 1,
+                       first_topic=n, rate=UNPACED) for n in range(3)))
+            load.await_progress(101)
+            before = {each.client_id: {message.number for message in each.acknowledged}
+                      for each in publishers}
+            path = self.backup(old[1])
+            load.settle()
         old.stop()
 
         new = Nodes(3, self.options)
@@ -208,11 +206,11 @@ class Several(BackupCase):
         keeper.publish("load/end", b"end", qos=2)
         found = {}
         for packet in keeper.until(b"end"):
-            name, number = packet.payload.decode().split()[:2]
+            name, number = packet.payload.decode().split(":")
             found.setdefault(name, []).append(int(number))
         for publisher in publishers:
             numbers = found[publisher.client_id]
-            with self.subTest(publisher=publisher.client_id, qos=publisher.qos):
+            with self.subTest(publisher=publisher.client_id, qos=publisher.spec.qos):
                 self.assertEqual(numbers, sorted(set(numbers)), "repeated, or out of order")
                 self.assertEqual(before[publisher.client_id] - set(numbers), set(), "lost")
 

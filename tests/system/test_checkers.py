@@ -9,38 +9,9 @@ from lib.case import BrokerCase
 from lib.linear import Operation, linearizable
 from lib.properties import WireError, encode_one, encode_string
 from lib.wait import NotInTime, wait_until, wait_until_still
-from lib.workload import Publisher, Subscriber, judge, wait_until_received
-
-
-class Judge(unittest.TestCase):
-    def publisher(self, qos, acknowledged, sequence):
-        publisher = Publisher(None, "p", "t", qos)
-        publisher.acknowledged, publisher.sequence = set(acknowledged), sequence
-        return publisher
-
-    def subscriber(self, *numbers):
-        subscriber = Subscriber(None, "s", [])
-        subscriber.received = [(f"p {n}", 2) for n in numbers]
-        return subscriber
-
-    def test_a_clean_history_passes(self):
-        for qos, received in ((2, (1, 2, 3)), (1, (1, 1, 2, 1, 2, 3))):
-            self.assertEqual(judge([self.publisher(qos, (1, 2, 3), 3)],
-                                   [self.subscriber(*received)]), [])
-        self.assertEqual(judge([self.publisher(2, (1,), 2)], [self.subscriber(1, 2)]), [],
-                         "an unacknowledged message may arrive")
-
-    def test_loss_repetition_disorder_and_invention_are_found(self):
-        for qos, acknowledged, sequence, received in (
-                (2, (1, 2, 3), 3, (1, 3)), (2, (1, 2), 2, (1, 2, 1)), (1, (1, 2), 2, (2, 1)),
-                (1, (1,), 1, (1, 2))):
-            self.assertEqual(len(judge([self.publisher(qos, acknowledged, sequence)],
-                                       [self.subscriber(*received)])), 1)
-
-    def test_members_of_a_group_are_judged_together(self):
-        publisher = self.publisher(2, (1, 2, 3), 3)
-        self.assertEqual(judge([publisher], [self.subscriber(3, 1), self.subscriber(2)]), [])
-        self.assertEqual(len(judge([publisher], [self.subscriber(3, 1), self.subscriber(2, 1)])), 1)
+from lib.workload.driver import Workload
+from lib.workload.site import Site
+from lib.workload.specs import Source, single
 
 
 class Register(unittest.TestCase):
@@ -120,35 +91,20 @@ class Waiting(unittest.TestCase):
         with self.assertRaises(NotInTime):
             wait_until_still(lambda counter=itertools.count(): next(counter), "still", 0.1, 0.2)
 
-    def test_messages_that_never_come_end_the_wait_and_are_left_to_the_judge(self):
-        publisher, subscriber = Publisher(None, "p", "t", 1), Subscriber(None, "s", [])
-        publisher.acknowledged = {1, 2}
-        wait_until_received([publisher], [[subscriber]], 0.1, 0.2)
-        self.assertTrue(judge([publisher], [subscriber]))
 
-
-class Workload(BrokerCase):
-    def test_without_crashes_the_workload_passes_its_own_checker(self):
-        base = self.topic()
-        publishers = [Publisher(self.broker, self.new_id(), f"{base}/{n}", 1 + n % 2,
-                                version=4 + n % 2, limit=40) for n in range(3)]
-        subscribers = [Subscriber(self.broker, self.new_id(), [base + "/#"], 4 + n)
-                       for n in range(2)]
-        for worker in subscribers:
-            worker.start()
-        for worker in subscribers:
-            self.assertTrue(worker.subscribed.wait(10))
-        for worker in publishers:
-            worker.start()
-        for worker in publishers:
-            worker.join(30)
-            self.assertEqual(len(worker.acknowledged), 40)
-        self.wait_for(lambda: all(len(s.received) >= 120 for s in subscribers), "all messages")
-        for worker in subscribers:
-            worker.stop()
-            worker.join(10)
-            self.assertIsNone(worker.failure)
-            self.assertEqual(judge(publishers, [worker]), [])
+class Load(BrokerCase):
+    def test_the_workload_passes_its_checker_until_a_delivery_is_taken_away(self):
+        flow, load = self.topic(), self.enterContext(Workload(Site([self.broker])))
+        readers = load.subscribe(*(single(self.new_id(), flow, version=4 + n) for n in range(2)))
+        for each in load.publish(*(Source(self.new_id(), flow, qos=1 + n % 2, version=4 + n % 2,
+                                          window=6, first_topic=n) for n in range(3)),
+                                 trickling=False):
+            each.goal = 40
+        load.drain(30, still=0)
+        self.assertEqual((load.acknowledged(), load.findings()), (120, []))
+        readers[0].stay.deliveries.pop()
+        load.drain(0.5, still=0)
+        self.assertEqual([each.partition(":")[0] for each in load.findings()], ["lost"])
 
 
 if __name__ == "__main__":

@@ -9,9 +9,10 @@ from collections.abc import Callable
 from lib.nodes import FORM_DEADLINE, Node
 from lib.presence_cases import DURABLE, PresenceCase
 from lib.wait import let_pass, wait_until
-from lib.workload import BROKEN, RETRY_SECONDS
+from lib.workload.actor import BROKEN
 
 TAKEOVERS = int(os.environ.get("QUORATE_TAKEOVERS", "60"))
+RETRY_SECONDS = 0.02
 
 
 class Failures(PresenceCase):

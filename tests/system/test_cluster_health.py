@@ -11,8 +11,8 @@ import unittest
 from lib.broker import ROOT, Broker
 from lib.case import quorate_only
 from lib.certs import make_leaf
-from lib.link_relay import LinkRelay
 from lib.nodes import BARE_ENVIRONMENT, MOVE_DEADLINE, Nodes
+from lib.partition import Partition
 from lib.users import ctl
 from lib.wait import let_pass, wait_until
 
@@ -137,14 +137,10 @@ class MajorityLost(HealthCase):
 
     def test_the_nodes_are_cut_off_from_each_other(self):
         nodes = self.cluster()
-        relays = [LinkRelay(node.link_port) for node in nodes]
-        for node, relay in zip(nodes, relays, strict=True):
-            self.addCleanup(relay.stop)
-            node.options["cluster.advertise"] = relay.address
-            node.seeds = [each.address for each in relays]
+        partition = Partition(nodes)
+        self.addCleanup(partition.stop)
         self.start(nodes)
-        for relay in relays:
-            relay.cut()
+        partition.cut()
         self.assert_all_views_tell(nodes[0])
 
 

@@ -20,26 +20,6 @@ from lib.wait import let_pass, wait_until
 KILLS = int(os.environ.get("QUORATE_KILLS", "3"))
 
 
-class Anywhere:
-    """The cluster as a client with several addresses sees it: any node that takes it."""
-
-    def __init__(self, nodes, seed):
-        self.nodes, self.rng = nodes, random.Random(seed)
-
-    def stream(self, transport_name=None, **options):
-        nodes = list(self.nodes)
-        self.rng.shuffle(nodes)
-        failure = None
-        for node in nodes:
-            if not node.is_running():
-                continue
-            try:
-                return node.stream(transport_name, **options)
-            except OSError as error:
-                failure = error
-        raise failure or ConnectionRefusedError("no node runs")
-
-
 @quorate_only
 class FaultsOfNodes(load.LoadCase):
     def test_nothing_acknowledged_is_lost_or_repeated_when_nodes_are_killed(self):
@@ -84,7 +64,7 @@ class FaultsOfNodes(load.LoadCase):
         nodes = Nodes(3, load.ROOM)
         self.addCleanup(nodes.stop)
         nodes.start()
-        self.begin(lambda: Anywhere(nodes, rng.random()), rng, KILLS)
+        self.begin(nodes, rng, KILLS)
         for _ in range(KILLS):
             let_pass(rng.uniform(0.2, 2.0))
             fault(nodes, nodes[rng.randrange(len(nodes))], rng)

@@ -2,15 +2,15 @@
 """What operators do with nodes: drain, add, remove and replace them, by quoratectl."""
 
 import json
-import random
 import time
 import unittest
 
 from lib.cluster_case import ClusterCase
 from lib.nodes import FORM_DEADLINE, MOVE_DEADLINE, Nodes, without_progress
 from lib.wait import wait_until
-from lib.workload import Publisher, Subscriber, judge, wait_until_received
-from test_cluster_kills import Anywhere
+from lib.workload.driver import Workload
+from lib.workload.site import Site
+from lib.workload.specs import UNPACED, Source, single
 
 OK, USAGE, NOT_FOUND, UNAVAILABLE, CONFLICT = 0, 2, 3, 5, 6
 ELSEWHERE, NO_SUBSCRIBERS, UNAVAILABLE_3 = 0x9C, 0x10, 3
@@ -172,37 +172,30 @@ class SingleReplicas(ClusterCase):
 
 class GrowingAndShrinking(unittest.TestCase):
     def test_nothing_acknowledged_is_lost_from_one_node_to_three_to_five_and_back_to_three(self):
-        rng = random.Random(4)
         nodes = Nodes(1, {"mqtt.max_queued_messages": 1000000, "mqtt.max_queued_bytes": "1GiB"})
         self.addCleanup(nodes.stop)
         nodes[0].seeds = []
         nodes.start()
         nodes.options["cluster.bootstrap_expect"] = 3  # who comes later founds nothing
-        place = lambda: Anywhere(nodes, rng.random())
-        publishers = [Publisher(place(), f"p{n}", f"load/{n}", qos=1 + n % 2, window=4)
-                      for n in range(4)]
-        subscribers = [Subscriber(place(), "all", ["load/#"]),
-                       Subscriber(place(), "exact", [f"load/{n}" for n in range(4)])]
-        for subscriber in subscribers:
-            subscriber.start()
-        for subscriber in subscribers:
-            self.assertTrue(subscriber.subscribed.wait(30), "no SUBACK")
-        for publisher in publishers:
-            publisher.start()
-        self.go_on(publishers)
+        load = self.enterContext(Workload(Site(nodes)))
+        load.expect_faults()
+        load.subscribe(single("all", "load"), single("exact", "load", range(4)))
+        load.publish(*(Source(f"p{n}", "load", qos=1 + n % 2, window=4, first_topic=n, rate=UNPACED)
+                       for n in range(4)))
+        load.await_progress(21)
         for _ in range(2):
             nodes.add()
         nodes.await_ready()
         groups = lambda: json.loads(nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
         wait_until(lambda: all(len(each["voters"]) == 3 for each in groups()),
                    lambda: f"every group has three voters: {groups()}", MOVES)
-        self.go_on(publishers)
+        load.await_progress(21)
         for _ in range(2):
             nodes.add()
             nodes.await_ready()
         wait_until(lambda: min(each["replicas"] for each in nodes[0].listed().values()) > 2,
                    lambda: f"the new nodes hold something: {nodes[0].listed()}", MOVES)
-        self.go_on(publishers)
+        load.await_progress(21)
         for name in ("n1", "n2"):
             leaves = nodes[0]
             code, _, err = nodes[-1].ctl("node", "remove", name, "--yes", "--wait", timeout=MOVES)
@@ -213,36 +206,15 @@ class GrowingAndShrinking(unittest.TestCase):
             self.assertIn("has left its cluster", leaves.output())
             nodes.nodes.remove(leaves)
             self.addCleanup(leaves.stop)
-            self.go_on(publishers)
+            load.await_progress(21)
         # It is told so when it is started again.
         again = leaves.launch()
         wait_until(lambda: not again.is_running(), "it does not come back", 60)
         again.join()
         self.assertEqual(again.process.returncode, 3)
         self.assertIn("was decommissioned", again.output())
-        self.finish(publishers, subscribers)
-
-    def go_on(self, publishers):
-        before = [len(each.acknowledged) for each in publishers]
-        wait_until(lambda: all(len(each.acknowledged) > n + 20
-                               for each, n in zip(publishers, before)),
-                   "every publisher goes on", 60)
-
-    def finish(self, publishers, subscribers):
-        for publisher in publishers:
-            publisher.stop()
-        for publisher in publishers:
-            publisher.join(60)
-            self.assertFalse(publisher.is_alive(), f"{publisher.client_id} still waits")
-        wait_until_received(publishers, [[each] for each in subscribers], 2, 120)
-        for worker in subscribers:
-            worker.stop()
-            worker.join(20)
-        for worker in publishers + subscribers:
-            self.assertIsNone(worker.failure, f"{worker.client_id}: {worker.failure!r}")
-        problems = [f"{each.client_id}: {problem}" for each in subscribers
-                    for problem in judge(publishers, [each])]
-        self.assertEqual(problems, [])
+        load.drain(120)
+        self.assertEqual(load.findings(), [])
 
 
 if __name__ == "__main__":

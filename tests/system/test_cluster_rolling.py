@@ -11,17 +11,17 @@ With QUORATE_OLD_BIN, the server of an earlier version, they begin as that and i
 import itertools
 import json
 import os
-import random
 import sys
 import time
 import unittest
 
-from lib import mqtt_wire as wire
 from lib.broker import BINARY
 from lib.cluster_case import ClusterCase
 from lib.load import ROOM
 from lib.wait import let_pass, wait_until
-from lib.workload import Publisher, Subscriber, judge
+from lib.workload.driver import Workload
+from lib.workload.site import Site
+from lib.workload.specs import Source, single
 
 GAP_SECONDS = os.environ.get("QUORATE_GAP_SECONDS")
 SHARDS = 8
@@ -29,42 +29,14 @@ PACE_SECONDS = 0.02
 MIN_READY_SECONDS = 5 if GAP_SECONDS else 0  # as the chart has it: leaders come back meanwhile
 
 
-class Service:
-    """Any node that is not being restarted, as Kubernetes chooses."""
-
-    def __init__(self, nodes):
-        self.ready = list(nodes)
-
-    def stream(self, transport_name):
-        return random.choice(self.ready).stream(transport_name)
-
-
-class TimedPublisher(Publisher):
-    """`times`: when something new was acknowledged."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments, window=1)
-        self.times = []
-
-    def take(self, client, packet):
-        super().take(client, packet)
-        if len(self.acknowledged) > len(self.times):
-            self.times.append(time.monotonic())
-            let_pass(PACE_SECONDS)
-
-
-class TimedSubscriber(Subscriber):
-    """`times`: when something new came."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.times, self.seen = [], set()
-
-    def take(self, client, packet):
-        super().take(client, packet)
-        if packet.kind == wire.PUBLISH and packet.payload not in self.seen:
-            self.seen.add(packet.payload)
-            self.times.append(time.monotonic())
+def times_of(load):
+    """By client: when something new was acknowledged to it, or came."""
+    times = {each.name: [message.answered for message in each.acknowledged]
+             for each in load.publishers}
+    for name, stays in load.history.stays.items():
+        deliveries = [each for stay in stays for each in stay.deliveries]
+        times[name] = sorted({each.message: each.at for each in reversed(deliveries)}.values())
+    return times
 
 
 class RollingRestart(ClusterCase):
@@ -85,17 +57,17 @@ class RollingRestart(ClusterCase):
         results = {each["result"] for each in groups}
         return None if "unknown" in results else results
 
-    def all_go_on(self, workers):
+    def all_go_on(self, load):
         since = time.monotonic()
-        wait_until(lambda: all(each.times and each.times[-1] > since for each in workers),
-                   lambda: f"all go on: {[each.failure for each in workers]}", 60)
+        load.wait(lambda: all(each and each[-1] > since for each in times_of(load).values()),
+                  "all go on")
 
-    def roll(self, service, workers):
+    def roll(self, load):
         """(when, what) of each step."""
         steps = [(0, "the load began")]
         for node in reversed(list(self.nodes)):
-            self.all_go_on(workers)
-            service.ready = self.nodes.others(node)
+            self.all_go_on(load)
+            load.site.nodes = self.nodes.others(node)
             witness = self.client(node)
             for n in range(SHARDS):  # in an upgrade, copies of both versions have to read these
                 self.assertEqual(witness.publish(f"kept/{n}", "x", 1, True).code & 0x80, 0)
@@ -110,38 +82,28 @@ class RollingRestart(ClusterCase):
             steps.append((time.monotonic(), f"n{node.number} was started"))
             self.nodes.await_ready([node.launch()])
             let_pass(MIN_READY_SECONDS)
-        self.all_go_on(workers)
+        self.all_go_on(load)
         return steps
 
     def test_nothing_is_lost_and_no_shard_pauses_for_longer_than_is_allowed(self):
         if self.binary != BINARY:  # releases up to 0.4.0 are ready before their leaders spread
             self.nodes.await_spread()
-        service = Service(self.nodes)
-        pairs = [(TimedSubscriber(service, f"{shard}-delivered", [topic]),
-                  TimedPublisher(service, f"{shard}-acknowledged", topic, 1 + n % 2))
-                 for n, (shard, topic) in enumerate(sorted(self.topics().items()))]
-        workers = list(itertools.chain(*pairs))
-        for subscriber, publisher in pairs:
-            subscriber.start()
-            self.assertTrue(subscriber.subscribed.wait(60), "no SUBACK")
-            publisher.start()
-        steps = self.roll(service, workers)
-        for _, publisher in pairs:
-            publisher.stop()
-        for subscriber, publisher in pairs:
-            publisher.join(60)
-            last = f"{publisher.client_id} {max(publisher.acknowledged)}".encode()
-            wait_until(lambda: last in subscriber.seen, f"{last} arrives")
-            subscriber.stop()
-            self.assertEqual(judge([publisher], [subscriber]), [])
+        load = self.enterContext(Workload(Site(self.nodes)))
+        load.expect_faults()
+        for n, (shard, topic) in enumerate(sorted(self.topics().items())):
+            level = int(topic.removeprefix("load/"))
+            load.subscribe(single(f"{shard}-delivered", "load", [level], node=n // 3))
+            load.publish(Source(f"{shard}-acknowledged", "load", qos=1 + n % 2, node=n,
+                                first_topic=level, rate=1 / PACE_SECONDS))
+        steps = self.roll(load)
+        load.drain(30, still=0)
+        self.assertEqual(load.findings(), [])
         longest = 0
-        for each in workers:
-            each.join(20)
-            self.assertEqual((each.is_alive(), each.failure), (False, None))
-            gap, since = max((b - a, a) for a, b in itertools.pairwise(each.times))
+        for name, times in times_of(load).items():
+            gap, since = max((b - a, a) for a, b in itertools.pairwise(times))
             when, what = max(step for step in steps if step[0] < since + gap / 2)
-            print(f"{each.client_id}: {len(each.times)} messages, longest gap {gap:.2f} s, "
-                  f"{since - (when or each.times[0]):+.2f} s after {what}", file=sys.stderr)
+            print(f"{name}: {len(times)} messages, longest gap {gap:.2f} s, "
+                  f"{since - (when or times[0]):+.2f} s after {what}", file=sys.stderr)
             longest = max(longest, gap)
         self.assertEqual(wait_until(self.compared, "all copies were compared", 60), {"same"})
         if GAP_SECONDS:

@@ -18,7 +18,9 @@ from lib.recovery import (assert_queued, durable, fingerprint, newest_wal, offli
                           queue_messages)
 from lib.users import ctl, hashed
 from lib.wait import wait_until
-from lib.workload import Publisher
+from lib.workload.driver import Workload
+from lib.workload.site import Site
+from lib.workload.specs import UNPACED, Source
 
 OK, USAGE, NOT_FOUND, CONFLICT, PARTIAL = 0, 2, 3, 6, 7
 NOT_AUTHORIZED = 0x87
@@ -84,17 +86,10 @@ class ThreeNodes(SalvageCase):
         assert_queued(self, node, "worker", [f"job {number}".encode() for number in range(21)])
 
     def load(self, nodes):
-        publishers = [Publisher(node, f"p{node.number}", f"load/{node.number}",
-                                qos=2 - node.number % 2, window=10) for node in nodes]
-        for publisher in publishers:
-            publisher.start()
-            self.addCleanup(setattr, publisher, "finished", lambda: True)
-        return publishers
-
-    def await_more(self, publishers, count):
-        wanted = [len(each.acknowledged) + count for each in publishers]
-        wait_until(lambda: all(len(each.acknowledged) > least
-                               for each, least in zip(publishers, wanted)), "there is load", 60)
+        load = self.enterContext(Workload(Site(nodes)))
+        load.publish(*(Source(f"p{n}", "load", qos=2 - n % 2, window=10, node=n, first_topic=n,
+                              rate=UNPACED) for n in range(1, len(nodes) + 1)))
+        return load
 
     def assert_errors_point_to_the_page(self, node):
         wait_until(lambda: PAGE in node.ctl("cluster", "health")[1], "health points to the page")
@@ -110,11 +105,11 @@ class ThreeNodes(SalvageCase):
         old = self.nodes(3, self.options).start()
         survivor, second, third = old
         self.fill(second)
-        publishers = self.load([survivor, second])
-        self.await_more(publishers, 100)
+        load = self.load([survivor, second])
+        load.await_progress(101)
         # From here on every commit needs the survivor, so it has all that was acknowledged.
         third.kill()
-        self.await_more(publishers, 200)
+        load.await_progress(201)
         second.kill()
         for node in second, third:
             shutil.rmtree(node.data_dir)
@@ -135,20 +130,16 @@ class ThreeNodes(SalvageCase):
         new[0].kill()  # the others have all of it by now
         new.await_ready(new.others(new[0]))
         self.assert_filled(new[1])
-        for publisher in publishers:  # they resume their sessions, and go on
-            publisher.broker = new[2]
-        self.await_more(publishers, 20)
-        for publisher in publishers:
-            publisher.stop()
-            publisher.join(60)
-            self.assertIsNone(publisher.failure)
+        load.site.nodes = [new[2]]  # they resume their sessions, and go on
+        load.await_progress(21)
+        load.settle()
         keeper = durable(self, new[1], "keeper")
-        found = {publisher.client_id: [] for publisher in publishers}
-        owed = {f"{each.client_id} {n}" for each in publishers for n in each.acknowledged}
+        found = {publisher.client_id: [] for publisher in load.publishers}
+        owed = {message for each in load.publishers for message in each.acknowledged}
         while owed:
-            payload = keeper.message().payload.decode()
-            owed.discard(payload)
-            found[payload.split()[0]].append(int(payload.split()[1]))
+            packet = keeper.message()
+            owed.discard(message := load.history.identify(packet.topic, packet.payload))
+            found[message.source].append(message.number)
         self.assertEqual(found["p2"], sorted(set(found["p2"])), "QoS 2 repeated, or out of order")
 
     def test_a_disk_that_fell_behind_gives_what_it_had_and_another_disk_the_rest(self):

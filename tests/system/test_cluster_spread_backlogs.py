@@ -32,7 +32,7 @@ class Members(SpreadCase):
         group.publish(1000)
         group.await_delivery()
         # An even share would take each of them minutes.
-        self.assertLess(max(len(each.packets) for each in slow), 500)
+        self.assertLess(max(len(each.done) for each in slow), 500)
         self.assert_nobody_suffered(group)
 
     def test_the_backlog_of_a_member_outlives_its_session(self):
@@ -53,13 +53,12 @@ class Members(SpreadCase):
         spread(group)
         self.build_backlog(group, 100)
         before = self.dropped("expired")
-        for publisher in group.publish(100, props={"message_expiry": 1}):
-            publisher.acknowledged.clear()
+        group.forget(group.publish(100, expiry=1, expiring=1))
         self.await_dropped("expired", before + 300)
-        group.arrivals, group.publishers = [], group.publishers[-6:]
+        arrived = len(group.arrivals)
         set_all(group.members, away=False)
         group.await_delivery()
-        self.assertEqual(len(group.arrivals), 300)
+        self.assertEqual(len(group.arrivals), arrived + 300)
 
     def test_qos_0_reaches_the_members_that_are_connected(self):
         group = self.group()
@@ -69,18 +68,19 @@ class Members(SpreadCase):
         publisher = self.client(self.nodes[0])
 
         def send(name, numbers):
-            publisher.send(b"".join(wire.publish(f"{group.name}/0", f"{name} {number}")
+            publisher.send(b"".join(wire.publish(f"{group.name}/0", group.payload(name, number, 0))
                                     for number in numbers))
 
         def arrived(name):
-            return sorted(number for each, number in list(group.arrivals) if each == name)
+            return sorted(each.number for each in group.arrived() if each.source == name)
 
         def deliver(name):
             send(name, range(300))
             group.wait(lambda: len(arrived(name)) >= 300, lambda: f"not {len(arrived(name))}")
             self.assertEqual(arrived(name), list(range(300)))
         deliver("all")
-        self.assertTrue(all(("all" in dict(each.messages())) for each in group.members))
+        self.assertTrue(all(any(message.source == "all" for message, _ in each.done)
+                            for each in group.members))
         group.leave(group.members[1:])
         group.wait(lambda: group.queue()["members"] == 3, "the clean members are gone")
         # QoS 1 is neither lost nor early, so it tells when every shard knows who has left.
@@ -101,20 +101,21 @@ class HashStrategy(SpreadCase):
         group.join(1, at_home=True)
         group.await_delivery()
         for member in group.members:
-            member.packets.clear()
+            member.done.clear()
         publishers = [self.client(self.nodes[n % 3], f"hashed{n}") for n in range(10)]
         # A lap fits every member's room, so none can be passed over for being slow.
         for lap in range(10):
             owed = len(group.arrivals) + 3 * len(publishers)
+            qos = 2 if lap % 3 == 2 else 1
             for publisher in publishers:
                 for number in range(3 * lap, 3 * lap + 3):
-                    publisher.publish(f"{group.name}/0", f"{publisher.client_id} {number}",
-                                      qos=2 if lap % 3 == 2 else 1)
+                    publisher.publish(f"{group.name}/0",
+                                      group.payload(publisher.client_id, number, qos), qos=qos)
             group.wait(lambda: len(group.arrivals) >= owed, "the lap arrives")
         streams = collections.defaultdict(list)
         for member in group.members:
-            for name, number in member.messages():
-                streams[name, member].append(number)
+            for message, _ in member.done:
+                streams[message.source, member].append(message.number)
         self.assertEqual(list(streams.values()), [list(range(30))] * len(publishers))
         self.assertGreater(len({member for _, member in streams}), 1)
         group.leave(group.members[1:])
@@ -177,7 +178,7 @@ class Limits(PacedCase):
         self.await_dropped("queue_messages", before + dropped)
         group.members[0].away = False
         group.await_delivery(but=dropped)
-        self.assertLess(max(number for _, number in group.missing()), feeder.sequence - LIMIT)
+        self.assertLess(max(each.number for each in group.missing()), feeder.made - 1 - LIMIT)
 
 
 class Saturation(SpreadCase):
@@ -194,8 +195,9 @@ class Saturation(SpreadCase):
                 feeders = [group.feed(window=50) for _ in range(3)]
                 group.wait(lambda: min(group.in_parts(), default=0) > LIMIT // 4, "a backlog")
                 [once] = group.publish(60, publishers=1, qos=2)
-                owed = {(once.client_id, number) for number in range(1, 61)}
-                group.wait(lambda: owed <= set(group.arrivals), "QoS 2 arrives")
+                owed = set(once.acknowledged)
+                self.assertEqual(len(owed), 60)
+                group.wait(lambda: owed <= set(group.arrived()), "QoS 2 arrives")
                 set_all(group.members, job_seconds=0)
                 group.finish(*feeders)
                 group.await_delivery()
@@ -208,7 +210,7 @@ class Budget(PacedCase):
         group = self.group()
         group.join(6, window=10)
         spread(group)
-        self.assert_paces(group, padding=4000)
+        self.assert_paces(group, size=4000)
         self.assertFalse([line for node in self.nodes for line in node.lines
                           if "event=queue_capped" in line])
 
@@ -221,7 +223,7 @@ class OneNode(unittest.TestCase):
         group = Group([broker.start()], "alone")
         self.addCleanup(group.stop)
         group.join(3)
-        feeder = group.feed(window=1, pace=0.02)
+        feeder = group.feed(window=1, rate=50)
         let_pass(3)
         group.finish(feeder)
         group.await_delivery()

@@ -51,7 +51,7 @@ class Outages(FailureCase):
         for group in groups:
             group.publish(500)
             self.assertGreater(sum(group.in_parts()), 0)
-        feeders = {group: [group.feed(qos=qos, window=10, pace=0.005) for qos in (1, 2)]
+        feeders = {group: [group.feed(qos=qos, window=10, rate=200) for qos in (1, 2)]
                    for group in groups}
 
         def await_progress():
@@ -109,13 +109,13 @@ class Restore(FailureCase):
         arrived = list(group.arrivals)
         for file, count in ((backup, 1), (backup, 3), (report["file"], 3)):
             with self.subTest(salvage=file != backup, nodes=count):
-                group.arrivals = list(arrived)
+                group.arrivals[:] = arrived
                 self.deliver_from(group, file, count)
 
     def deliver_from(self, group, file, count):
         """One member takes the backlog, and then all share new messages."""
         site = Nodes(3, self.options) if count == 3 else Broker({"cluster.shards": 8})
-        group.nodes, publishers = list(site) if count == 3 else [site], list(group.publishers)
+        group.nodes, before = list(site) if count == 3 else [site], len(group.publishers)
         try:
             code, _, said = offline_ctl(group.nodes[0], "backup", "restore", file)
             self.assertEqual(code, 0, said)
@@ -123,14 +123,14 @@ class Restore(FailureCase):
             group.members[0].away = False
             group.await_delivery()
             for member in group.members:
-                member.away, member.packets = False, []
+                member.away, member.done = False, []
             feeder = group.feed(window=10)
-            group.wait(lambda: all(each.packets for each in group.members), "all members work")
+            group.wait(lambda: all(each.done for each in group.members), "all members work")
             group.finish(feeder)
             group.await_delivery()
         finally:
             group.leave(group.members)
-            group.publishers = publishers
+            group.forget(group.publishers[before:])
             site.stop()
 
 
@@ -150,7 +150,7 @@ class FullDisks(FailureCase):
 
     def test_new_messages_are_refused_and_one_member_takes_the_backlog(self):
         group = self.group_with_backlog()
-        feeder = group.feed(window=1, pace=0.02)
+        feeder = group.feed(window=1, rate=50)
         group.wait(lambda: feeder.acknowledged, "the publisher has its session")
 
         def refuses():

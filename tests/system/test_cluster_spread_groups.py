@@ -4,7 +4,7 @@
 import collections
 import unittest
 
-from lib.shared_group import message_of, spread
+from lib.shared_group import spread
 from lib.spread_case import SpreadCase
 
 RETAIN_AS_PUBLISHED = 8
@@ -17,7 +17,7 @@ class DefaultOptions(SpreadCase):
         busy, quiet = self.group(), self.group()
         busy.join(4)
         quiet.join(4)
-        trickle = quiet.feed(window=1, pace=0.02)
+        trickle = quiet.feed(window=1, rate=50)
         feeders = [busy.feed(window=500) for _ in range(2)] + [busy.feed(qos=2, window=10)]
         busy.await_parts()
         busy.finish(*feeders)
@@ -44,10 +44,10 @@ class Delivery(SpreadCase):
                 names = {each.client_id for each in group.publish(200, window=2)}
                 group.publish(100, qos=2)
                 group.await_delivery()
-                shares = [sum(name in names for name, _ in each.messages())
+                shares = [sum(message.source in names for message, _ in each.done)
                           for each in group.members]
                 self.assertTrue(all(50 <= share <= 150 for share in shares), shares)
-                self.assertEqual(len(group.arrivals), len(set(group.arrivals)))
+                self.assertEqual(len(group.arrivals), len(set(group.arrived())))
                 self.assert_nobody_suffered(group)
 
     def test_messages_keep_their_flags_and_properties_on_every_path(self):
@@ -58,16 +58,16 @@ class Delivery(SpreadCase):
         spread(group)
         unchanged = {"content_type": "text/plain", "user_property": [("k", "v")]}
         props = {"message_expiry": 3600, **unchanged}
-        feeders = group.publish(50, retain=True, props=props)
+        feeders = group.publish(50, retained=1, props=props)
         group.await_delivery()
         group.leave(group.members)
-        feeders += group.publish(50, retain=True, props=props)
+        feeders += group.publish(50, retained=1, props=props)
         for member in (keeping[0], group.members[-1]):  # from their own parts, and from the others
             member.away = False
         group.await_delivery()
         names = {each.client_id for each in feeders}
         for member in group.members:
-            packets = [each for each in member.packets if message_of(each)[0] in names]
+            packets = [packet for message, packet in member.done if message.source in names]
             found = {(bool(each.retain), each.qos, *each.props.get("subscription_identifier", ()))
                      for each in packets}
             self.assertEqual(found, {(True, 1, 7) if member in keeping else (False, 1)})
@@ -116,14 +116,14 @@ class Backlog(SpreadCase):
         for member in old:
             self.end_session(member)
         self.await_dropped("session_ended", before + queued)
-        group.members, group.arrivals = [], []
-        for publisher in group.publishers:
-            publisher.acknowledged.clear()
+        group.members.clear()
+        group.arrivals.clear()
+        group.forget(group.publishers)
         group.join(3)  # in the shards of the old parts
         spread(group)
         group.publish(100)
         group.await_delivery()
-        self.assertEqual(collections.Counter(name for name, _ in group.arrivals),
+        self.assertEqual(collections.Counter(each.source for each in group.arrived()),
                          {each.client_id: len(each.acknowledged) for each in group.publishers
                           if each.acknowledged})
 

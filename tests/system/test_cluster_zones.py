@@ -11,11 +11,11 @@ from typing import Any
 
 from lib.broker import Broker, command_line
 from lib.case import quorate_only
-from lib.load import ROOM, LoadCase
+from lib.load import PUBLISHERS, ROOM, LoadCase
 from lib.nodes import FORM_DEADLINE, MOVE_DEADLINE, Node, Nodes
 from lib.users import ctl
 from lib.wait import wait_until
-from lib.workload import Publisher
+from lib.workload.specs import UNPACED, Source
 
 ZONES = ("a", "a", "b", "b", "c", "c")
 SHARDS = 16
@@ -29,21 +29,6 @@ def groups(node: Node) -> list[dict[str, Any]]:
 
 def zones_of(node: Node) -> tuple[str, ...]:
     return tuple(each["zone"] for _, each in sorted(node.listed().items()))
-
-
-class TimedPublisher(Publisher):
-    """Also notes the longest time without an acknowledgement."""
-
-    longest_pause = 0.0
-    last_at = 0.0
-
-    def take(self, client: Any, packet: Any) -> None:
-        before = len(self.acknowledged)
-        super().take(client, packet)
-        if len(self.acknowledged) > before:
-            now = time.monotonic()
-            self.longest_pause = max(self.longest_pause, now - (self.last_at or now))
-            self.last_at = now
 
 
 @quorate_only
@@ -88,12 +73,10 @@ class Zones(LoadCase):
         survivors = [node for node, zone in zip(nodes, ZONES) if zone != lost]
         victims = [node for node in nodes if node not in survivors]
         rng = random.Random(1)
-        self.begin(lambda: rng.choice(survivors), rng, 1)
-        timed = [TimedPublisher(survivors[n % 4], f"t{n}", f"load/t{n}", 1, window=1)
-                 for n in range(8)]
-        for publisher in timed:
-            publisher.start()
-            self.addCleanup(publisher.stop)
+        self.begin(survivors, rng, 1)
+        timed = self.load.publish(*(
+            Source(f"t{n}", "load", node=n, first_topic=PUBLISHERS + n, rate=UNPACED)
+            for n in range(8)))
         wait_until(lambda: all(each.acknowledged for each in timed), "all publish", MOVE_DEADLINE)
 
         for node in victims:
@@ -101,15 +84,13 @@ class Zones(LoadCase):
         for node in victims:
             survivors[0].await_down(f"n{node.number}")
         down_at = time.monotonic()
-        wait_until(lambda: all(each.last_at > down_at for each in timed), "all go on",
-                   MOVE_DEADLINE)
-        for publisher in timed:
-            publisher.stop()
+        wait_until(lambda: all(each.acknowledged[-1].answered > down_at for each in timed),
+                   "all go on", MOVE_DEADLINE)
         self.finish()
-        print(f"longest pause of acknowledgements: {max(t.longest_pause for t in timed):.2f} s",
+        print(f"longest pause of acknowledgements: {max(t.longest_wait() for t in timed):.2f} s",
               file=sys.stderr)
         self.serves_every_shard(survivors)
-        self.assertEqual([(each.failure, each.refused) for each in timed], [(None, 0)] * len(timed))
+        self.assertEqual([each.refused for each in timed], [0] * len(timed))
 
         code, out, _ = survivors[0].ctl("check", "quorum")
         self.assertEqual(code, 1, out)
@@ -127,7 +108,7 @@ class Zones(LoadCase):
         founded = [sorted(each["voters"]) for each in groups(nodes[0])]
         self.assertNotIn("ZONE", nodes[0].ctl("node", "list")[1])
         rng = random.Random(2)
-        self.begin(lambda: rng.choice(nodes.nodes), rng, 6)
+        self.begin(nodes, rng, 6)
         for node, zone in zip(nodes, ZONES):
             self.assertEqual([sorted(each["voters"]) for each in groups(node)], founded)
             self.assertEqual(zones_of(node), ("",) * 6)

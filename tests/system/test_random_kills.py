@@ -37,13 +37,13 @@ class RandomKills(load.LoadCase):
         broker = self.broker_type({**load.ROOM, "mqtt.publish_timeout": "10m", **(options or {})})
         self.addCleanup(broker.stop)
         broker.start()
-        self.begin(lambda: broker, rng, KILLS)
+        self.begin([broker], rng, KILLS)
         for _ in range(KILLS):
             let_pass(rng.uniform(0.05, 1.2))
             end(broker)
             broker.start()
         self.finish()
-        self.assertEqual(self.refused(), 0)
+        self.assertEqual(self.load.refused(), 0)
 
 
 if __name__ == "__main__":

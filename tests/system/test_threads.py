@@ -17,19 +17,15 @@ from lib.case import quorate_only
 from lib.client import Client
 from lib.users import hashed
 from lib.wait import wait_until
-from lib.workload import BROKEN, Publisher, Subscriber, judge, wait_until_received
+from lib.workload.actor import BROKEN
+from lib.workload.driver import Workload
+from lib.workload.history import Message
+from lib.workload.site import Site
+from lib.workload.specs import UNPACED, Reader, Source, shared, single
 
 SECONDS = float(os.environ.get("QUORATE_THREADS_SECONDS", "3"))
 STEPS_LEAST = 5  # of everything that goes on beside the traffic
 ACKNOWLEDGED_LEAST = 10  # of every publisher
-
-
-class Passing(Subscriber):
-    """A session of expiry 0: what it gets comes from loop to loop."""
-
-    def connect(self, client):
-        if client.connect(self.client_id, clean=True).code:
-            raise BROKEN[0]
 
 
 @quorate_only
@@ -111,39 +107,22 @@ class Threads(unittest.TestCase):
         self.stopping.wait(0.02)
 
     def test_everything_at_once_and_a_stop_in_the_middle(self):
-        publishers = [Publisher(self.broker, f"p{n}", f"load/{n}", qos=1 + n % 2, window=1 + n * 2,
-                                version=5 if n % 3 else 4) for n in range(6)]
-        single = [Subscriber(self.broker, "durable", ["load/#"]),
-                  Passing(self.broker, "passing", ["load/#"]),
-                  Passing(self.broker, "exact", [f"load/{n}" for n in range(6)])]
-        group = [kind(self.broker, f"member{n}", ["$share/g/load/+"])
-                 for n, kind in enumerate((Subscriber, Passing, Passing))]
-        for subscriber in single + group:
-            subscriber.start()
-        for subscriber in single + group:
-            self.assertTrue(subscriber.subscribed.wait(60), "no SUBACK")
+        load = self.enterContext(Workload(Site([self.broker])))
+        load.subscribe(single("durable", "load"), single("passing", "load", durable=False),
+                       single("exact", "load", range(6), durable=False),
+                       shared("g", "load", [Reader(f"member{n}", n == 0) for n in range(3)], "+"))
         system = self.client()
         system.subscribe("$SYS/#")
         for step in (self.take_over, self.come_and_go, self.retain, self.vanish, self.log_in,
                      self.watch):
             self.background(step)
-        for publisher in publishers:
-            publisher.start()
-        self.let_all_go_on(publishers)
-        for publisher in publishers:
-            publisher.stop()
-        for publisher in publishers:
-            publisher.join(60)
-            self.assertFalse(publisher.is_alive(), f"{publisher.client_id} still waits")
-        wait_until_received(publishers, [[s] for s in single] + [group], 2, 120)
-        self.assertEqual(self.failures, [])
-        for worker in publishers + single + group:
-            self.assertIsNone(worker.failure, f"{worker.client_id}: {worker.failure!r}")
-        problems = [f"{s.client_id}: {p}" for s in single for p in judge(publishers, [s])]
-        problems += ["group: " + p for p in judge(publishers, group)]
-        self.assertEqual(problems, [])
-        self.assertGreater(sum(len(p.acknowledged) for p in publishers), 50, "too little load")
-        self.stop_in_the_middle(single + group)
+        self.let_all_go_on(load.publish(*(
+            Source(f"p{n}", "load", qos=1 + n % 2, version=5 if n % 3 else 4, window=1 + n * 2,
+                   first_topic=n, rate=UNPACED) for n in range(6))))
+        load.drain(120)
+        self.assertEqual(self.failures + load.findings(), [])
+        self.assertGreater(load.acknowledged(), 50, "too little load")
+        self.stop_in_the_middle(load.history)
 
     def let_all_go_on(self, publishers):
         """For SECONDS at least, and until each of those that meet here has had its part."""
@@ -156,16 +135,14 @@ class Threads(unittest.TestCase):
         wait_until(done, lambda: f"{self.steps}, acknowledged "
                    f"{[len(p.acknowledged) for p in publishers]}", SECONDS + 60)
 
-    def stop_in_the_middle(self, subscribers):
+    def stop_in_the_middle(self, history):
         flood = self.client()
         for number in range(500):
-            flood.send(wire.publish(f"load/{number % 6}", f"last {number}", qos=1,
-                                    packet_id=number + 1))
+            last = history.add(Message("last", number, f"load/{number % 6}", 1, time.monotonic()))
+            flood.send(wire.publish(last.topic, last.payload(), qos=1, packet_id=number + 1))
         status = self.broker.terminate(60)
         self.stopping.set()
-        for thread in [*self.threads, *subscribers]:
-            if thread in subscribers:
-                thread.stop()
+        for thread in self.threads:
             thread.join(30)
         self.assertEqual(status, 0, self.broker.output()[-2000:])
 

@@ -9,7 +9,7 @@ from lib.auth_service import MISSING, AuthService, installed
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.otlp import SpanReceiver
-from lib.silent_relay import SilentRelay
+from lib.relay import LoopbackRelay
 from lib.wait import wait_until
 
 NOTICED_WITHIN = 15
@@ -20,11 +20,12 @@ class Site:
 
     def __init__(self, case: unittest.TestCase, hook_port: int, receiver: SpanReceiver) -> None:
         self.receiver = receiver
-        self.relays = [SilentRelay(hook_port), SilentRelay(receiver.port)]
+        self.relays = [LoopbackRelay(hook_port), LoopbackRelay(receiver.port)]
         for relay in self.relays:
             case.addCleanup(relay.stop)
-        self.broker = Broker({"cluster.shards": 4, "auth.hook.target": self.relays[0].address,
-                              "tracing.target": self.relays[1].address, "tracing.begin_one_in": 1})
+        hook, tracing = (relay.addresses[0] for relay in self.relays)
+        self.broker = Broker({"cluster.shards": 4, "auth.hook.target": hook,
+                              "tracing.target": tracing, "tracing.begin_one_in": 1})
         case.addCleanup(self.broker.stop)
         self.broker.launch()
 
@@ -43,7 +44,7 @@ class Site:
         self.receiver.await_span(**{"messaging.destination.name": topic})
 
     def connections(self) -> list[int]:
-        return [len(relay.accepted) for relay in self.relays]
+        return [relay.accepted for relay in self.relays]
 
 
 @quorate_only

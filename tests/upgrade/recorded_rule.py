@@ -1,27 +1,29 @@
 """A rule that copies the load of a rolling upgrade, and a history that records its outputs."""
 
 import base64
+import contextlib
 import json
+import time
 
-import upgrade_load as load
 from lib.broker import Broker
 from lib.fixture_connector import put_definitions
 from lib.fixture_state import ask
 from lib.wait import NotInTime, wait_until
-from lib.workload import Publisher
+from lib.workload.driver import Workload
+from lib.workload.history import Delivery, Stay
+from lib.workload.specs import Reader, Subscription
 
 DEFINITIONS = {
     "copy": {"from": ["load/#"], "queue": {"bytes": "64MiB"},
-             "sql": "SELECT payload AS text, qos FROM message",
+             "sql": "SELECT payload AS text, qos, topic FROM message",
              "republish": {"topic": "copied/${topic[2..]}", "qos": 2}},
     "copies": {"from": ["copied/#"], "history": {"age": "1h", "bytes": "64MiB"}},
 }
 
 
 class RecordedRule:
-    def __init__(self, ctl: str, publishers: list[Publisher]) -> None:
-        self.ctl, self.publishers = ctl, publishers
-        self.sent_before: dict[str, int] = {}  # by publisher; later messages are owed
+    def __init__(self, ctl: str, load: Workload) -> None:
+        self.ctl, self.load, self.stay = ctl, load, Stay(0, time.monotonic())
 
     def expect_refusal(self, node: Broker) -> None:
         for name, definition in DEFINITIONS.items():
@@ -35,18 +37,22 @@ class RecordedRule:
 
     def define(self, node: Broker) -> None:
         put_definitions(self.ctl, node, DEFINITIONS)
-        self.sent_before = {each.client_id: each.sequence for each in self.publishers}
+        self.stay.subscribed = time.monotonic()
 
-    def problems(self, node: Broker) -> list[str]:
-        try:
-            wait_until(lambda: not self._problems(node), "every output is recorded")
-        except NotInTime:
-            return self._problems(node)
-        return []
+    def collect(self, node: Broker) -> None:
+        """Enters the recorded outputs in the history of the load, for its checker."""
+        history = self.load.history
+        history.stays["copies"].append(self.stay)
+        history.subscriptions.append(
+            Subscription("copies", "load", "history", (Reader("copies", durable=True),)))
 
-    def _problems(self, node: Broker) -> list[str]:
-        messages = ask(self.ctl, node, "history", "read", "copies", "--limit", "0")["messages"]
-        rows = [json.loads(base64.b64decode(each["payload"])) for each in messages]
-        recorded = [(row["text"], row["qos"]) for row in rows]
-        return [f"history: {problem}" for each in self.publishers for problem in load.find_problems(
-            each, load.sequences(each, recorded), after=self.sent_before[each.client_id])]
+        def complete() -> bool:
+            read = ask(self.ctl, node, "history", "read", "copies", "--limit", "0")["messages"]
+            rows = (json.loads(base64.b64decode(each["payload"])) for each in read)
+            messages = (history.identify(row["topic"], row["text"].encode()) for row in rows)
+            now = time.monotonic()
+            self.stay.deliveries = [Delivery(each, now, each.qos, answered=True)
+                                    for each in messages]
+            return self.load.checker.all_is_accounted_for(now)
+        with contextlib.suppress(NotInTime):
+            wait_until(complete, "every output is recorded")

@@ -9,28 +9,57 @@ Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 
 import argparse
+import itertools
 import sys
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "system"))
-
-import upgrade_load as load  # noqa: E402
-from recorded_rule import RecordedRule  # noqa: E402
-from lib.feature_level import level_of_build, level_of_cluster  # noqa: E402
-from lib.fixture_state import ask  # noqa: E402
-from lib.nodes import Node, Nodes  # noqa: E402
-from lib.presence import EVENTS_ON, Monitor  # noqa: E402
-from lib.shared_group import Group  # noqa: E402
-from lib.wait import NotInTime, let_pass, wait_until, wait_until_still  # noqa: E402
-from lib.workload import Publisher, Subscriber  # noqa: E402
+from lib import mqtt_wire as wire
+from lib.broker import ROOT
+from lib.client import Closed
+from lib.feature_level import level_of_build, level_of_cluster
+from lib.fixture_state import ask
+from lib.nodes import Node, Nodes
+from lib.presence import EVENTS_ON, Monitor
+from lib.shared_group import Group
+from lib.wait import NotInTime, let_pass, wait_until
+from lib.workload.driver import Workload
+from lib.workload.history import Delivery
+from lib.workload.readers import MqttReader
+from lib.workload.site import Site
+from lib.workload.specs import Reader, Source, shared, single
+from recorded_rule import RecordedRule
 
 DEADLINE = 90.0
 SPREAD_LEVEL = 12
 EVENTS_LEVEL = 13
 RULES_LEVEL = 14
 SPREAD_SECONDS = 3  # a busy group spreads after two
+KINDS = {"durable": {}, "v4": {"version": 4}, "clean": {"durable": False},
+         "retained": {"retained": 1}}
+# At these rates no queue reaches the default limit of an old release. The first source is for the
+# session that is offline throughout.
+SOURCES = [Source("rare", "load", qos=2, rate=10),
+           *(Source(f"{kind}{qos}", "load", qos=qos, window=4, node=n, first_topic=n, rate=50,
+                    **KINDS[kind])
+             for n, (qos, kind) in enumerate(itertools.product((1, 2), KINDS), 1))]
+
+
+class Subscriber(MqttReader):
+    """`interrupt` makes it drop its connection once, with a message in flight."""
+
+    interrupt = False
+
+    def take_publish(self, packet: wire.Packet) -> None:
+        if self.interrupt:
+            self.interrupt = False
+            raise Closed
+        super().take_publish(packet)
+
+    def record(self, packet: wire.Packet, delivery: Delivery) -> None:
+        # An old release may send a retained copy beside the live message, and in any order.
+        if not packet.retain:
+            super().record(packet, delivery)
 
 
 class Upgrade:
@@ -40,30 +69,16 @@ class Upgrade:
         for node in self.nodes:
             node.binary = str(old / "quorate")
         self.began = time.monotonic()
-        self.service = service = load.Service(list(self.nodes))
-        self.rare = load.RarePublisher(service, "rare", "load/rare", 2, window=1)
-        self.publishers: list[Publisher] = [self.rare]
-        for qos in (1, 2):
-            for name, kind, version in (("durable", load.PacedPublisher, 5),
-                                        ("v4", load.PacedPublisher, 4),
-                                        ("clean", load.CleanPublisher, 5),
-                                        ("retained", load.RetainingPublisher, 5)):
-                self.publishers.append(kind(service, f"{name}{qos}", f"load/{name}{qos}", qos,
-                                            window=4, version=version))
-        topics = [each.topic for each in self.publishers]
-        self.durable = [load.DurableSubscriber(service, "wildcard", ["load/#"]),
-                        load.DurableSubscriber(service, "exact", topics, 4)]
-        self.group = [load.DurableSubscriber(service, f"member{n}", ["$share/g/load/+"])
-                      for n in range(3)]
-        self.offline = Subscriber(service, "offline", [self.rare.topic])
-        self.late = [load.LateSubscriber(service, "roaming", "load/#", self.publishers, True)]
-        self.subscribers: list[Subscriber] = []
+        self.site = Site(list(self.nodes))
+        # After a restart, a new session may get repeats of what was sent before it began.
+        self.site.history.strict_order = False
+        self.load = Workload(self.site, DEADLINE)
         self.workers = Group(self.nodes, "workers", ctl=self.ctl)
-        self.monitor = Monitor(lambda: service.ready)
-        self.rule = RecordedRule(self.ctl, self.publishers)
+        self.monitor = Monitor(self.site.serving)
+        self.rule = RecordedRule(self.ctl, self.load)
 
     def say(self, text: str) -> None:
-        acknowledged = sum(len(each.acknowledged) for each in self.publishers)
+        acknowledged = self.load.acknowledged()
         print(f"{time.monotonic() - self.began:6.1f} s, {acknowledged} acknowledged: {text}",
               flush=True)
 
@@ -71,9 +86,12 @@ class Upgrade:
         """Returns the problems that it found."""
         level = level_of_build(self.ctl, self.binary)
         self.nodes.start()
+        # Releases up to 0.4.0 are ready before their leaders spread.
+        wait_until(lambda: all(node.metric("quorate_raft_groups", role="leader")
+                               for node in self.nodes), "every node leads", DEADLINE)
         self.monitor.begin()
         self.build_backlog(backlog)
-        self.start_load()
+        durable = self.start_load()
         self.say(f"the old build runs at level {level_of_cluster(self.ctl, self.nodes[0])}")
         rules_wait = level_of_cluster(self.ctl, self.nodes[0]) < RULES_LEVEL
         if not rules_wait:
@@ -85,10 +103,9 @@ class Upgrade:
         if level_of_cluster(self.ctl, self.nodes[0]) < SPREAD_LEVEL:
             self.check_group_stays_whole()
         # The level rises when the last node starts. These two are connected to another node.
-        staying = [load.LateSubscriber(self.nodes[0], name, "load/#", self.publishers, clean)
-                   for name, clean in (("staying-durable", False), ("staying-clean", True))]
-        self.late += staying
-        self.start_subscribers(staying)
+        staying = self.load.subscribe(single("staying-durable", "load"),
+                                      single("staying-clean", "load", durable=False),
+                                      kind=Subscriber)
         events_wait = level_of_cluster(self.ctl, self.nodes[0]) < EVENTS_LEVEL
         if events_wait and self.monitor.events:
             raise AssertionError(f"an event beside an old node: {self.monitor.events[0]}")
@@ -102,13 +119,13 @@ class Upgrade:
             self.rule.define(self.nodes[0])
         self.spread_and_deliver_backlog()
         self.keep_load(seconds)
-        for subscriber in self.durable + self.group:
+        for subscriber in durable:
             subscriber.interrupt = True
-        self.start_subscribers([self.offline])
+        self.site.stage.released = True  # the offline session returns
         self.keep_load(seconds)
         self.finish_load()
-        return (self.delivery_problems() + self.retained_problems() + self.replica_problems() +
-                self.event_problems(staying, events_wait) + self.rule.problems(self.nodes[-1]) +
+        return (self.load.findings() + self.retained_problems() + self.replica_problems() +
+                self.event_problems(staying, events_wait) +
                 [f"{each.client_id} lost its connection" for each in staying if each.reconnects])
 
     def build_backlog(self, count: int) -> None:
@@ -138,94 +155,55 @@ class Upgrade:
         self.workers.await_delivery()
         self.say("the group's members have the whole backlog")
 
-    def start_subscribers(self, subscribers: list[Subscriber]) -> None:
-        self.subscribers += subscribers
-        for subscriber in subscribers:
-            subscriber.start()
-        wait_until(lambda: all(each.subscribed.is_set() for each in subscribers),
-                   "every subscriber has its SUBACK", DEADLINE)
-
-    def start_load(self) -> None:
-        with self.nodes[0].client() as client:
-            self.offline.connect(client)
-            client.subscribe(*self.offline.filters, qos=2)
-            client.disconnect()
-        self.offline.subscribed.set()
-        self.start_subscribers(self.durable + self.group + self.late)
-        for publisher in self.publishers:
-            publisher.start()
-
-    def raise_failures(self) -> None:
-        for worker in self.publishers + self.subscribers:
-            if worker.failure:
-                raise AssertionError(f"{worker.client_id}: {worker.failure!r}")
+    def start_load(self) -> list[Subscriber]:
+        """Returns the durable subscribers that are connected."""
+        self.load.expect_faults()
+        self.load.subscribe(single("offline", "load", [0], habit="away"),
+                            single("roaming", "load", durable=False), kind=Subscriber)
+        durable = self.load.subscribe(
+            single("wildcard", "load", node=2),
+            single("exact", "load", range(len(SOURCES)), version=4, node=3),
+            shared("g", "load", [Reader(f"member{n}", True, node=n) for n in (1, 2, 3)], "+"),
+            kind=Subscriber)
+        self.load.publish(*SOURCES)
+        return durable
 
     def keep_load(self, seconds: float) -> None:
         """For this time, and until each publisher has had a further message acknowledged."""
         let_pass(seconds)
-        before = {each: len(each.acknowledged) for each in self.publishers}
-
-        def stalled() -> list[str]:
-            self.raise_failures()
-            return [each.client_id for each in before if len(each.acknowledged) == before[each]]
-        wait_until(lambda: not stalled(), lambda: f"{stalled()} go on", DEADLINE)
+        self.load.await_progress()
 
     def replace(self, node: Node) -> None:
-        self.service.ready = self.nodes.others(node)
+        self.site.nodes = self.nodes.others(node)
         if status := node.terminate():
             raise AssertionError(f"n{node.number} stopped with exit code {status}")
         node.binary = self.binary
         del node.options["cluster.feature_level"]
         node.options.update(EVENTS_ON)
         self.nodes.await_ready([node.launch()])
-        self.service.ready = list(self.nodes)
+        self.site.nodes = list(self.nodes)
         self.say(f"n{node.number} runs the new build")
 
     def finish_load(self) -> None:
-        for publisher in self.publishers:
-            publisher.stop()
-        wait_until(lambda: not any(each.is_alive() for each in self.publishers),
-                   "every message has its answer", DEADLINE)
-        try:
-            wait_until(lambda: not self.delivery_problems(), "every message arrives", DEADLINE / 3)
-        except NotInTime:
-            self.say("the deliveries are not as expected")
-        wait_until_still(lambda: sum(len(each.received) for each in self.subscribers),
-                         "nothing more arrives", 2, DEADLINE)
-        self.raise_failures()
-        self.say(f"the load has ended; {sum(each.refused for each in self.publishers)} refused, "
-                 f"{sum(each.reconnects for each in self.subscribers)} reconnects of subscribers")
-
-    def delivery_problems(self) -> list[str]:
-        found = [(self.offline.client_id, load.find_problems(
-            self.rare, load.sequences(self.rare, self.offline.received)))]
-        shared = [entry for member in self.group for entry in member.received]
-        for publisher in self.publishers:
-            found.append(("shared group", load.find_problems(
-                publisher, load.sequences(publisher, shared), ordered=False)))
-            for durable in self.durable:
-                found.append((durable.client_id, load.find_problems(
-                    publisher, load.sequences(publisher, durable.received))))
-            for late in self.late:
-                found += [(late.client_id, load.find_problems(
-                    publisher, load.sequences(publisher, each.received),
-                    after=each.sent_before[publisher.client_id],
-                    complete=each is late.subscriptions[-1])) for each in late.subscriptions]
-        return [f"{name}: {problem}" for name, problems in found for problem in problems]
+        self.load.drain(DEADLINE / 3)
+        self.rule.collect(self.nodes[-1])
+        self.say(f"the load has ended; {self.load.refused()} refused, "
+                 f"{sum(each.reconnects for each in self.load.readers)} reconnects of subscribers")
 
     def retained_problems(self) -> list[str]:
         problems = []
-        for publisher in self.publishers:
-            if publisher.retain:
+        for publisher in self.load.publishers:
+            if publisher.spec.retained:
+                last = max(publisher.acknowledged, key=lambda each: each.number)
                 with self.nodes[-1].client() as reader:
                     reader.connect()
-                    reader.subscribe(publisher.topic, qos=1)
-                    number = int(reader.message().payload.split()[1])
-                if number < max(publisher.acknowledged):
-                    problems.append(f"{publisher.topic} retains the old message {number}")
+                    reader.subscribe(last.topic, qos=1)
+                    kept = self.site.history.identify(last.topic, reader.message().payload)
+                if kept.number < last.number:
+                    problems.append(f"{last.topic} retains the old message {kept}")
         return problems
 
-    def event_problems(self, staying: list[load.LateSubscriber], late: bool) -> list[str]:
+    def event_problems(self, staying: list[Subscriber], late: bool) -> list[str]:
         try:
             firsts = [self.monitor.await_events(each.client_id, 1)[0] for each in staying]
             self.monitor.wait(lambda: not self.monitor.problems(), self.monitor.problems)
@@ -243,8 +221,7 @@ class Upgrade:
                 if group["result"] != "same"]
 
     def stop(self) -> None:
-        for worker in self.publishers + self.subscribers:
-            worker.stop()
+        self.load.stop()
         self.monitor.stop()
         self.workers.stop()
         self.nodes.stop()
@@ -254,7 +231,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", metavar="OLD_BIN_DIR", type=Path, help="folder with the old quorate")
     parser.add_argument("new", metavar="NEW_BIN_DIR", type=Path, nargs="?",
-                        default=ROOT / "build" / "bin",
+                        default=Path(ROOT) / "build" / "bin",
                         help="folder with the new quorate and quoratectl (default: build/bin)")
     parser.add_argument("--seconds", type=float, default=4, help="load between two steps (4)")
     parser.add_argument("--backlog", type=int, default=5000, metavar="MESSAGES",

@@ -92,10 +92,6 @@ class Member(Node):
         numbers = {each["id"]: int(each["name"][1:]) for each in view["nodes"]}
         return {each["name"]: numbers.get(each["leader"], 0) for each in view["groups"]}
 
-    def leader_changes(self):
-        """How often its groups have had another leader since it started."""
-        return self.metric("quorate_raft_leader_changes_total")
-
     def send_signal(self, number):
         self.process.send_signal(number)
 

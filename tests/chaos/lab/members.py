@@ -7,13 +7,14 @@ from lab.network import Network
 from lab.trust import certify
 from lib.certs import make_authority
 from lib.nodes import Nodes
+from lib.presence import EVENTS_ON
 from lib.wait import let_pass, wait_until
 
 OPTIONS = {"cluster.shards": 8, "node.loops": 1, "node.workers": 1,
            "storage.write_buffer": "8MiB", "storage.block_cache": "8MiB",
            "storage.flush_log_bytes": "16MiB", "storage.flush_interval": "10s",
            "mqtt.max_queued_messages": 1000000, "mqtt.max_queued_bytes": "1GiB",
-           "node.drain_timeout": "5s", "shared.spread_rate": 10}
+           "node.drain_timeout": "5s", "shared.spread_rate": 10, **EVENTS_ON}
 BACK_DEADLINE = 60.0  # on a machine that others use
 LOOK_SECONDS = 0.2  # between two looks at the nodes, which take processor time from them
 FOREIGNER = 9

@@ -6,24 +6,21 @@ import os
 import random
 import subprocess
 import sys
-import threading
 import time
 
 from lab import dns, network
 from lab.members import OPTIONS, Members
-from lib.wait import let_pass, wait_until, wait_until_still
-from load.history import History
+from lib import faultlink
+from lib.wait import let_pass, wait_until
+from load import Load
+from record import Injection, Run
 
-CHAOS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-LOAD = os.path.join(CHAOS, "load", "main.py")
-RELAY = os.path.join(CHAOS, "lab", "faultlink.py")
 RATE = int(os.environ.get("QUORATE_CHAOS_RATE", "2000"))
 READY_SECONDS = 40
-# Until leaders are where they belong, and known to stay there. A busy machine takes its time.
-SPREAD_SECONDS, STILL_SECONDS = 60, 1.5
+SPREAD_SECONDS = 60  # for the shared groups, on a busy machine
 # Of load before the fault, and after it: leaders go back to a node when it has been fit for 5 s.
 BEFORE_SECONDS, AFTER_SECONDS = 3.0, 6.0
-DRAIN_SECONDS = 100
+DRAIN_SECONDS = 1.0  # and then for as long as messages arrive
 SHARED_GROUPS = 2  # of the load
 
 
@@ -56,7 +53,7 @@ class Relay:
         words = [f"tcp:{listen}={network.address(number)}:{port}"
                  for kind, port in ((self.links, 7400), (self.doors, 1883))
                  for number, listen in kind.items()]
-        self.process = subprocess.Popen([sys.executable, RELAY, *words], text=True,
+        self.process = subprocess.Popen([sys.executable, faultlink.__file__, *words], text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.expect("ready")
 
@@ -69,35 +66,6 @@ class Relay:
         self.process.stdin.write(json.dumps(faults) + "\n")
         self.process.stdin.flush()
         self.expect("injected: ")
-
-
-class Load:
-    """The clients, in a process of their own."""
-
-    def __init__(self, plan, where):
-        path = os.path.join(where, "plan.json")
-        with open(path, "w", encoding="utf-8") as out:
-            json.dump(plan, out)
-        with open(os.path.join(where, "load.log"), "w", encoding="utf-8") as log:
-            self.process = subprocess.Popen(
-                [sys.executable, LOAD, path, os.path.join(where, "history.jsonl")], text=True,
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
-        os.set_blocking(self.process.stdout.fileno(), False)
-
-    def expect(self, word, seconds):
-        def said():
-            ended = self.process.poll() is not None  # before the last of its words is read
-            line = self.process.stdout.readline().strip()
-            if ended and not line:
-                raise AssertionError("the load ended; see load.log")
-            return line == word
-        wait_until(said, f"the load says {word}", seconds)
-
-    def drain(self):
-        self.process.stdin.write("drain\n")
-        self.process.stdin.flush()
-        self.expect("done", DRAIN_SECONDS)
-        self.process.wait(20)
 
 
 class Scene:
@@ -117,9 +85,10 @@ class Scene:
         self.relay = Relay(fault.count) if fault.relayed else None
         records = {dns.host(node.number): node.address for node in self.members}
         self.dns = dns.NameServer(records, where) if fault.named else None
-        self.history, self.noting = History(os.path.join(where, "history.jsonl")), threading.Lock()
+        self.load = Load(self)
+        self.run, self.injection = Run(self.load.history, RATE), None
         self.bounds, self.promised = fault.bounds, fault.promised
-        self.shards, self.leaders, self.changes = list(range(OPTIONS["cluster.shards"])), {}, []
+        self.shards, self.leaders = list(range(OPTIONS["cluster.shards"])), {}
 
     def part(self, fault, victim):
         """The scene as one fault of a pair sees it, which may be played on another thread."""
@@ -129,16 +98,6 @@ class Scene:
         part.rng = random.Random(self.rng.random())
         return part
 
-    def plan(self):
-        """What `load/main.py` has to know."""
-        spared = [each for each in self.shards if each not in self.hit()]
-        return {"seed": self.rng.randrange(1 << 30), "rate": RATE, "shards": len(self.shards),
-                "roaming": self.fault.roaming,
-                "stable": self.numbers(self.rest or self.members),
-                "lasting": self.numbers(self.rest if self.fault.joining else self.members),
-                "stranded": {"node": self.victims[0].number, "shard": (spared or self.shards)[0]},
-                "addresses": {str(n): self.door(n) for n in range(1, self.net.count + 1)}}
-
     def door(self, number):
         """Where clients reach a node."""
         return (network.HUB, 1883 + number) if self.relay else (network.address(number), 1883)
@@ -147,9 +106,7 @@ class Scene:
         return [node.number for node in nodes]
 
     def note(self, what, **details):
-        with self.noting:
-            self.history.note("fault", what, **details)
-            self.history.flush()
+        self.run.history.steps.append((time.monotonic(), f"{self.fault.name}: {what} {details}"))
 
     def survey(self):
         """Finds out who leads what."""
@@ -171,17 +128,21 @@ class Scene:
     def begin(self, minority=(), hit=None, **details):
         if len(minority) > 1:
             details.update(held=self.shards_held_by(minority), shards=len(self.shards))
-        self.note("begin", name=self.fault.name, nodes=self.numbers(self.victims),
-                  hit=hit or self.hit(), leaders=self.leaders, minority=self.numbers(minority),
-                  bounds=self.bounds, promised=self.promised, wall=time.time(), **details)
+        self.note("begin", nodes=self.numbers(self.victims), leaders=self.leaders, **details)
+        self.injection = Injection(self.fault.name, time.monotonic(), list(hit or self.hit()),
+                                   self.numbers(minority),
+                                   {"bounds": self.bounds, "promised": self.promised, **details})
+        self.run.faults.append(self.injection)
 
     def again(self):
         """The fault is about to strike once more: what its victims lead by now is hit too."""
         self.survey()
-        self.note("again", hit=self.hit())
+        self.injection.hit += self.hit()
 
     def end(self, **details):
-        self.note("end", name=self.fault.name, **details)
+        self.note("end", **details)
+        self.injection.end = time.monotonic()
+        self.injection.details.update(details)
 
     @staticmethod
     def hold(seconds):
@@ -205,19 +166,8 @@ class Scene:
 
         if self.alone:
             wait_until(ready, lambda: f"it serves: {self.members.why_not([node])}", READY_SECONDS)
-            self.note("serves", node=node.number, promised=promised, until=reasons,
-                      seconds=round(time.monotonic() - began, 3))
-
-    def leader_changes(self):
-        return [node.leader_changes() for node in self.members]
-
-    def spread(self):
-        """A fault of a node that leads nothing would prove little."""
-        self.members.await_whole()
-        wait_until_still(self.leader_changes, "leaders stay where they are", STILL_SECONDS,
-                         SPREAD_SECONDS)
-        self.changes = self.leader_changes()
-        self.survey()
+            self.note("serves", node=node.number, until=reasons)
+            self.run.returns.append((node.number, round(time.monotonic() - began, 3), promised))
 
     def await_spread_groups(self):
         """So that the fault meets their parts."""
@@ -229,23 +179,29 @@ class Scene:
 
     def play(self):
         """Returns problems; the history is for the judge."""
+        load, run = self.load, self.run
         try:
             self.members.start()
-            self.spread()
-            load = Load(self.plan(), self.where)
-            load.expect("ready", READY_SECONDS)
+            self.members.await_whole()  # a fault of a node that leads nothing would prove little
+            self.survey()
+            load.start(run)
             self.hold(BEFORE_SECONDS)
             self.await_spread_groups()
             self.survey()
-            pressure = Pressure()
+            pressure, outage = Pressure(), load.expect_faults()
             self.fault.inject(self)
             self.members.await_up()
-            self.note("recovered", pressure=pressure.share(),
-                      elections=self.leader_changes() != self.changes)
+            run.recovered = outage.ended = time.monotonic()
+            run.pressure = pressure.share()
             self.hold(AFTER_SECONDS)
-            load.drain()
-            return self.members.failures()
+            run.stopped = time.monotonic()
+            load.drain(DRAIN_SECONDS)
+            run.drained = True
+            return load.presence.findings(READY_SECONDS) + self.members.failures()
         finally:
+            run.end = time.monotonic()
+            load.presence.monitor.stop()
+            load.stop()
             self.keep_logs()
             self.members.stop()
 

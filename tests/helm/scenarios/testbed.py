@@ -72,7 +72,7 @@ class Testbed:
             yield load
             say(load.finish())
         finally:
-            load.abandon()
+            load.stop()
         release.check_markers()
         release.write_markers()
 

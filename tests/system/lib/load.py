@@ -8,7 +8,9 @@ import sys
 import unittest
 
 from lib.wait import wait_until
-from lib.workload import Publisher, Subscriber, judge, wait_until_received
+from lib.workload.driver import Workload
+from lib.workload.site import Site
+from lib.workload.specs import UNPACED, Reader, Source, shared, single
 
 SEED = int(os.environ.get("QUORATE_SEED", random.SystemRandom().randrange(10 ** 6)))
 PUBLISHERS = 6
@@ -18,62 +20,29 @@ ROOM = {"mqtt.max_queued_messages": 1000000, "mqtt.max_queued_bytes": "1GiB"}
 
 
 class LoadCase(unittest.TestCase):
-    """`begin` starts the load, `finish` ends and judges it. Each client has a place of its own to
-    connect to: whatever has `stream`."""
+    """`begin` starts the load, `finish` ends and judges it."""
 
-    def begin(self, place, rng, faults):
-        """`place` is called for each client; `faults` is how many will be made."""
+    def begin(self, nodes, rng, faults):
+        """Clients connect to any of `nodes`; `faults` is how many will be made."""
         print(f"QUORATE_SEED={SEED} QUORATE_KILLS={faults}", file=sys.stderr, flush=True)
-        self.faults = faults
-        self.publishers = [Publisher(place(), f"p{n}", f"load/{n}", qos=1 + n % 2,
-                                     window=rng.choice((1, 4, 20)), version=5 if n < 4 else 4)
-                           for n in range(PUBLISHERS)]
-        self.single = [
-            Subscriber(place(), "all", ["load/#"]),
-            Subscriber(place(), "exact", [f"load/{n}" for n in range(PUBLISHERS)], 4),
-            Subscriber(place(), "plus", ["load/+"])]
-        self.group = [Subscriber(place(), f"member{n}", ["$share/g/load/+"])
-                      for n in range(SHARE)]
-        for subscriber in self.single + self.group:
-            subscriber.start()
-        for subscriber in self.single + self.group:
-            self.assertTrue(subscriber.subscribed.wait(60), "no SUBACK")
-        for publisher in self.publishers:
-            publisher.start()
-
-    def refused(self):
-        return sum(publisher.refused for publisher in self.publishers)
-
-    def acknowledged(self):
-        return sum(len(publisher.acknowledged) for publisher in self.publishers)
+        self.faults, self.load = faults, self.enterContext(Workload(Site(nodes)))
+        self.load.expect_faults()
+        self.load.subscribe(
+            single("all", "load"), single("exact", "load", range(PUBLISHERS), version=4, node=2),
+            single("plus", "load", "+", node=3),
+            shared("g", "load", [Reader(f"member{n}", True, node=n) for n in range(SHARE)], "+"))
+        self.load.publish(*(
+            Source(f"p{n}", "load", qos=1 + n % 2, version=5 if n < 4 else 4, first_topic=n,
+                   window=rng.choice((1, 4, 20)), node=rng.randint(1, len(nodes)), rate=UNPACED)
+            for n in range(PUBLISHERS)))
 
     def finish(self):
-        self.wait_until_all_go_on()
+        load = self.load
+        load.await_progress()
         # As much as proves something, also where all is slow.
-        wait_until(lambda: self.acknowledged() > 50 * self.faults, "enough is acknowledged", 120)
-        for publisher in self.publishers:
-            publisher.stop()
-        for publisher in self.publishers:
-            publisher.join(60)
-            self.assertFalse(publisher.is_alive(), f"{publisher.client_id} still waits for "
-                             f"{list(publisher.open.items())[:5]}")
-        subscribers = self.single + self.group
-        wait_until_received(self.publishers, [[s] for s in self.single] + [self.group], 2, 120)
-        for worker in subscribers:
-            worker.stop()
-            worker.join(20)
-        for worker in self.publishers + subscribers:
-            self.assertIsNone(worker.failure, f"{worker.client_id}: {worker.failure!r}")
-        problems = [f"{s.client_id}: {p}" for s in self.single
-                    for p in judge(self.publishers, [s])]
-        problems += ["group: " + p for p in judge(self.publishers, self.group)]
-        self.assertEqual(problems, [], f"seed {SEED}")
-        print(f"{self.acknowledged()} acknowledged messages through {self.faults} faults, "
-              f"{self.refused()} refused", file=sys.stderr)
-
-    def wait_until_all_go_on(self):
-        """Until each publisher has had something acknowledged since the last fault."""
-        before = [len(publisher.acknowledged) for publisher in self.publishers]
-        wait_until(lambda: all(len(publisher.acknowledged) > count
-                               for publisher, count in zip(self.publishers, before)),
-                   "every publisher goes on", 60)
+        wait_until(lambda: load.acknowledged() > 50 * self.faults, "enough is acknowledged", 120)
+        load.drain(120)
+        self.assertEqual(load.findings(), [], f"seed {SEED}")
+        load.stop()
+        print(f"{load.acknowledged()} acknowledged messages through {self.faults} faults, "
+              f"{load.refused()} refused", file=sys.stderr)

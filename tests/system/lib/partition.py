@@ -1,11 +1,10 @@
-"""Relays in front of all link ports of a cluster, so that a test can cut one node off."""
+"""A relay in front of all link ports of a cluster, so that a test can cut one node off."""
 
 import os
 import socket
 import struct
-import threading
 
-from lib.link_relay import LinkRelay
+from lib.relay import LoopbackRelay
 
 NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
 
@@ -37,62 +36,20 @@ def leads_to(pid: int, end: socket.socket) -> bool:
     return False
 
 
-class SelectiveRelay(LinkRelay):
-    """Discards the traffic to and from the node `excluded`."""
-
-    def __init__(self, target_port: int) -> None:
-        self.excluded = None
-        self._verdicts = {}
-        self._silenced, self._lock = [], threading.Lock()
-        super().__init__(target_port)
-
-    def heal(self) -> None:
-        with self._lock:
-            for end in self._silenced:
-                end.close()
-            self.excluded, self._verdicts, self._silenced = None, {}, []
-
-    def _forward(self, source: socket.socket, sink: socket.socket) -> None:
-        with self._lock:
-            if source.fileno() < 0 or source not in self._selector.get_map():
-                return
-            if self.excluded is not None and self._is_excluded(source, sink):
-                self._selector.unregister(source)
-                self._selector.unregister(sink)
-                self._silenced += source, sink
-                return
-        super()._forward(source, sink)
-
-    def _is_excluded(self, *ends: socket.socket) -> bool:
-        key = frozenset(ends)
-        if key not in self._verdicts:
-            try:
-                self._verdicts[key] = (self._target[1] == self.excluded.link_port or any(
-                    leads_to(self.excluded.process.pid, end) for end in ends))
-            except OSError:
-                return False
-        return self._verdicts[key]
-
-
-class Partition:
+class Partition(LoopbackRelay):
     """Make it before the nodes start."""
 
     def __init__(self, nodes) -> None:
-        self.relays = [SelectiveRelay(node.link_port) for node in nodes]
-        for node, relay in zip(nodes, self.relays):
-            node.options = {**node.options, "cluster.advertise": relay.address}
-            node.seeds = [each.address for each in self.relays]
+        super().__init__(*(node.link_port for node in nodes))
+        for node, address in zip(nodes, self.addresses):
+            node.options = {**node.options, "cluster.advertise": address}
+            node.seeds = list(self.addresses)
 
     def isolate(self, node) -> None:
         """Both directions fall silent."""
-        for relay in self.relays:
-            relay.excluded = node
-
-    def heal(self) -> None:
-        """Closes the silenced connections, and lets new ones pass."""
-        for relay in self.relays:
-            relay.heal()
-
-    def stop(self) -> None:
-        for relay in self.relays:
-            relay.stop()
+        def its_own(each) -> bool:
+            try:
+                return each.link == node.link_port or leads_to(node.process.pid, each.near)
+            except OSError:
+                return False
+        self.cut(its_own)

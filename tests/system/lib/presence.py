@@ -3,6 +3,7 @@
 import itertools
 import json
 import random
+import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -10,7 +11,11 @@ from lib import mqtt_wire as wire
 from lib.broker import Broker
 from lib.client import Client, Closed
 from lib.wait import DEADLINE, wait_until
-from lib.workload import BROKEN, Subscriber
+from lib.workload.actor import BROKEN
+from lib.workload.history import Delivery
+from lib.workload.readers import MqttReader
+from lib.workload.site import Site
+from lib.workload.specs import single
 
 Event = dict[str, Any]
 
@@ -51,7 +56,7 @@ def open_connections(events: Iterable[Event]) -> dict[str, Event]:
 def read_online(node: Broker) -> dict[str, Event] | None:
     """By client ID; None if the node does not serve."""
     try:
-        with node.client() as reader:
+        with Client(node.stream()) as reader:
             if reader.connect(f"{OBSERVER}{next(_readers)}").code:
                 return None
             # What is retained for a second subscription comes after that for the first.
@@ -66,11 +71,15 @@ def read_online(node: Broker) -> dict[str, Event] | None:
             if not each["client_id"].startswith(OBSERVER)}
 
 
-class Monitor(Subscriber):
+class Monitor(MqttReader):
     """A durable subscriber of all client events at QoS 2, on any of `nodes()`."""
 
     def __init__(self, nodes: Callable[[], list[Broker]]) -> None:
-        super().__init__(self, OBSERVER + "monitor", ["$events/client/+"])
+        site = Site([])
+        site.serving = nodes
+        events = single(OBSERVER + "monitor", "$events/client", "+",
+                        node=random.randint(1, len(nodes())))
+        super().__init__(events.readers[0], events, site)
         self.nodes, self.away = nodes, False
         self.events: list[Event] = []
         self.topics: dict[str, str] = {}  # by client ID
@@ -82,30 +91,29 @@ class Monitor(Subscriber):
     def come_back(self) -> None:
         self.away = False
 
-    def stream(self, transport_name: str) -> Any:
-        if self.away:
-            raise Closed
-        return random.choice(self.nodes()).stream(transport_name)
+    def habit(self) -> str:
+        return "away" if self.away else "fast"
 
     def begin(self) -> "Monitor":
         self.start()
-        self.wait(self.subscribed.is_set, "the monitor has subscribed")
+        self.wait(self.settled, "the monitor has subscribed")
         return self
 
-    def take(self, client: Client, packet: wire.Packet) -> None:
+    def delivery_of(self, packet: wire.Packet) -> Delivery:
         if self.away:
             raise Closed
-        if packet.kind == wire.PUBLISH and packet.packet_id not in self.unfinished:
-            event = json.loads(packet.payload)
-            if not event["client_id"].startswith(OBSERVER):
-                self.topics[event["client_id"]] = packet.topic
-                self.events.append(event)
-        super().take(client, packet)
+        return Delivery(None, time.monotonic(), packet.qos)
+
+    def record(self, packet: wire.Packet, _delivery: Delivery) -> None:
+        event = json.loads(packet.payload)
+        if not event["client_id"].startswith(OBSERVER):
+            self.topics[event["client_id"]] = packet.topic
+            self.events.append(event)
 
     def wait(self, condition: Callable[[], Any], what: Any, timeout: float = DEADLINE) -> Any:
         def checked() -> Any:
-            if self.failure:
-                raise AssertionError(f"the monitor failed: {self.failure!r}")
+            if self.history.faults:
+                raise AssertionError(f"the monitor failed: {self.history.faults[0]}")
             return condition()
         return wait_until(checked, what, timeout)
 

@@ -1,20 +1,21 @@
 """A shared group with its members and publishers, which accounts for every acknowledged message."""
 
-import collections
-import itertools
 import json
 import subprocess
+import time
 
-from lib import mqtt_wire as wire
-from lib.client import Closed
 from lib.nodes import CTL
 from lib.shards import named_for, shard_of
-from lib.transport import Timeout
-from lib.wait import let_pass, wait_until
-from lib.workload import EXPIRY, Publisher, Subscriber
+from lib.wait import wait_until
+from lib.workload.checker import duplicate, some
+from lib.workload.driver import Workload
+from lib.workload.history import NEVER, Delivery, Message, Stay
+from lib.workload.ledger import Ledger
+from lib.workload.readers import MqttReader
+from lib.workload.site import Site
+from lib.workload.specs import UNPACED, Reader, Source, shared
 
 PATIENCE = 120.0  # for a whole backlog
-TICK = 0.05  # how soon an idle member notices an order
 
 
 def ask(ctl, node, *arguments):
@@ -47,108 +48,47 @@ def queued_in_parts(ctl, node, share_filter):
             if each["group"] == share_filter for part in each["part_queues"]]
 
 
-class Roaming:
-    """Connects a client to its own node of a group, and after each failure to the next one."""
-
-    def __init__(self, group, first):
-        self.group, self.turns = group, itertools.count(first)
-
-    def stream(self, transport_name):
-        nodes = self.group.nodes
-        return nodes[next(self.turns) % len(nodes)].stream(transport_name)
-
-
-class Feeder(Publisher):
-    """Waits `pace` seconds before each message. `options` are those of wire.publish."""
-
-    def __init__(self, place, name, topic, qos=1, window=100, limit=10 ** 9, pace=0, padding=0,
-                 **options):
-        super().__init__(place, name, topic, qos, window, limit=limit)
-        self.pace, self.padding, self.options = pace, " " + "x" * padding, options
-
-    def send(self, client, packet_id, sequence, dup):
-        if self.pace:
-            let_pass(self.pace)
-        client.send(wire.publish(self.topic, f"{self.client_id} {sequence}{self.padding}",
-                                 qos=self.qos, packet_id=packet_id, dup=dup, **self.options))
-
-
-class Member(Subscriber):
+class Member(MqttReader):
     """Set `away`, `hung` (it reads and does not answer) and `job_seconds` at any time."""
 
-    def __init__(self, place, name, group, durable, window=1024, options=2, props=None):
-        super().__init__(place, name, [(group.filter, options)])
-        self.group, self.durable, self.window, self.props = group, durable, window, props
-        self.away = self.hung = self.connected = False
+    def __init__(self, group, name, durable, node, window=1024, options=2, props=None):
+        super().__init__(Reader(name, durable, qos=options & 3, window=window, node=node),
+                         group.subscription, group)
+        self.options, self.props = options, props
+        self.away = self.hung = False
         self.job_seconds = 0
-        self.jobs = collections.deque()  # unanswered PUBLISH packets
-        self.packets = []  # as `received`
+        self.done = []  # (message, packet) of each job
 
-    def run(self):
-        while not self.stopping and not self.failure:
-            super().run()
-            self.connected = False
-            let_pass(TICK)
+    def habit(self):
+        self.pace.seconds = self.job_seconds
+        return "away" if self.away else "hung" if self.hung else "slow"
 
-    def finished(self):
-        return self.stopping or self.away
+    def record(self, packet, delivery):
+        if not packet.qos:
+            self.complete(packet, delivery)
 
-    def connect(self, client):
-        self.jobs.clear()
-        if not self.durable:
-            self.subscribed.clear()
-            self.unfinished.clear()
-        props = {"receive_maximum": self.window, **(EXPIRY if self.durable else {})}
-        answer = client.connect(self.client_id, clean=not self.durable, keep_alive=0, props=props)
-        if answer.code:
-            raise Closed
-        if self.had_session and not answer.session_present:
-            raise AssertionError(f"{self.client_id}: the session was lost")
-        self.had_session, self.connected = self.durable, True
-
-    def work(self, client):
-        if not self.subscribed.is_set():
-            client.send(wire.subscribe(1, self.filters, props=self.props))
-        while not self.finished():
-            if self.jobs and not self.hung:
-                self.do_job(client, self.jobs.popleft())
-                continue
-            try:
-                packet = client.read_packet(TICK)
-            except Timeout:
-                continue
-            if packet.kind == wire.PUBLISH:
-                self.jobs.append(packet)
-            else:
-                self.take(client, packet)
-
-    def do_job(self, client, packet):
-        if self.job_seconds:
-            let_pass(self.job_seconds)
-        if packet.qos != 2 or packet.packet_id not in self.unfinished:
-            self.packets.append(packet)
-            self.group.arrivals.append(message_of(packet))
-        self.take(client, packet)
-
-    def messages(self):
-        return [message_of(packet) for packet in self.packets]
+    def complete(self, packet, delivery):
+        if not delivery.answered:
+            self.done.append((delivery.message, packet))
+            self.site.arrivals.append(
+                Delivery(delivery.message, delivery.at, delivery.qos, answered=True))
+        super().complete(packet, delivery)
 
 
-def message_of(packet):
-    """(publisher, sequence number)"""
-    name, number = packet.payload.split()[:2]
-    return name.decode(), int(number)
-
-
-class Group:
-    """`nodes` is where its clients connect, and may be replaced."""
+class Group(Site):
+    """To the ledger it is one durable reader, so no member's end excuses a loss."""
 
     def __init__(self, nodes, name, shards=8, ctl=CTL):
-        self.nodes, self.name, self.shards, self.ctl = list(nodes), name, shards, ctl
+        super().__init__(list(nodes))
+        self.name, self.shards, self.program = name, shards, ctl
         self.filter = f"$share/{name}/{name}/#"
         self.home = shard_of(self.filter.removeprefix("$share/"), shards)
-        self.members, self.publishers = [], []
-        self.arrivals = []  # of all members, in order
+        self.members, self.arrivals = [], []  # the deliveries of all members, in order
+        self.subscription = shared(name, name, [Reader(name, durable=True)])
+        self.history.stays[name].append(Stay(0, -NEVER, -NEVER, deliveries=self.arrivals))
+        self.load = load = Workload(self, PATIENCE)
+        self.publishers, self.refused = load.publishers, load.refused
+        self.wait, self.stop = load.wait, load.stop
 
     def join(self, count, durable=True, at_home=False, **options):
         """Each durable member has a shard of its own, which is not the home unless `at_home`."""
@@ -156,32 +96,44 @@ class Group:
         for number in range(len(self.members), len(self.members) + count):
             shard = self.home if at_home else self.home + 1 + number % (self.shards - 1)
             name = named_for(shard % self.shards, self.shards, f"{self.name}-member{number}-{{}}")
-            joined.append(Member(Roaming(self, number), name, self, durable, **options))
-        self.members += joined
-        for member in joined:
-            member.start()
-        self.wait(lambda: all(each.subscribed.is_set() for each in joined), "SUBACK")
+            joined.append(Member(self, name, durable, number + 1, **options))
+        self.members += self.load.add(*joined)
+        self.load.await_all(joined, Member.settled, "subscribe")
         return joined
 
     def leave(self, members):
         """They disconnect, and return when `away` is cleared."""
         for member in members:
             member.away = True
-        self.wait(lambda: not any(each.connected for each in members), "the members have left")
+        self.load.await_all(members, Member.settled, "leave")
 
-    def feed(self, **options):
-        """Starts a publisher with a topic of its own."""
+    def feed(self, limit=0, window=100, rate=UNPACED, **options):
+        """Starts a publisher with a topic of its own. `options` are those of Source."""
         number = len(self.publishers)
-        self.publishers.append(Feeder(Roaming(self, number), f"{self.name}-feeder{number}",
-                                      f"{self.name}/{number}", **options))
-        self.publishers[-1].start()
-        return self.publishers[-1]
+        [feeder] = self.load.publish(
+            Source(f"{self.name}-feeder{number}", self.name, window=window, node=number + 1,
+                   first_topic=number, rate=rate, **options), trickling=not limit)
+        feeder.goal = limit
+        return feeder
 
     def finish(self, *publishers):
         """Stops those without a limit, and waits for their last answers."""
         for each in publishers:
-            each.stopping = each.limit == 10 ** 9
-        self.wait(lambda: not any(each.is_alive() for each in publishers), "all is answered")
+            each.trickling = False
+        self.load.await_all(publishers, lambda each: each.settled(), "have all answers")
+        for each in publishers:
+            each.stop()
+
+    def forget(self, publishers):
+        """Their messages are no longer owed."""
+        for each in publishers:
+            while each.acknowledged:
+                each.acknowledged.pop().acknowledged = False
+
+    def payload(self, source, number, qos):
+        """For a message that the test itself publishes on NAME/0."""
+        return self.history.add(
+            Message(source, number, f"{self.name}/0", qos, time.monotonic())).payload()
 
     def publish(self, count, publishers=3, **options):
         """So many messages by each publisher."""
@@ -190,61 +142,48 @@ class Group:
         return started
 
     def queue(self):
-        return group_status(self.ctl, self.nodes[0], self.filter)
+        return group_status(self.program, self.nodes[0], self.filter)
 
     def held_by(self, member):
-        return ask(self.ctl, self.nodes[0], "client", "show", member.client_id)["client"]["queued"]
+        shown = ask(self.program, self.nodes[0], "client", "show", member.client_id)
+        return shown["client"]["queued"]
 
     def in_parts(self):
-        return queued_in_parts(self.ctl, self.nodes[0], self.filter)
+        return queued_in_parts(self.program, self.nodes[0], self.filter)
 
     def await_parts(self):
         """Until the group is spread, with a part for each durable member outside the home."""
-        shards = {shard_of(each.client_id, self.shards) for each in self.members if each.durable}
+        shards = {shard_of(each.client_id, self.shards) for each in self.members
+                  if each.spec.durable}
         parts = max(1, len(shards - {self.home}))
         self.wait(lambda: self.queue()["parts"] >= parts,
                   lambda: f"{parts} parts: {self.queue()}")
 
-    def missing(self):
-        return {(each.client_id, number) for each in self.publishers
-                for number in list(each.acknowledged)}.difference(self.arrivals)
+    def arrived(self):
+        return [each.message for each in self.arrivals]
 
-    def refused(self):
-        return sum(each.refused for each in self.publishers)
+    def ledger(self):
+        return Ledger(self.subscription, self.history, time.monotonic())
+
+    def missing(self):
+        return self.ledger().missing()
 
     def await_delivery(self, but=0):
         """Until all acknowledged messages have arrived, but for so many, and no QoS 2 one twice."""
         def told():
-            missing = sorted(self.missing())
-            return f"{len(missing)} are missing: {missing[:10]}; {self.queue()}"
-        owed = sum(len(each.acknowledged) for each in self.publishers) - but
+            missing = self.missing()
+            return f"{len(missing)} are missing: {some(missing)}; {self.queue()}"
+        owed = self.load.acknowledged() - but
         self.wait(lambda: len(self.arrivals) >= owed and len(self.missing()) <= but, told)
         if not but:
             self.wait(lambda: self.queue()["queued"] == 0, told)
-        once = {each.client_id for each in self.publishers if each.qos == 2}
-        counts = collections.Counter(each for each in list(self.arrivals) if each[0] in once)
-        if twice := [message for message, count in counts.items() if count > 1]:
-            raise AssertionError(f"{len(twice)} QoS 2 messages came twice: {twice[:10]}")
-
-    def wait(self, condition, what):
-        def reached():
-            for worker in self.members + self.publishers:
-                if worker.failure:
-                    raise AssertionError(f"{worker.client_id}: {worker.failure!r}")
-            return condition()
-        return wait_until(reached, what, PATIENCE)
-
-    def stop(self):
-        for worker in self.members + self.publishers:
-            worker.finished = lambda: True
-            worker.stop()
-        for worker in self.members + self.publishers:
-            worker.join(PATIENCE)
+        for finding in duplicate(self.ledger()):
+            raise AssertionError(finding)
 
 
 def spread(*groups):
     """Feeds them slowly until they are spread. Requires a `shared.spread_rate` of 1."""
-    feeders = [group.feed(window=1, pace=0.02) for group in groups]
+    feeders = [group.feed(window=1, rate=50) for group in groups]
     for group, feeder in zip(groups, feeders):
         group.await_parts()
         group.finish(feeder)

@@ -43,6 +43,7 @@ class Pipe:
     def __init__(self, relay, source, target, forward):
         self.relay, self.source, self.target, self.forward = relay, source, target, forward
         self.held, self.held_bytes, self.ended = [], 0, False
+        self.shut = False  # the end was passed on
         self.free_at = 0.0  # when the last byte has left, at `rate`
 
     def take(self, data, faults, now):
@@ -71,7 +72,7 @@ class Pipe:
             else:
                 self.held.pop(0)
         if self.ended:
-            self.ended = False
+            self.ended, self.shut = False, True
             self.target.shutdown(socket.SHUT_WR)
         return None
 
@@ -86,7 +87,7 @@ class Connection:
             each.setblocking(False)
             each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.far.connect_ex(target)
-        self.connected, self.closed = False, False
+        self.connected, self.closed, self.muted = False, False, False
         self.pipes = [Pipe(relay, self.near, self.far, True),
                       Pipe(relay, self.far, self.near, False)]
         relay.poll.register(self.far, selectors.EVENT_WRITE, self.on_connected)
@@ -123,7 +124,7 @@ class Connection:
         self.pump(pipe)
 
     def pump(self, pipe):
-        if self.closed:
+        if self.muted:
             return
         faults = self.faults()
         if faults.get("stall") or (faults.get("half_open") and not pipe.forward):
@@ -139,18 +140,27 @@ class Connection:
                                      lambda: self.on_bytes(pipe))
         if again is not None:
             self.relay.at(again, lambda: self.pump(pipe))
+        elif all(each.shut for each in self.pipes):
+            self.close()
+
+    def mute(self):
+        """For good: neither bytes nor the end of a side pass."""
+        self.muted = True
+        for each in filter(self.relay.registered, (self.near, self.far)):
+            self.relay.poll.unregister(each)
 
     def reset(self):
         if self.closed:
             return
-        self.closed = True
         for each in (self.near, self.far):
-            try:
-                self.relay.poll.unregister(each)
-            except KeyError:
-                pass
             each.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-            each.close()
+        self.close()
+
+    def close(self):
+        self.closed = True
+        self.mute()
+        self.near.close()
+        self.far.close()
         self.relay.connections.discard(self)
 
 
@@ -223,6 +233,7 @@ class Relay:
         server = socket.create_server(listen, backlog=128)
         server.setblocking(False)
         self.poll.register(server, selectors.EVENT_READ, lambda: self.accept(server, link, target))
+        return server
 
     def accept(self, server, link, target):
         near, peer = server.accept()
@@ -230,6 +241,7 @@ class Relay:
         self.connections.add(connection)
         if connection.faults().get("reset"):
             connection.reset()
+        return connection
 
     def on_command(self):
         data = os.read(self.commands, PIECE)

@@ -5,6 +5,7 @@ import contextlib
 
 from lib.presence import Monitor, open_connections
 from lib.wait import NotInTime
+from lib.workload.history import NEVER
 
 
 def truth_problems(events, accepted, connected):
@@ -19,19 +20,21 @@ def truth_problems(events, accepted, connected):
 
 
 class PresenceCheck:
-    def __init__(self, site, actors):
-        self.history, self.actors = site.history, actors
-        self.monitor = Monitor(lambda: list(site.nodes))
+    def __init__(self, site):
+        self.history, self.monitor = site.history, Monitor(site.serving)
+        self.monitor.site.connect_seconds = site.connect_seconds
+        self.monitor.site.silence_seconds = site.silence_seconds
 
-    def connections(self):
-        """A client that no actor has is a bystander, and those have all left."""
-        connected = dict.fromkeys(list(self.history.accepted), False)
-        for each in self.actors:
-            connected.update(each.connections())
-        return connected
+    def truth(self):
+        """What the clients saw, as truth_problems() takes it."""
+        stays = [stay for each in list(self.history.connections.values())
+                 for stay in each if stay.accepted != NEVER]
+        accepted = collections.Counter(each.client_id for each in stays)
+        online = {each.client_id for each in stays if each.ended == NEVER}
+        return accepted, {name: name in online for name in accepted}
 
     def problems(self):
-        accepted, connected = collections.Counter(self.history.accepted), self.connections()
+        accepted, connected = self.truth()
         return self.monitor.problems() + truth_problems(list(self.monitor.events), accepted,
                                                         connected)
 

@@ -3,6 +3,7 @@
 from itertools import pairwise
 
 from lib.shards import shard_of
+from lib.workload.history import NEVER, Request
 
 # How long a node that lost the others may go on: its leases run out (3 s and drift).
 MINORITY_GRACE = 4.0
@@ -21,36 +22,40 @@ def needs_only_held_shards(fault, one):
     """Whether it changes routes without wildcards, in shards whose quorum is in the minority."""
     if one.kind not in ("subscribe", "unsubscribe") or not fault.details.get("held"):
         return False
-    return all(not {"+", "#"} & set(each)
+    # A history lies in a shard of its own, which may be any.
+    return all(each.startswith("$history/") or not {"+", "#"} & set(each)
                and shard_of(each, fault.details["shards"]) in fault.details["held"]
-               for each in one.details["filters"])
+               for each in one.filters)
+
+
+def successes(history):
+    """Of all kinds, as requests."""
+    yield from (each for each in history.requests if each.answered != NEVER)
+    for name, stays in history.connections.items():
+        yield from (Request("connect", [name], each.node, each.opened, each.accepted)
+                    for each in stays if each.accepted != NEVER)
+    yield from (Request(f"QoS {each.qos} publish", [each.topic], each.node, each.sent,
+                        each.answered) for each in history.messages.values() if each.acknowledged)
 
 
 def check_minority(run):
     """M10: no success from a node that has no quorum. A CONNECT and a route are their shard's: two
     nodes of five may hold two of its three copies, which is a quorum."""
     problems = []
-    node_of = {(one.client, one.details["connection"]): one.details["node"]
-               for one in run.of("connect")}
     for fault in run.faults:
         if not fault.minority:
             continue
-        end = fault.end or run.end
         # What was committed while the rules were being set may be answered late, in its order.
         cut_at = fault.details.get("cut_at", fault.start)
-        for one in run.operations.values():
-            if not one.acknowledged or one.details.get("qos") == 0:
-                continue
+        for one in successes(run.history):
             if one.kind == "connect" and len(fault.minority) > 1:
                 continue
             if needs_only_held_shards(fault, one):
                 continue
-            connection = one.answer.get("connection", one.details["connection"])
-            node = one.details.get("node") or node_of.get((one.client, connection))
             late = fault.start + MINORITY_GRACE
-            if node in fault.minority and one.start > cut_at and late < one.end < end:
-                problems.append(f"M10: node {node} without a quorum answered "
-                                f"{one.end - fault.start:.1f} s after the cut: {one}")
+            if one.node in fault.minority and one.sent > cut_at and late < one.answered < fault.end:
+                problems.append(f"M10: node {one.node} without a quorum answered "
+                                f"{one.answered - fault.start:.1f} s after the cut: {one}")
         if fault.details.get("ready_in_minority"):
             problems.append(f"M10: ready without a quorum: nodes "
                             f"{fault.details['ready_in_minority']}")
@@ -59,18 +64,18 @@ def check_minority(run):
 
 def window(run):
     """Gaps count from the first fault to the load's end: the way back of leaders is part of it."""
-    return run.faults[0].start, run.moment("drain", run.faults[-1].recovered or run.end)
+    return run.faults[0].start, min(run.stopped, run.end)
 
 
 def gaps(run):
     """probe -> its longest time without an acknowledgement."""
     start, end = window(run)
-    answers = {one.client.partition("@")[0]: [start, end] for one in run.of("connect")
-               if one.client.startswith((PROBE, STRANDED, GROUP))}
-    for one in run.of("publish"):
-        probe = one.client.partition("@")[0]
-        if one.acknowledged and probe in answers and start < one.end < end:
-            answers[probe].append(one.end)
+    answers = {name.partition("@")[0]: [start, end] for name in run.history.connections
+               if name.startswith((PROBE, STRANDED, GROUP))}
+    for one in run.history.messages.values():
+        probe = one.source.partition("@")[0]
+        if one.acknowledged and probe in answers and start < one.answered < end:
+            answers[probe].append(one.answered)
     return {probe: max(after - before for before, after in pairwise(sorted(times)))
             for probe, times in answers.items()}
 
@@ -82,7 +87,7 @@ def judge_gaps(run, strict=False):
         return [], {}
     found, details = gaps(run), run.faults[0].details
     hit = {f"{PROBE}{shard}" for fault in run.faults for shard in fault.hit}
-    pressure, figures = details.get("pressure", 0.0), {}
+    pressure, figures = run.pressure, {}
     bounds = {"hit": HIT_SECONDS_MAX, "spared": SPARED_SECONDS_MAX, **details.get("bounds", {})}
     bounds.setdefault(STRANDED, max(bounds["hit"], STRANDED_SECONDS_MAX))
     # A publish for a busy group may need any shard: first that of its topic, then a member's.
@@ -104,14 +109,13 @@ def judge_gaps(run, strict=False):
         if found[worst] > factor * bounds[kind]:
             problems.append(f"gap: {kind}: {worst} had no acknowledgement for "
                             f"{found[worst]:.3f} s, of {factor * bounds[kind]:g}")
-    for _, _, served in run.noted("serves", "fault"):
-        figures["back"] = max(figures.get("back", 0.0), served["seconds"])
-        limit = served["promised"] * (1.0 if strict else 2.0 * factor)
-        if served["seconds"] > limit:
-            problems.append(f"gap: node {served['node']} served again after "
-                            f"{served['seconds']:.3f} s, of {limit:g}")
+    for node, seconds, promised in run.returns:
+        figures["back"] = max(figures.get("back", 0.0), seconds)
+        limit = promised * (1.0 if strict else 2.0 * factor)
+        if seconds > limit:
+            problems.append(f"gap: node {node} served again after {seconds:.3f} s, of {limit:g}")
     start, end = window(run)
-    late = [each["seconds"] for when, _, each in run.noted("late", "load") if start < when < end]
+    late = [seconds for when, seconds in run.stalls if start < when < end]
     return problems, {**figures, "clients late": max(late, default=0.0),
                       "processor wanted": pressure}
 
@@ -120,32 +124,30 @@ def judge_rate(run, strict=False):
     """(problems, figures): publishes a second before the fault, and all along. A strict run proves
     nothing if the fault met less load than was asked for."""
     def rate(start, end):
-        sent = sum(start <= one.start < end for one in run.of("publish"))
+        sent = sum(start <= one.sent < end and not one.is_will()
+                   for one in run.history.messages.values())
         return round(sent / max(0.001, end - start))
-    begun = run.noted("begin", "load")
-    if not begun or not run.faults:
+    if run.began == NEVER or not run.faults:
         return [], {}
-    (start, _, asked), = begun
+    start = run.began
     before = rate(start, run.faults[0].start)
     problems = []
-    if strict and before < asked["rate"]:
-        problems.append(f"unknown: {before} publishes a second, {asked['rate']} were asked for")
+    if strict and before < run.rate:
+        problems.append(f"unknown: {before} publishes a second, {run.rate} were asked for")
     return problems, {"publishes/s before": before, "publishes/s": rate(start, window(run)[1])}
 
 
 def not_reached(run):
     """What a run has to have done to prove anything, and did not."""
-    done = {(each.kind, each.details.get("qos")) for each in run.operations.values()
-            if each.acknowledged}
-    wanted = {("publish", 1), ("publish", 2), ("read", None), ("subscribe", 2),
-              ("unsubscribe", None)}
-    out = [f"unknown: no {kind} was ever acknowledged (QoS {qos})"
-           for kind, qos in sorted(wanted - done, key=str)]
-    for client in ("wills", "fights", "plus", "member", "memory", "napper", "pool", "castaway"):
-        if not any(each.client.startswith(client) for each in run.seen):
+    history = run.history
+    wanted = {"QoS 1 publish", "QoS 2 publish", "read", "subscribe", "unsubscribe"}
+    out = [f"unknown: no {kind} was ever acknowledged"
+           for kind in sorted(wanted - {each.kind for each in successes(history)})]
+    for client in ("wills", "contests", "plus", "member", "memory", "napper", "pool", "castaway"):
+        if not any(stay.deliveries for name, stays in history.stays.items()
+                   if name.startswith(client) for stay in stays):
             out.append(f"unknown: {client} never had a message")
-    holders = {each.client for each in run.of("connect") if each.details["session"] == "tk0"}
-    if len(holders) < 2:
+    if sum(each.accepted != NEVER for each in history.connections["rival0"]) < 2:
         out.append("unknown: nobody fought for a client id")
     if not run.faults:
         out.append("unknown: no fault was injected")
@@ -154,16 +156,10 @@ def not_reached(run):
 
 def check_end(run):
     """The load came to its end, with nothing owed."""
-    ends = run.noted("end", "load")
-    if not ends:
+    if not run.drained:
         return ["unknown: the history has no end"]
-    problems = [f"never settled: {each}" for each in ends[0][2]["owed"]]
-    problems += [f"unexpected: {client}: {details}"
-                 for _, client, details in run.noted("unexpected")]
-    for fault in run.faults:
-        if fault.end is None or fault.recovered is None:
-            problems.append(f"unknown: the fault {fault.name} has no end")
-    return problems
+    return [f"unknown: the fault {fault.name} has no end" for fault in run.faults
+            if NEVER in (fault.end, run.recovered)]
 
 
 CHECKS = (check_minority, check_end)

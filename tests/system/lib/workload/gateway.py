@@ -5,12 +5,12 @@ import contextlib
 import json
 import struct
 
-from actor import MqttActor, Pace
 from lib import mqtt_wire as wire
 from lib.bacnet_device import ANALOG_INPUT, ANALOG_VALUE, PRESENT_VALUE
 from lib.bacnet_device import Device, Station, analog, real
 from lib.wait import NotInTime, wait_until
-from receivers import put_connector
+from lib.workload.actor import MqttActor, Pace
+from lib.workload.connectors import put_connector
 
 COMMAND_SECONDS = 0.1
 OPEN_MAX = 10  # commands without PUBCOMP
@@ -48,13 +48,13 @@ class Operator(MqttActor):
         self.open = {}  # the packet to repeat after a reconnect, by packet identifier
         self.results, self.readings = [], {}  # the last reading of each point
 
-    def begin(self):
+    def begin(self, workload):
         put_connector(self, "gateway", {"to": "gateway", "bacnet": {"every": "200ms", "devices": [{
             "name": "ahu", "address": self.station.address, "instance": self.device.instance,
             "points": [{"name": "sensor", "object": "analog-input:1"},
                        {"name": "setpoint", "object": "analog-value:1",
                         "write": {"priority": 10, "max_age": "3s"}}]}]}})
-        self.start()
+        workload.add(self)
         wait_until(self.written, "the gateway writes a command")
 
     def turn(self):
@@ -65,7 +65,7 @@ class Operator(MqttActor):
             self.measure(self.commanded)
             self.open[self.commanded] = self.command(dup=True)
             self.send([self.command(dup=False)])
-        self.send([answer for packet in self.packets() if (answer := self.take(packet))])
+        self.serve()
 
     def measure(self, value):
         self.device.objects[SENSOR][PRESENT_VALUE] = real(value)

@@ -1,10 +1,20 @@
 """What the broker owes one subscription, and what it has delivered."""
 
-from history import NEVER
+from lib.workload.history import ANY_NODE, NEVER
+from lib.workload.session_rules import will_is_due
 
 DATAGRAM_BYTES = 1200  # mqttsn.max_datagram
 RUN_SECONDS = 3600  # no run takes so long
 FIRST_CREDIT = 32  # of a durable member, whatever its window
+
+
+def matches(topic_filter, topic):
+    """No topic of a workload begins with $."""
+    wanted, levels = topic_filter.split("/"), topic.split("/")
+    if wanted[-1] == "#":
+        wanted, levels = wanted[:-1], levels[:len(wanted) - 1]
+    return len(wanted) == len(levels) and all(
+        each in ("+", level) for each, level in zip(wanted, levels))
 
 
 def stream_of(message):
@@ -13,8 +23,8 @@ def stream_of(message):
 
 
 class Ledger:
-    def __init__(self, subscription, history):
-        self.subscription, self.history = subscription, history
+    def __init__(self, subscription, history, now):
+        self.subscription, self.history, self.now = subscription, history, now
         self.readers = subscription.readers
         self.stays = [stay for reader in self.readers for stay in history.stays[reader.name]]
         self.deliveries = [each for stay in self.stays for each in stay.deliveries]
@@ -27,7 +37,7 @@ class Ledger:
         return [(min((stay.subscribed for stay in self.stays), default=NEVER), self.deliveries)]
 
     def outages_during(self, stay):
-        return [each for each in self.history.outages if each.node == stay.node
+        return [each for each in self.history.outages if each.node in (stay.node, ANY_NODE)
                 and each.began <= stay.ended and stay.opened <= each.ended]
 
     def surely_until(self, stay):
@@ -46,10 +56,18 @@ class Ledger:
                 since = min(since, stay.subscribed)
         return since
 
+    def _promised(self):
+        """The matching messages that the broker accepted before any UNSUBSCRIBE."""
+        history, filters = self.history, self.subscription.filters
+        prefix = self.subscription.flow + "/"
+        until = min((stay.unsubscribing for stay in self.stays), default=NEVER)
+        return [each for topic, messages in list(history.topics.items())
+                if topic.startswith(prefix) and any(matches(one, topic) for one in filters)
+                for each in messages if (each.acknowledged and each.answered <= until)
+                or (each.is_will() and will_is_due(history, each.stay, self.now))]
+
     def _owed(self):
-        prefix, since = self.subscription.flow + "/", self._unbroken_since()
-        matching = [each for each in list(self.history.messages.values())
-                    if each.acknowledged and each.topic.startswith(prefix)]
+        matching, since = self._promised(), self._unbroken_since()
         owed = [each for each in matching if each.sent > since]
         if self.subscription.kind == "history":
             # It keeps an expired message, so a reader that skips one is no drop to be counted.
@@ -64,10 +82,12 @@ class Ledger:
         return owed
 
     def missing(self):
-        """QoS 1 that a reader left unanswered has to come again, unless no session is left."""
-        seen_is_enough = self.subscription.kind == "clean"
-        done = {each.message for each in self.deliveries
-                if each.answered or each.qos == 2 or seen_is_enough}
+        """QoS 1 that a reader left unanswered has to come again, unless no session is left.
+        Neither a retained copy nor a delivery to a later session makes up for a message."""
+        clean, direct = self.subscription.kind == "clean", self.subscription.direct
+        done = {each.message for since, deliveries in self.sessions() for each in deliveries
+                if (each.message.sent > since if clean else each.answered or each.qos == 2)
+                and not (direct and each.replayed)}
         return [each for each in self.owed if each not in done]
 
     def own_reason(self, message, now):

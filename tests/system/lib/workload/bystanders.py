@@ -2,11 +2,11 @@
 
 import time
 
-from actor import BROKEN
-from history import Message
 from lib import mqtt_wire as wire
 from lib.client import Closed
 from lib.wait import DEADLINE
+from lib.workload.actor import BROKEN
+from lib.workload.history import Message, Stay
 
 
 def device(history, node, name, number):
@@ -18,17 +18,17 @@ def device(history, node, name, number):
 
     now, topic = time.monotonic(), f"bystanders/{name}/{number}"
     deadline = now + DEADLINE
-    will = history.add(Message(f"{name}-will", number, topic, 1 + number % 2, now, ordered=False))
+    will = Message(f"{name}-will", number, topic, 1 + number % 2, now)
+    stay = history.open(f"{name}-{number}", Stay(node.number, now, will=will))
     message = history.add(Message(name, number, topic, 2 if number % 3 else 1, now))
     try:
         with node.client() as client:
             client.send(wire.connect(
-                f"{name}-{number}", props={"session_expiry": 3600 if number % 5 else 0},
+                stay.client_id, props={"session_expiry": 3600 if number % 5 else 0},
                 will={"topic": topic, "payload": will.payload(), "qos": will.qos}))
             yield
             expect(wire.CONNACK)
-            will.acknowledged = True
-            history.accepted.append(f"{name}-{number}")
+            stay.accepted = time.monotonic()
             client.send(wire.publish(topic, message.payload(), qos=message.qos, packet_id=1))
             yield
             expect(wire.PUBACK if message.qos == 1 else wire.PUBREC)
@@ -39,6 +39,7 @@ def device(history, node, name, number):
                 expect(wire.PUBCOMP)
     except BROKEN as error:
         history.refusals.append((time.monotonic(), f"{message} at n{node.number}: {error!r}"))
+    stay.ended = time.monotonic()
 
 
 def visit(site, name, count):

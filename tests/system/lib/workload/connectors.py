@@ -1,0 +1,72 @@
+"""Readers of what a rule or a history makes of a flow."""
+
+import dataclasses
+import json
+import os
+import time
+
+from lib.workload.history import Delivery
+from lib.workload.readers import MqttReader
+
+
+def put_connector(reader, name, definition):
+    path = os.path.join(reader.node.home, f"{name}.yaml")
+    with open(path, "w", encoding="utf-8") as out:
+        json.dump({"connectors": {name: definition}}, out)
+    reader.site.ctl(reader.node, "connector", "put", path)
+
+
+class ConnectorReader(MqttReader):
+    """Reads what a connector makes of the flow. A delivery counts at the QoS of its publisher,
+    which decides whether it may come twice."""
+
+    prefix = ""  # before the original topic
+    defined = False
+
+    def turn(self):
+        if not self.defined:
+            put_connector(self, self.subscription.name,
+                          {"from": self.subscription.filters, **self.definition()})
+            self.defined = True
+        super().turn()
+
+    def definition(self):
+        raise NotImplementedError
+
+    def delivery_of(self, packet):
+        message = self.history.identify(packet.topic.removeprefix(self.prefix), packet.payload)
+        # The first copy of a QoS 2 packet is the delivery, whenever its PUBREC follows.
+        return Delivery(message, time.monotonic(), message.qos, packet.retain,
+                        answered=packet.qos == 2)
+
+
+class RuleReader(ConnectorReader):
+    prefix = "ruled/"
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.filters = [self.prefix + each for each in self.filters]
+
+    def definition(self):
+        sql = "SELECT payload FROM message WHERE level(1) REGEXP '^f[0-9]$'"
+        return {"queue": {"bytes": "256MiB"}, "partitions": 2,
+                "republish": {"topic": self.prefix + "${topic}", "qos": 2},
+                **({"sql": sql} if self.subscription.sql else {})}
+
+
+class HistoryReader(ConnectorReader):
+    """A clean session that misses nothing, because it resumes behind its last position."""
+
+    def __init__(self, spec, *arguments):
+        super().__init__(dataclasses.replace(spec, durable=False), *arguments)
+        self.resume_at("earliest")
+
+    def resume_at(self, start):
+        self.filters = [f"$history/{self.subscription.name}/{start}/{self.subscription.flow}/#"]
+
+    def definition(self):
+        return {"history": {"age": "24h", "bytes": "1GiB", "readers": "anyone"}}
+
+    def delivery_of(self, packet):
+        self.resume_at(dict(packet.props["user_property"])["quorate-position"])
+        return dataclasses.replace(super().delivery_of(packet), answered=True)
