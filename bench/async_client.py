@@ -5,13 +5,10 @@ that does not answer is a TimeoutError.
 """
 
 import asyncio
-import struct
 from dataclasses import dataclass
 
-from flow_clients import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, packet,
-                          text)
+import lib.mqtt_wire as wire
 
-PUBREC, PUBREL, PUBCOMP = 5, 6, 7
 NO_RETAINED = 0x20  # a subscription option
 ANSWER_SECONDS = 60.0
 
@@ -53,11 +50,9 @@ class Client(asyncio.Protocol):
         """With a Session Expiry Interval it resumes the client's durable session."""
         loop = asyncio.get_running_loop()
         self.transport, _ = await loop.create_connection(lambda: self, "127.0.0.1", port)
-        flags = (0 if expiry else 0x02) | (0x0C if will else 0)
-        body = text("MQTT") + struct.pack(">BBHBBI", 5, flags, 0, 5, 0x11, expiry) + text(client_id)
-        if will:
-            body += b"\0" + text(will.topic) + struct.pack(">H", len(will.payload)) + will.payload
-        await self.request(0, packet(CONNECT, body), "CONNECT")
+        await self.request(0, wire.connect(
+            client_id, clean=not expiry, keep_alive=0, props={"session_expiry": expiry},
+            will=will and {"topic": will.topic, "payload": will.payload, "qos": 1}), "CONNECT")
 
     async def subscribe(self, topic_filter: str, options: int) -> None:
         """`options` is the QoS, with or without NO_RETAINED."""
@@ -66,15 +61,14 @@ class Client(asyncio.Protocol):
     async def subscribe_all(self, filters: list[str], options: int) -> None:
         """In one packet."""
         number = self.next_id()
-        body = struct.pack(">Hx", number) + b"".join(
-            text(topic_filter) + bytes([options]) for topic_filter in filters)
-        await self.request(number, packet(SUBSCRIBE, body, 2), "SUBSCRIBE")
+        data = wire.subscribe(number, [(each, options) for each in filters])
+        await self.request(number, data, "SUBSCRIBE")
 
     async def publish(self, message: Message, qos: int, retain: bool = False) -> None:
         """Returns after the last acknowledgement."""
         number = self.next_id()
-        head = text(message.topic) + (struct.pack(">H", number) if qos else b"")
-        data = packet(PUBLISH, head + b"\0" + message.payload, qos << 1 | retain)
+        data = wire.publish(message.topic, message.payload, qos=qos, retain=retain,
+                            packet_id=number if qos else None)
         if qos:
             await self.request(number, data, "PUBLISH")
         else:
@@ -95,7 +89,7 @@ class Client(asyncio.Protocol):
         return message
 
     async def disconnect(self) -> None:
-        self.send(packet(DISCONNECT, b""))
+        self.send(wire.disconnect())
         async with asyncio.timeout(ANSWER_SECONDS):
             await self.closed.wait()
 
@@ -154,24 +148,25 @@ class Client(asyncio.Protocol):
     def on_packet(self, first: int, body: bytes) -> None:
         kind, number = first >> 4, int.from_bytes(body[:2], "big")
         code = body[2] if len(body) > 2 else 0
-        if kind == PUBLISH:
+        if kind == wire.PUBLISH:
             self.on_publish(first >> 1 & 3, body)
-        elif kind == CONNACK:
+        elif kind == wire.CONNACK:
             self.session_present = bool(body[0] & 1)
             self.answer(0, body[1])
-        elif kind == SUBACK:
+        elif kind == wire.SUBACK:
             size, properties = variable_integer(body, 2)
             self.answer(number, max(body[properties + size:]))
-        elif kind == PUBREC and code < 0x80:
-            self.replies.append(packet(PUBREL, body[:2], 2))
-        elif kind == PUBREL:
-            self.replies.append(packet(PUBCOMP, body[:2]))
-        elif kind in (PUBACK, PUBREC, PUBCOMP):
+        elif kind == wire.PUBREC and code < 0x80:
+            self.replies.append(wire.frame(wire.PUBREL, body[:2]))
+        elif kind == wire.PUBREL:
+            self.replies.append(wire.frame(wire.PUBCOMP, body[:2]))
+        elif kind in (wire.PUBACK, wire.PUBREC, wire.PUBCOMP):
             self.answer(number, code)
 
     def on_publish(self, qos: int, body: bytes) -> None:
         at = 2 + int.from_bytes(body[:2], "big")
         if qos:
-            self.replies.append(packet(PUBACK if qos == 1 else PUBREC, body[at:at + 2]))
+            kind = wire.PUBACK if qos == 1 else wire.PUBREC
+            self.replies.append(wire.frame(kind, body[at:at + 2]))
         size, properties = variable_integer(body, at + (2 if qos else 0))
         self.inbox.put_nowait(Message(body[2:at].decode(), body[properties + size:]))

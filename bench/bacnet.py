@@ -18,17 +18,14 @@ import json
 import sys
 import time
 from collections.abc import Iterator
-from pathlib import Path
 from statistics import median
 from typing import Any
 
+import lib.bacnet_device as b
 from cluster_targets import Verdict
 from clusters import running
 from connector_nodes import Nodes, Part, note, parser_of, run_parts
-from flow_clients import SUBACK, SUBSCRIBE, Connection, packet, text
-
-sys.path.append(str(Path(__file__).resolve().parent.parent / "tests/system"))
-from lib import bacnet_device as b  # noqa: E402
+from flow_clients import Connection
 
 POINTS = 10
 DELAY_SECONDS = 0.03
@@ -78,8 +75,7 @@ def measure(load: str, options: argparse.Namespace) -> tuple[float, float, float
         node = stack.enter_context(running(Nodes(options.quorate, 1)))
         subscriber = stack.enter_context(
             Connection(int(node.hosts().rsplit(":", 1)[1]), "readings", durable=False))
-        subscriber.socket.sendall(packet(SUBSCRIBE, b"\0\1\0" + text("site/+/+") + b"\0", 2))
-        subscriber.expect(SUBACK)
+        subscriber.subscribe("site/+/+", qos=0)
         subscriber.socket.settimeout(120)
         began, cpu = time.monotonic(), node.cpu_seconds()
         node.put("site", {"to": "site", "bacnet": {"bind": "127.0.0.1", "devices": defined}})

@@ -12,16 +12,13 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 from cluster_targets import Verdict
 from clusters import running, total
 from connector_nodes import (STEP_SECONDS, TOPICS, Nodes, Probe, Publisher, bystander, note,
                              random_payloads)
+from lib.cgroup import CgroupUnavailable, MemoryCgroup
 from node_usage import MIB, file_bytes, resident_bytes
-
-sys.path.append(str(Path(__file__).resolve().parent.parent / "tests/system"))
-from lib.cgroup import CgroupUnavailable, MemoryCgroup  # noqa: E402
 
 POD_BYTES = 1 << 30
 PAYLOAD_BYTES = 4000

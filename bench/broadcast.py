@@ -13,12 +13,9 @@ import dataclasses
 import itertools
 import re
 import sys
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "system"))
-
-from lib.broadcast import MIB, Load, run  # noqa: E402
-from lib.cgroup import CgroupUnavailable  # noqa: E402
+from lib.broadcast import MIB, Load, run
+from lib.cgroup import CgroupUnavailable
 
 P99_SECONDS_MAX = 1.0
 HEADINGS = ("load", "served", "time s", "publish s", "bystander p99 ms", "peak RSS MiB",

@@ -8,7 +8,6 @@ Nodes are numbered from 0. A cluster that does not come up raises RuntimeError.
 """
 
 import contextlib
-import itertools
 import json
 import os
 import shutil
@@ -23,13 +22,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TypeVar
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+from lib.broker import ROOT
+from lib.default_node import DefaultNode
+from lib.ports import free_port
+
 BIN = os.path.join(ROOT, "build", "bin")
 START_SECONDS = 120.0
 PEER_SECONDS = 30.0
 CALM_SECONDS = 4.0
-# Below the kernel's range for outgoing connections.
-PORTS = (20000 + number % 12000 for number in itertools.count(os.getpid() % 100 * 120))
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -38,17 +38,8 @@ def absolute_path(text: str) -> str:
     return os.path.abspath(text)
 
 
-def is_free(port: int) -> bool:
-    with socket.socket() as probe:
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
-
-
 def free_ports(count: int) -> list[int]:
-    return list(itertools.islice(filter(is_free, PORTS), count))
+    return [free_port() for _ in range(count)]
 
 
 def answers(port: int) -> bool:
@@ -177,27 +168,41 @@ class Quorate(Cluster):
                  home: str | None = None) -> None:
         super().__init__(nodes, home)
         self.binary, self.settings, self.founders = binary, dict(settings or {}), nodes
-        self.links, self.admin, self.metrics = (free_ports(nodes) for _ in range(3))
+        self.members = [self.describe(number) for number in range(nodes)]
+
+    def describe(self, number: int) -> DefaultNode:
+        """Its ports and command line. It is run like the other brokers, with its log in a file."""
+        node = DefaultNode(number + 1, {})
+        os.rmdir(node.home)
+        node.binary, node.data_dir = self.binary, self.data_dir(number)
+        node.ports["tcp"] = self.mqtt[number]
+        return node
 
     def data_dir(self, number: int) -> str:
         return os.path.join(self.home, f"n{number + 1}")
 
     def command(self, number: int) -> list[str]:
-        options = {
-            "node.name": f"n{number + 1}", "node.data_dir": self.data_dir(number),
-            "listeners": f'[{{url: "tcp://127.0.0.1:{self.mqtt[number]}"}}]',
-            "metrics.listen": f"127.0.0.1:{self.metrics[number]}",
-            "admin.listen": f"127.0.0.1:{self.admin[number]}", "log.level": "error",
-            "limits.connect_rate": "off", "limits.connect_rate_per_address": "off",
-        }
+        node = self.members[number]
         if self.founders > 1:
-            seeds = [f"127.0.0.1:{port}" for port in self.links[:self.founders]]
-            options.update({"cluster.listen": f"127.0.0.1:{self.links[number]}",
-                            "cluster.seeds": json.dumps(seeds),
-                            "cluster.bootstrap_expect": str(self.founders)})
-        options.update(self.settings)
-        return [self.binary,
-                *(part for key, value in options.items() for part in ("--set", f"{key}={value}"))]
+            node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.members[:self.founders]]
+        node.options = {"cluster.bootstrap_expect": self.founders, "log.level": "error",
+                        "limits.connect_rate": "off", "limits.connect_rate_per_address": "off",
+                        **self.settings}
+        return list(node.command())
+
+    def admin_address(self) -> str:
+        return f"127.0.0.1:{self.members[min(self.processes)].admin_port}"
+
+    def ctl_command(self, *words: str) -> list[str]:
+        return [str(Path(self.binary).with_name("quoratectl")), "--server", self.admin_address(),
+                *words]
+
+    def ctl(self, *words: str, given: str = "") -> str:
+        done = subprocess.run(self.ctl_command(*words), input=given, capture_output=True,
+                              text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"quoratectl {' '.join(words)}: {done.stderr.strip()}")
+        return done.stdout
 
     def start(self) -> None:
         for number in range(self.nodes):
@@ -213,20 +218,20 @@ class Quorate(Cluster):
 
     def add(self, wait: bool = True) -> int:
         """Joins a new node and returns its number. Replicas move to it after it is ready."""
-        for ports in (self.mqtt, self.links, self.admin, self.metrics):
-            ports += free_ports(1)
+        self.mqtt.append(free_port())
+        self.members.append(self.describe(self.nodes - 1))
         self.restart(self.nodes - 1, wait)
         return self.nodes - 1
 
     def is_ready(self, number: int) -> bool:
-        return fetch(self.metrics[number], "/readyz") is not None
+        return fetch(self.members[number].metrics_port, "/readyz") is not None
 
     def ready(self) -> bool:
         return all(map(self.is_ready, self.processes))
 
     def scrape(self, number: int) -> dict[str, float]:
         """One node's metrics by series, such as `quorate_raft_groups{role="leader"}`."""
-        page = fetch(self.metrics[number], "/metrics")
+        page = fetch(self.members[number].metrics_port, "/metrics")
         if page is None:
             raise RuntimeError(f"node {number} did not answer /metrics")
         samples = (line.rpartition(" ") for line in page.splitlines() if line and line[0] != "#")

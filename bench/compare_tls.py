@@ -20,8 +20,6 @@ import statistics
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/system"))
-
 from lib.broker import Broker
 from lib.ports import free_port
 from lib.wait import wait_until

@@ -8,18 +8,17 @@ import json
 import os
 import signal
 import struct
-import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
+import lib.mqtt_wire as wire
 from cluster_tables import print_verdicts
 from cluster_targets import Verdict
 from clusters import BIN, Quorate, absolute_path, total
-from flow_clients import PUBACK, PUBLISH, WINDOW, Connection, packet, text
+from flow_clients import WINDOW, Connection
 from node_usage import cpu_seconds
 from reconnect import positive
 
@@ -30,17 +29,6 @@ Part = Callable[[argparse.Namespace], Iterator[Verdict]]
 
 
 class Nodes(Quorate):
-    def ctl_command(self, *words: str) -> list[str]:
-        return [str(Path(self.binary).with_name("quoratectl")), "--server",
-                f"127.0.0.1:{self.admin[min(self.processes)]}", *words]
-
-    def ctl(self, *words: str, given: str = "") -> str:
-        done = subprocess.run(self.ctl_command(*words), input=given, capture_output=True,
-                              text=True, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"quoratectl {' '.join(words)}: {done.stderr.strip()}")
-        return done.stdout
-
     def ask(self, *words: str) -> Any:
         return json.loads(self.ctl("-o", "json", *words))
 
@@ -82,7 +70,8 @@ class Publisher:
         self.connection = Connection(port, client_id, durable=False)
         self.payloads, self.sent = payloads, 0
         rest = 3 + len(payloads(0))  # packet ID, no properties, payload
-        self.heads = [packet(PUBLISH, text(topic) + bytes(rest), 2)[:-rest] for topic in topics]
+        self.heads = [wire.publish(topic, bytes(rest - 3), qos=1, packet_id=1)[:-rest]
+                      for topic in topics]
         # PUBACKs of different topics may overtake each other.
         self.free_ids = [struct.pack(">H", number + 1) for number in range(WINDOW)]
 
@@ -98,7 +87,7 @@ class Publisher:
                 [heads[n % len(heads)] + free.pop() + b"\0" + self.payloads(n) for n in numbers]))
             self.sent = numbers.stop
             for kind, body in self.connection.read():
-                if kind != PUBACK or (len(body) > 2 and body[2] >= 0x80):
+                if kind != wire.PUBACK or (len(body) > 2 and body[2] >= 0x80):
                     raise RuntimeError(f"a publish got a packet of type {kind}: {body.hex()}")
                 free.append(body[:2])
 

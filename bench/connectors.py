@@ -14,21 +14,17 @@ import json
 import os
 import signal
 import statistics
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
-from pathlib import Path
 from typing import Any
 
 from clusters import BIN, Mosquitto, Quorate, running, total
 from flow_clients import Connection, download, upload
+from lib.kafka import MockKafka
+from lib.postgres import Postgres
 from node_usage import MIB, resident_bytes
-
-sys.path.append(str(Path(__file__).resolve().parent.parent / "tests/system"))
-from lib.kafka import MockKafka  # noqa: E402
-from lib.postgres import Postgres  # noqa: E402
 
 TOPIC = "load/one"
 STEP_SECONDS = 600
@@ -45,15 +41,8 @@ class Node(Quorate):
     def __init__(self, binary: str) -> None:
         super().__init__(binary, 1)
 
-    def connector(self, *words: str, given: str = "") -> None:
-        done = subprocess.run(
-            [Path(self.binary).with_name("quoratectl"), "--server", f"127.0.0.1:{self.admin[0]}",
-             "connector", *words], input=given, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"quoratectl connector {words[0]}: {done.stderr.strip()}")
-
     def put(self, definition: Definition) -> None:
-        self.connector("put", given=json.dumps({"connectors": {"out": definition}}))
+        self.ctl("connector", "put", given=json.dumps({"connectors": {"out": definition}}))
 
     def wait_sent(self, count: int) -> None:
         self.until(lambda: total(self.scrape(0), "quorate_connector_sent_total") >= count,
@@ -155,12 +144,12 @@ def compare_rates(binary: str, count: int, runs: int) -> bool:
 def drain_backlog(kind: str, binary: str, count: int) -> bool:
     with SINKS[kind](count) as definition, running(Node(binary)) as node:
         node.put(definition)
-        node.connector("pause", "out")
+        node.ctl("connector", "pause", "out")
         publish(node.mqtt[0], count)
         pid = node.pids()[0]
         before = resident_bytes(pid, peak=True) / MIB
         began = time.monotonic()
-        node.connector("resume", "out")
+        node.ctl("connector", "resume", "out")
         node.wait_sent(count)
         seconds, peak = time.monotonic() - began, resident_bytes(pid, peak=True) / MIB
     print(f"{kind}: {count:,} messages drained in {seconds:.1f} s; peak memory {before:.0f} MiB "

@@ -21,9 +21,10 @@ import time
 from collections.abc import Iterator, Sequence
 
 import console_pages
+import lib.mqtt_wire as wire
 from clusters import BIN, Quorate, free_ports, running, total
 from console_client import Call, Session
-from flow_clients import SUBSCRIBE, Connection, packet, text, upload
+from flow_clients import Connection, upload
 from node_usage import cpu_seconds
 from scale import SESSION_CREATED, create_retained, dial
 
@@ -48,7 +49,7 @@ class ConsoleCluster(Quorate):
 
     def log_in(self, quoratectl: str) -> Session:
         token = subprocess.run(
-            [quoratectl, "--server", f"127.0.0.1:{self.admin[0]}", "token", "issue", "bench",
+            [quoratectl, "--server", self.admin_address(), "token", "issue", "bench",
              "--role", "admin"], capture_output=True, text=True, check=True).stdout.strip()
         return Session(self.consoles[0], token)
 
@@ -70,7 +71,7 @@ def generator(options: argparse.Namespace, cluster: ConsoleCluster,
 def durable_client(port: int, client_id: str) -> socket.socket:
     """It never acknowledges, so its messages stay queued."""
     line = dial(port, client_id, False,
-                packet(SUBSCRIBE, b"\0\1" + text(console_pages.QUEUED_TOPIC) + b"\1", 2))
+                wire.subscribe(1, [(console_pages.QUEUED_TOPIC, 1)], version=4))
     if line.recv(len(SESSION_CREATED), socket.MSG_WAITALL) != SESSION_CREATED:
         line.close()
         raise RuntimeError(f"{client_id} was refused")

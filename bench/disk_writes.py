@@ -12,15 +12,14 @@ the block device under --dir wrote for anybody, so it is right only on a quiet m
 
 import argparse
 import os
-import socket
-import struct
-import subprocess
 import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from flow_clients import PUBACK, PUBLISH, Connection, packet, text
+import lib.mqtt_wire as wire
+from clusters import Quorate, running
+from flow_clients import Connection
 
 STATES_PER_SECOND, TOPICS, PAYLOAD_BYTES = 5, 100, 64
 SECONDS, DAY_SECONDS, SECTOR_BYTES = 63, 86_400, 512
@@ -38,11 +37,6 @@ SETTINGS = {
     "sd-card": Setting({"storage.sync": "interval:500ms", "storage.flush_interval": "60s",
                         "mqtt.sys_interval": "1s"}, 60),
 }
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
 
 
 def process_bytes(pid: int) -> int:
@@ -64,33 +58,23 @@ def publish_states(port: int, rate: int) -> None:
         began = time.monotonic()
         for number in range(SECONDS * rate):
             time.sleep(max(0.0, began + number / rate - time.monotonic()))
-            head = text(f"home/device{number % TOPICS}/state") + struct.pack(">HB", 1, 0)
-            client.socket.sendall(packet(PUBLISH, head + os.urandom(PAYLOAD_BYTES), 0b0011))
-            answer = client.expect(PUBACK)
+            client.socket.sendall(wire.publish(
+                f"home/device{number % TOPICS}/state", os.urandom(PAYLOAD_BYTES), qos=1,
+                retain=True, packet_id=1))
+            answer = client.expect(wire.PUBACK)
             if answer[2:3] >= b"\x80":
                 raise ConnectionError(f"a state was refused with 0x{answer[2]:02X}")
 
 
 def measure(program: str, setting: Setting, home: str) -> tuple[float, float]:
     """Megabytes a day, of the process and of the device."""
-    port = free_port()
-    options = {"node.data_dir": f"{home}/data", "log.level": "info",
-               "listeners": f'[{{url: "tcp://127.0.0.1:{port}"}}]',
-               "metrics.listen": f"127.0.0.1:{free_port()}",
-               "admin.listen": f"127.0.0.1:{free_port()}", **setting.options}
-    sets = [part for key, value in options.items() for part in ("--set", f"{key}={value}")]
-    with subprocess.Popen([program, *sets], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True) as node:
-        try:
-            if not any("quorate ready" in line for line in node.stdout or ()):
-                raise RuntimeError(f"{program} did not start")
-            process, device = process_bytes(node.pid), device_bytes(home)
-            publish_states(port, STATES_PER_SECOND * setting.speedup)
-            scale = DAY_SECONDS / (SECONDS * setting.speedup) / 1e6
-            return ((process_bytes(node.pid) - process) * scale,
-                    (device_bytes(home) - device) * scale)
-        finally:
-            node.kill()
+    options = {"node.data_dir": os.path.abspath(f"{home}/data"), **setting.options}
+    with running(Quorate(os.path.abspath(program), 1, options)) as node:
+        pid, = node.pids()
+        process, device = process_bytes(pid), device_bytes(home)
+        publish_states(node.mqtt[0], STATES_PER_SECOND * setting.speedup)
+        scale = DAY_SECONDS / (SECONDS * setting.speedup) / 1e6
+        return (process_bytes(pid) - process) * scale, (device_bytes(home) - device) * scale
 
 
 def main() -> None:

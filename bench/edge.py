@@ -22,21 +22,19 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
 import edge_network
+import lib.mqtt_wire as wire
+import lib.transport as transport
 from clusters import BIN, Quorate, free_ports, running, total
 from edge_sensors import Sensor, dtls_context, fall_asleep, publish_without_session
-from flow_clients import PAYLOAD_BYTES, PUBLISH, Connection
+from flow_clients import PAYLOAD_BYTES, Connection
+from lib.certs import Certificates
+from lib.client import Client, Closed
+from lib.quic_python import switch_to_aioquic
 from node_usage import resident_bytes
 from process_counters import Sample
-
-sys.path.append(str(Path(__file__).resolve().parent.parent / "tests/system"))
-from lib import mqtt_wire, transport  # noqa: E402
-from lib.certs import Certificates  # noqa: E402
-from lib.client import Client, Closed  # noqa: E402
-from lib.quic_python import switch_to_aioquic  # noqa: E402
 
 TOPIC, TOPIC_ID, PAYLOAD = "load/one", 1, bytes(PAYLOAD_BYTES)
 SCHEMES = {"TCP": "tcp", "MQTT-SN": "mqttsn", "TLS": "tls", "QUIC": "quic", "DTLS": "mqttsns"}
@@ -120,7 +118,7 @@ def count_deliveries(port: int, count: int) -> int:
         reader.subscribe(TOPIC)
         reader.socket.settimeout(IDLE_SECONDS + SILENCE_SECONDS)
         while received < count:
-            received += sum(kind == PUBLISH for kind, _ in reader.read())
+            received += sum(kind == wire.PUBLISH for kind, _ in reader.read())
     return received
 
 
@@ -134,7 +132,7 @@ def publisher(node: Node, protocol: str) -> Iterator[Callable[[], Any]]:
             yield lambda: sock.send(datagram)
     else:
         with node.connect(protocol) as client:
-            packet = mqtt_wire.publish(TOPIC, PAYLOAD)
+            packet = wire.publish(TOPIC, PAYLOAD)
             yield lambda: client.send(packet)
 
 

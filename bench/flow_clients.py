@@ -9,25 +9,13 @@ import struct
 import time
 from dataclasses import dataclass
 
-CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK, DISCONNECT = 1, 2, 3, 4, 8, 9, 14
-SESSION_EXPIRY_PROPERTY = b"\x11" + struct.pack(">I", 3600)
+import lib.mqtt_wire as wire
+
 PAYLOAD_BYTES = 200
 PADDING = b"x" * (PAYLOAD_BYTES - 8)
 WINDOW = 1000  # within the broker's default Receive Maximum
 ANSWER_SECONDS = 60.0
 PACED_BATCH = 50
-
-
-def packet(kind: int, body: bytes, flags: int = 0) -> bytes:
-    head, size = bytearray([kind << 4 | flags]), len(body)
-    while size > 0x7F:
-        head.append(size & 0x7F | 0x80)
-        size >>= 7
-    return bytes(head) + bytes([size]) + body
-
-
-def text(value: str) -> bytes:
-    return struct.pack(">H", len(value.encode())) + value.encode()
 
 
 class Connection:
@@ -38,10 +26,9 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = b""
         self.early: list[tuple[int, bytes]] = []
-        properties = SESSION_EXPIRY_PROPERTY if durable else b""
-        head = text("MQTT") + struct.pack(">BBHB", 5, 0 if durable else 2, 3600, len(properties))
-        self.socket.sendall(packet(CONNECT, head + properties + text(client_id)))
-        if code := self.expect(CONNACK)[1]:
+        self.socket.sendall(wire.connect(client_id, clean=not durable, keep_alive=3600,
+                                         props={"session_expiry": 3600} if durable else None))
+        if code := self.expect(wire.CONNACK)[1]:
             self.close()
             raise ConnectionError(f"{client_id} was refused with 0x{code:02X}")
 
@@ -80,14 +67,14 @@ class Connection:
             raise ConnectionError(f"expected a packet of type {kind}, got type {found}")
         return body
 
-    def subscribe(self, topic_filter: str) -> None:
-        """At QoS 1. Requires: no message matches until the SUBACK has arrived."""
-        self.socket.sendall(packet(SUBSCRIBE, b"\0\1\0" + text(topic_filter) + b"\1", 2))
-        if (code := self.expect(SUBACK)[-1]) != 1:
+    def subscribe(self, topic_filter: str, qos: int = 1) -> None:
+        """Requires: no message matches until the SUBACK has arrived."""
+        self.socket.sendall(wire.subscribe(1, [(topic_filter, qos)]))
+        if (code := self.expect(wire.SUBACK)[-1]) != qos:
             raise ConnectionError(f"the subscription to {topic_filter} got 0x{code:02X}")
 
     def disconnect(self) -> None:
-        self.socket.sendall(packet(DISCONNECT, b""))
+        self.socket.sendall(wire.disconnect())
         while self.socket.recv(1 << 18):
             continue
 
@@ -101,8 +88,7 @@ class Upload:
 
 def upload(connection: Connection, topic: str, count: int) -> Upload:
     """Publishes `count` messages at QoS 1 as fast as the broker acknowledges them."""
-    name = text(topic)
-    head = packet(PUBLISH, name + bytes(3 + PAYLOAD_BYTES), 2)[:-3 - PAYLOAD_BYTES]
+    head = wire.publish(topic, bytes(PAYLOAD_BYTES), qos=1, packet_id=1)[:-3 - PAYLOAD_BYTES]
     result, began, sent = Upload(set(), 0, 0.0), time.monotonic(), 0
     in_flight: dict[int, int] = {}
     while sent < count or in_flight:
@@ -113,7 +99,7 @@ def upload(connection: Connection, topic: str, count: int) -> Upload:
             sent += 1
         connection.socket.sendall(b"".join(batch))
         for kind, body in connection.read():
-            if kind != PUBACK:
+            if kind != wire.PUBACK:
                 raise ConnectionError(f"the publisher got a packet of type {kind}: {body.hex()}")
             sequence = in_flight.pop(body[0] << 8 | body[1])
             if len(body) > 2 and body[2] >= 0x80:
@@ -138,7 +124,7 @@ def download(connection: Connection, count: int, silence: float, rate: float = 0
     connection.socket.settimeout(silence)
     try:
         while len(result.received) < count:
-            bodies = [body for kind, body in connection.read() if kind == PUBLISH]
+            bodies = [body for kind, body in connection.read() if kind == wire.PUBLISH]
             step = PACED_BATCH if rate else max(len(bodies), 1)
             for first in range(0, len(bodies), step):
                 answers = []

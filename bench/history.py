@@ -17,6 +17,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+import lib.mqtt_wire as wire
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -27,7 +28,7 @@ from cluster_targets import Verdict
 from clusters import running
 from connector_nodes import (TOPICS, Nodes, Part, Publisher, bystander, note, park_session,
                              parser_of, random_payloads, run_parts)
-from flow_clients import PAYLOAD_BYTES, SUBACK, SUBSCRIBE, Connection, packet, text
+from flow_clients import PAYLOAD_BYTES, Connection
 from node_usage import MIB, file_bytes, proc_fields
 from reconnect import positive
 
@@ -113,9 +114,8 @@ def print_history(node: Nodes, *selectors: str) -> None:
 def subscribe(node: Nodes, count: int) -> None:
     """Receives the oldest messages at QoS 0."""
     with Connection(node.mqtt[0], "reader", durable=False) as reader:
-        reader.socket.sendall(
-            packet(SUBSCRIBE, b"\0\1\0" + text("$history/plant/earliest/plant/#") + b"\0", 2))
-        if code := reader.expect(SUBACK)[-1]:
+        reader.socket.sendall(wire.subscribe(1, [("$history/plant/earliest/plant/#", 0)]))
+        if code := reader.expect(wire.SUBACK)[-1]:
             raise RuntimeError(f"the subscription got 0x{code:02X}")
         while count > 0:
             count -= len(reader.read())

@@ -22,11 +22,10 @@ from typing import Any
 from cluster_targets import Verdict
 from clusters import answers, free_ports, running
 from connector_nodes import Nodes, Part, note, parser_of, run_parts
-from flow_clients import Connection, packet, text
+from flow_clients import Connection
 from process_counters import Sample
 
 POINTS, HERTZ, SECONDS = 1000, 10, 20
-SUBSCRIBE, SUBACK = 8, 9
 CONSTANT = 1_000_000  # the node that never changes
 
 
@@ -47,8 +46,7 @@ def gateway(options: argparse.Namespace, numbers: list[int]) -> Iterator[tuple[N
         stack.callback(server.kill)
         node.until(lambda: answers(port), "the OPC UA server listens")
         reader = stack.enter_context(Connection(node.mqtt[0], "reader", durable=False))
-        reader.socket.sendall(packet(SUBSCRIBE, b"\0\1\0" + text("plant/+") + b"\0", 2))
-        reader.expect(SUBACK)
+        reader.subscribe("plant/+", qos=0)
         definition: dict[str, Any] = {
             "url": f"opc.tcp://127.0.0.1:{port}", "every": f"{1000 // HERTZ}ms",
             "security": {"cert": f"{folder}/client.crt", "key": f"{folder}/client.key",

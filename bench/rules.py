@@ -12,13 +12,13 @@ See bench/README.md. Exit code: 0 if every target was met, 1 if not, 2 if a part
 import argparse
 import contextlib
 import json
-import struct
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+import lib.mqtt_wire as wire
 from statistics import median
 from typing import Any
 
@@ -27,7 +27,7 @@ from cluster_targets import REGRESSION_RATIO_MAX, Verdict
 from clusters import absolute_path, running
 from connector_nodes import (STEP_SECONDS, TOPICS, Nodes, Part, Publisher, bystander, note,
                              parser_of, run_parts)
-from flow_clients import PAYLOAD_BYTES, PUBACK, PUBLISH, Connection, packet, text
+from flow_clients import PAYLOAD_BYTES, Connection
 from process_counters import Sample
 from reconnect import positive
 
@@ -93,8 +93,8 @@ def convert(node: Nodes, count: int) -> tuple[float, float]:
         began, cpu = time.monotonic(), node.cpu_seconds()
         writer.publish(count - 1)
         writer.connection.socket.sendall(
-            packet(PUBLISH, text("plant/last/state") + b"\0\1\0" + READING, 2))
-        reader.expect(PUBLISH)
+            wire.publish("plant/last/state", READING, qos=1, packet_id=1))
+        reader.expect(wire.PUBLISH)
         figures = count / (time.monotonic() - began), (node.cpu_seconds() - cpu) * 1e6 / count
     node.until(lambda: node.total("quorate_connector_outputs_total") == count, "all outputs", 10)
     return figures
@@ -123,7 +123,7 @@ def arrivals(reader: Connection, count: int) -> dict[int, float]:
         for _, body in reader.read():
             end = 2 + (body[0] << 8 | body[1])
             found[int(body[2:end].rpartition(b"/")[2])] = time.monotonic()
-            reader.socket.sendall(packet(PUBACK, body[end:end + 2]))
+            reader.socket.sendall(wire.frame(wire.PUBACK, body[end:end + 2]))
     return found
 
 
@@ -138,8 +138,8 @@ def paced_ms(nodes: Nodes, count: int) -> list[float]:
         for number in range(count):
             time.sleep(max(0.0, began + number / PACED_PER_SECOND - time.monotonic()))
             sent.append(time.monotonic())
-            writer.socket.sendall(packet(
-                PUBLISH, text(TOPICS[number]) + struct.pack(">Hx", number + 1) + READING, 2))
+            writer.socket.sendall(
+                wire.publish(TOPICS[number], READING, qos=1, packet_id=number + 1))
         return sorted(1000 * (at - sent[number]) for number, at in arrived.result().items())
 
 

@@ -23,9 +23,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import lib.mqtt_wire as wire
 from async_client import Client, Message
 from clusters import BIN, Quorate, running, total
-from flow_clients import CONNECT, PUBLISH, SUBSCRIBE, packet, text
 from node_usage import MIB, cpu_seconds, file_bytes, resident_bytes
 
 STEP_SECONDS = 900
@@ -53,8 +53,7 @@ def dial(port: int, client_id: str, clean: bool, then: bytes = b"") -> socket.so
     line.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 60, 0))
     line.connect(("127.0.0.1", port))
-    head = b"\0\4MQTT\4\2\0\0" if clean else b"\0\4MQTT\4\0\0\0"
-    line.sendall(packet(CONNECT, head + text(client_id)) + then)
+    line.sendall(wire.connect(client_id, version=4, clean=clean, keep_alive=0) + then)
     return line
 
 
@@ -69,7 +68,7 @@ def create_sessions(ports: list[int], count: int, wildcard: bool) -> None:
 
     for device in range(count):
         wanted = command_for(device).topic + ("/#" if wildcard else "")
-        subscribe = packet(SUBSCRIBE, b"\0\1" + text(wanted) + b"\1", 2)
+        subscribe = wire.subscribe(1, [(wanted, 1)], version=4)
         lines.append(dial(ports[device % len(ports)], f"device-{device}", False, subscribe))
         if len(lines) == CONNECTS_IN_FLIGHT:
             # In batches, which cost the broker less than single connections.
@@ -91,8 +90,8 @@ def create_retained(ports: list[int], count: int) -> None:
         for number, first in enumerate(range(0, count, PUBLISHES_IN_FLIGHT)):
             turn = number % len(lines)
             states = map(state_of, range(first, min(count, first + PUBLISHES_IN_FLIGHT)))
-            batch = [packet(PUBLISH, text(each.topic) + struct.pack(">H", n) + each.payload, 3)
-                     for n, each in enumerate(states, 1)]
+            batch = [wire.publish(each.topic, each.payload, qos=1, retain=True, packet_id=n,
+                                  version=4) for n, each in enumerate(states, 1)]
             collect(turn)
             lines[turn].sendall(b"".join(batch))
             owed[turn] = len(batch)
@@ -157,7 +156,7 @@ class Trial:
 
     def control(self, *words: str) -> None:
         done = subprocess.run(
-            [self.options.quoratectl, "--server", f"127.0.0.1:{self.cluster.admin[0]}",
+            [self.options.quoratectl, "--server", self.cluster.admin_address(),
              "--timeout", f"{STEP_SECONDS}s", *words], capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"quoratectl {' '.join(words)} failed: {done.stderr.strip()}")

@@ -167,7 +167,7 @@ class QuotaMeter:
 
     def connector(self, cluster: Quorate, *words: str, given: str = "") -> None:
         done = subprocess.run(
-            [self.ctl, "--server", f"127.0.0.1:{cluster.admin[0]}", "connector", *words],
+            [self.ctl, "--server", cluster.admin_address(), "connector", *words],
             input=given, capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"quoratectl connector {words[0]}: {done.stderr.strip()}")

@@ -60,7 +60,8 @@ class ZonedCluster(Quorate):
     def start(self) -> None:
         subprocess.run(["c++", "-shared", "-fPIC", f"-DSYNC_NS={round(self.sync_ms * 1e6)}", "-x",
                         "c++", "-", "-o", self.library], input=SLOW_SYNC, text=True, check=True)
-        links = (f"tcp:{door}=127.0.0.1:{port}" for door, port in zip(self.doors, self.links))
+        links = (f"tcp:{door}=127.0.0.1:{node.link_port}"
+                 for door, node in zip(self.doors, self.members))
         self.relay = subprocess.Popen([sys.executable, RELAY, "--precise", *links], text=True,
                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.relay.stdin and self.relay.stdout

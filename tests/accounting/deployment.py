@@ -6,10 +6,10 @@ import json
 import re
 import time
 
-from lib.broker import CALM
 from lib.cgroup import CgroupUnavailable, MemoryCgroup
+from lib.default_node import DefaultNode
 from lib.mqttsn import add_listeners
-from lib.nodes import Node, Nodes
+from lib.nodes import Nodes
 from lib.partition import Partition
 from lib.presence import EVENTS_ON
 from lib.volume import NoVolume, Volume
@@ -20,16 +20,6 @@ from lib.workload.site import Site
 DROPPED = re.compile(r'^quorate_publish_dropped_total\{reason="(\w+)"\} (\S+)', re.MULTILINE)
 REJOINS = re.compile(r"^quorate_node_rejoins_total (\S+)", re.MULTILINE)
 LIMITS_UNAVAILABLE = (CgroupUnavailable, NoVolume)
-
-
-class DefaultNode(Node):
-    """Without the options that other tests set. It is standalone if it has no seeds."""
-
-    volume = cgroup = None
-
-    def all_options(self):
-        return {key: value for key, value in super().all_options().items()
-                if key not in CALM and (self.seeds or not key.startswith("cluster."))}
 
 
 class Deployment(Nodes, Site):
@@ -73,7 +63,7 @@ class Deployment(Nodes, Site):
     def out_of_memory(self):
         """Findings. The restart after a `kill` event would otherwise hide one."""
         return [f"memory: the kernel ended n{node.number}" for node in self.ever
-                if node.cgroup and node.cgroup.oom_kills()]
+                if self.plan.memory and node.cgroup.oom_kills()]
 
     def node(self, number):
         return self.ever[number - 1]

@@ -13,11 +13,9 @@ import subprocess
 import sys
 import time
 
+from lib.broker import BINARY, Broker
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "system"))
-
-from lib.broker import BINARY, Broker  # noqa: E402  (the path comes first)
-
 DEADLINE = 240
 JS = os.path.join(HERE, "js")
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")

@@ -6,13 +6,11 @@ import select
 import subprocess
 import sys
 
+from lib import sparkplug_wire as sp
+from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.wait import wait_until
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "system"))
-
-from lib import sparkplug_wire as sp  # noqa: E402  (the path comes first)
-from lib.nodes import MOVE_DEADLINE, Nodes  # noqa: E402
-from lib.wait import wait_until  # noqa: E402
-
 DEVICES, ROUNDS = 5, 60  # the rounds of one burst make seq wrap
 # The metric `n` counts all messages, which tells a late message from a lost one. The library leaves
 # bdSeq at 0, so the script counts connections as Sparkplug 3.0 demands.

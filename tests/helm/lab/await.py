@@ -4,12 +4,10 @@
 Repeats a command until it succeeds, for the lab's scripts. Exit code 1 after three minutes.
 """
 
-import os
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../system"))
-from lib.wait import NotInTime, let_pass, wait_until  # noqa: E402
+from lib.wait import NotInTime, let_pass, wait_until
 
 
 def succeeds():

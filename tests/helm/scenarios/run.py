@@ -15,8 +15,7 @@ import time
 import traceback
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[1:1] = [os.path.dirname(HERE), os.path.join(HERE, "..", "..", "system"),
-                 os.path.join(HERE, "..", "..", "upgrade")]
+sys.path[1:1] = [os.path.dirname(HERE), os.path.join(HERE, "..", "..", "upgrade")]
 
 import images  # noqa: E402
 import installs  # noqa: E402
