@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds Quorate, and starts one broker with MQTT on 127.0.0.1:1883 and
 # WebSocket on 127.0.0.1:8083. Prints a login link for the web console and commands to try once the
-# broker is ready. The first build takes about 25 CPU minutes.
+# broker is ready. The first build takes about 27 CPU minutes.
 #
 #   deploy/quickstart.sh             run in the foreground; Ctrl-C stops the broker
 #   deploy/quickstart.sh --detach    run in the background; print the PID on standard output
@@ -22,7 +22,7 @@ metrics_port=${QUICKSTART_METRICS_PORT:-9641}
 data_dir=${QUICKSTART_DATA_DIR:-$PWD/quorate-data}
 build_dir=${QUICKSTART_BUILD_DIR:-build}
 ready_seconds=60
-build_cpu_minutes=25
+build_cpu_minutes=27
 detach=false
 nodes=1
 
@@ -51,9 +51,9 @@ while [ $# -gt 0 ]; do
     shift
 done
 
-# One compiler per core, and per GiB of memory.
+# One compiler per core, and per 2 GiB of memory. CMake makes smaller batches on a small machine.
 jobs=$(awk -v cores="$(nproc)" '/^MemAvailable:/ {
-    gib = int($2 / 1048576); print gib < 1 ? 1 : gib < cores ? gib : cores }' /proc/meminfo)
+    fit = int($2 / 2097152); print fit < 1 ? 1 : fit < cores ? fit : cores }' /proc/meminfo)
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-${jobs:-1}}
 if [ ! -x "$build_dir/bin/quoratectl" ]; then
     say "the first build takes about $((build_cpu_minutes / jobs + 1)) minutes here" \

@@ -128,7 +128,6 @@ def main():
     nodes = Nodes(3, {"sparkplug.aware": True, "sparkplug.replace_death_time": True})
     try:
         nodes.start()
-        nodes.await_balance()  # a new leader of its topic could repeat the NDEATH (G6)
         host = Host(connected(nodes[2], "spBv1.0/plant/#"))
         command = [sys.argv[1], "--input-type=commonjs", "-e", EDGE_NODE, str(DEVICES), str(ROUNDS),
                    *(str(node.ports["tcp"]) for node in nodes[:2])]

@@ -5,7 +5,7 @@ import functools
 import subprocess
 from pathlib import Path
 
-from jobs import BUILD, ROOT, Configuration, Job, Kind
+from jobs import BUILD, CORES, ROOT, Configuration, Job, Kind
 from tally import from_build
 
 RELEASE = Configuration("release", BUILD, ("-DCMAKE_BUILD_TYPE=Release", "-DQUORATE_TESTS=ON"))
@@ -40,12 +40,6 @@ def test_sources() -> list[tuple[str, Path]]:
     return [(program, ROOT / source) for program, source in map(str.split, lines)]
 
 
-def compilers() -> int:
-    """How many may run at once."""
-    return int(subprocess.run([ROOT / "deploy/build-jobs.sh"], capture_output=True,
-                              check=True).stdout)
-
-
 def with_builds(jobs: list[Job]) -> list[Job]:
     """The jobs, each after the build that it needs, and those builds."""
     builds: list[Job] = []
@@ -59,8 +53,7 @@ def with_builds(jobs: list[Job]) -> list[Job]:
             configure(configuration)
             targets = dict.fromkeys(target for job in users for target in job.targets)
             build = Job(f"build/{configuration.name}-{stage}",
-                        ("ninja", "-C", str(configuration.directory), "-j", str(compilers()),
-                         *targets),
+                        ("ninja", "-C", str(configuration.directory), "-j", str(CORES), *targets),
                         Kind.BUILD, from_build, seconds_max=BUILD_SECONDS_MAX)
             builds.append(build)
             ordered += [dataclasses.replace(job, after=(*job.after, build.name)) for job in users]

@@ -88,7 +88,7 @@ class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
     HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times; builds, with a "
-              "cold cache, and clean roots are estimates.\n")
+              "cold cache, clean roots, kubernetes, search and upgrade are estimates.\n")
     UNKNOWN = Cost(20, 10)
     CPU_FACTORS = {"asan": 2, "tsan": 4}
 

@@ -233,6 +233,8 @@ void PollHandle::watch(unsigned events) {
 
 void PollHandle::input_may_wait() {}
 
+void EventLoop::note_input(InputLinger::Socket& /*peer*/) {}
+
 void PollHandle::close() {
     const std::unique_ptr<Impl> impl(std::exchange(impl_, nullptr));
     if (impl != nullptr) std::erase(impl->loop->handles, &impl->watched);
