@@ -310,7 +310,6 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
 void ClusterNodes::watch_founding(const MetaState& meta, const NodeCondition& condition) {
     const FoundingWait::View view{
         .self = others_->self,
-        .expected_nodes = options_.node.expect,
         .unsettled = fitness(condition) == Fitness::Unfit || zone_unrecorded(meta),
         .leader_of = [this](GroupId group) { return leaders_.at(group).node; }};
     const FoundingWait::Outcome outcome = founding_wait_.step(meta, view, clock_.now());

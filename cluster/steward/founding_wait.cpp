@@ -13,8 +13,7 @@ FoundingWait::Outcome FoundingWait::step(const MetaState& meta, const View& view
                                          std::chrono::nanoseconds now) {
     if (!began_) began_ = progress_at_ = now;
     const MetaNode* self = meta.node(view.self);
-    const bool joined = self != nullptr && self->join_token != 0;
-    if (joined && meta.nodes().size() > view.expected_nodes) return Outcome::Done;
+    if (self != nullptr && self->join_token != 0) return Outcome::Done;
 
     Progress progress;
     for (const auto& [id, group] : meta.groups()) {

@@ -1,8 +1,8 @@
 // Decides when a founder of a new cluster may become ready: when no replica has to move and each
 // shard is led by its preferred node. Its first clients then meet no leadership transfer.
 //
-// A restored cluster begins with one node, so those that join it up to the expected size count as
-// founders too. The wait is bounded, because a cluster also serves with its leaders elsewhere.
+// The wait is bounded, because a cluster also serves with its leaders elsewhere. A node that joins
+// does not wait: the others already serve, and report it as running.
 //
 // Pure; time is an argument, any monotonic clock. Thread: the worker of `meta`, with each tick of a
 // node's first incarnation. Owner: ClusterNodes. Errors: none. Spec: docs/membership.md.
@@ -30,7 +30,6 @@ class FoundingWait {
 
     struct View {
         NodeId self;
-        uint32_t expected_nodes = 0;
         // This node is about to cause moves: it is unfit, or its zone is not recorded yet.
         bool unsettled = false;
         std::function<NodeId(GroupId)> leader_of;  // 0: unknown

@@ -1,8 +1,6 @@
 """A new cluster is ready only when each shard is led by its preferred node."""
 
-import glob
 import signal
-import subprocess
 import unittest
 from typing import Any
 
@@ -69,14 +67,3 @@ class Founding(unittest.TestCase):
         if any("node_marked_down" in node.output() for node in early):
             nodes.await_balance()  # the signal came after its start, so it had to rejoin
         self.assert_balanced(nodes.await_ready())
-
-    def test_a_restored_cluster_is_balanced(self) -> None:
-        old = self.cluster(3, 8).start()
-        self.assertEqual(old[0].ctl("backup", "create", "--to", old[0].home)[0], 0)
-        [backup] = glob.glob(f"{old[0].home}/*.backup")
-        for node in old:
-            node.kill()
-        nodes = self.cluster(3, 8)
-        subprocess.run([*nodes[0].command(), "--restore", backup], cwd=nodes[0].home,
-                       capture_output=True, timeout=120, check=True)
-        self.assert_balanced(nodes.start())

@@ -52,7 +52,7 @@ struct WaitingFounder {
 
     Meta meta;
     FoundingWait wait;
-    FoundingWait::View view{NodeId(3), 3, false, [this](GroupId group) {
+    FoundingWait::View view{NodeId(3), false, [this](GroupId group) {
                                 return node_of(meta.state.group(group)->voters.front());
                             }};
 };
@@ -306,7 +306,7 @@ TEST_CASE("a founder that dies delays the others by five seconds, and its shard 
     world.pass(GENERATE(0, 1));  // before or after its election
     world.away = {NodeId(1)};
     FoundingWait wait;
-    const FoundingWait::View view{NodeId(2), 3, false, [](GroupId) { return NodeId(); }};
+    const FoundingWait::View view{NodeId(2), false, [](GroupId) { return NodeId(); }};
     for (int tick = 0; tick < 50; ++tick) {
         REQUIRE(wait.step(world.meta.state, view, world.clock.time) == Outcome::Waiting);
         if (tick == 33) world.meta.ask(IncarnationDown{make_incarnation(NodeId(1), 1)});
@@ -355,11 +355,9 @@ TEST_CASE("a founder waits for moves that are not planned yet") {
     CHECK(founder.at(0) == FoundingWait::Outcome::Waiting);
 }
 
-TEST_CASE("a node that joins waits like a founder only up to the expected size") {
+TEST_CASE("a node that joins does not wait for its shards") {
     WaitingFounder founder(form_of({"n1", "n2"}, 1, 8));
     REQUIRE(founder.meta.ask(JoinNode{"n3", "n3"}).node == NodeId(3));
     founder.start(1, 3);
-    CHECK(founder.at(0) == FoundingWait::Outcome::Waiting);
-    founder.view.expected_nodes = 2;
     CHECK(founder.at(0) == FoundingWait::Outcome::Done);
 }
