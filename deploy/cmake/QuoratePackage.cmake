@@ -10,7 +10,7 @@ if(QUORATE_OPEN62541_UNPACKED AND TARGET quorate-without-opcua)
                             \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/bin/quorate\"
                             COMMAND_ERROR_IS_FATAL ANY)
         endif()")
-else()
+elseif(NOT QUORATE_OPEN62541_UNPACKED)
     install(TARGETS quorate RUNTIME DESTINATION bin)
 endif()
 install(TARGETS quoratectl RUNTIME DESTINATION bin)

@@ -1,5 +1,6 @@
 option(QUORATE_POSTGRES "Build the PostgreSQL connector (needs libpq)" ON)
 if(NOT QUORATE_POSTGRES)
+    target_sources(connector_sinks PRIVATE cursor.cpp)  # for tests/sim/sinks; it needs no libpq
     return()
 endif()
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq>=14)
