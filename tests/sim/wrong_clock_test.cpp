@@ -33,9 +33,10 @@ timespec wall_in(milliseconds later) {
 }
 
 // Waits until a moment of the wall clock, as libraries do; how long that truly took.
-nanoseconds wait_as_libraries_do(const timespec& until) {
+nanoseconds wait_as_libraries_do(milliseconds length) {
     uint32_t word = 0;
     const nanoseconds start = true_time();
+    const timespec until = wall_in(length);
     const long result =
         ::syscall(SYS_futex, &word, FUTEX_WAIT_BITSET | FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME,
                   0U, &until, nullptr, FUTEX_BITSET_MATCH_ANY);
@@ -60,7 +61,7 @@ TEST_CASE("The wall clock jumps, the clock that measures does not") {
 TEST_CASE("A wait until a moment of the wall clock keeps its length after a jump") {
     for (const int64_t step : {3600, -3600, 0}) {
         set_wall_step(step);
-        const nanoseconds waited = wait_as_libraries_do(wall_in(milliseconds(30)));
+        const nanoseconds waited = wait_as_libraries_do(milliseconds(30));
         CHECK(waited >= milliseconds(29));
         CHECK(waited < std::chrono::seconds(30));
     }
@@ -72,6 +73,7 @@ TEST_CASE("The clock that measures drifts and never goes back") {
     for (const uint32_t percent : {200U, 50U, 100U}) {
         nanoseconds last = clock.now();
         set_clock_rate(percent);
+        const nanoseconds before = true_time();
         const nanoseconds shown = clock.now();
         const nanoseconds start = true_time();
         CHECK(shown >= last);
@@ -81,9 +83,8 @@ TEST_CASE("The clock that measures drifts and never goes back") {
             last = now;
         }
         const nanoseconds advanced = clock.now() - shown;
-        const nanoseconds passed = true_time() - start;
-        // The readings are not at the same moment.
-        CHECK(advanced <= passed * percent / 100 + milliseconds(10 * percent / 100));
+        const nanoseconds passed = true_time() - before;  // encloses both readings
+        CHECK(advanced <= passed * percent / 100 + milliseconds(1));
         CHECK(advanced >= milliseconds(19) * percent / 100);
     }
 }
