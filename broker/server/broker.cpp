@@ -19,6 +19,7 @@
 #include "broker/server/start_checks.h"
 #include "cluster/link/transport.h"
 #include "cluster/runtime/start_check.h"
+#include "cluster/steward/founding_wait.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -312,6 +313,8 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
 
 std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool()>& interrupted) {
     const auto deadline = node_.clock.now() + node_.deployment.serve_limit;
+    const Incarnation self = cluster_->incarnation();
+    const bool first_start = self == make_incarnation(node_of(self), 1);
     auto remind_at = node_.clock.now() + kRemindEvery;
     for (;;) {
         if (fenced()) return Failure{1, "this node was fenced during start-up"};
@@ -330,8 +333,13 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
             continue;
         }
         if (serves) return std::nullopt;
-        health_.note_waiting(cluster_->not_ready());
+        const std::string reason = cluster_->not_ready();
+        health_.note_waiting(reason);
         if (node_.clock.now() < deadline) continue;
+        // A new cluster takes no clients while it balances its shards.
+        if (first_start && !reason.empty() &&
+            node_.clock.now() < deadline + cluster::FoundingWait::kTotalMax)
+            continue;
         // Others may be away for long: clients are told so one by one.
         if (node_.deployment.waits_for_peers) return std::nullopt;
         std::string text = "start-up failed because not all Raft groups are available:";

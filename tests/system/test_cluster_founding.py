@@ -62,6 +62,9 @@ class Founding(unittest.TestCase):
                    nodes.why_not)
         late.process.send_signal(signal.SIGSTOP)
         nodes.await_ready(early, deadline=20)
+        for node in early:
+            wait_until(lambda: "quorate ready" in node.output(), nodes.why_not)
+            self.assertNotIn("startup_balance", node.output().partition("quorate ready")[2])
         late.process.send_signal(signal.SIGCONT)
         nodes.await_ready()
         if any("node_marked_down" in node.output() for node in early):
