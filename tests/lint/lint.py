@@ -60,9 +60,11 @@ def check(root, build, paths, jobs):
                                    for language in ("c++", "javascript", "python", "shell"))
     runs = [([sys.executable, "-m", "flake8"], python),
             (["shellcheck", "--format=gcc", "--external-sources"], shell)]
-    # One at a time, because programs in different folders may have modules of the same name.
-    runs += [([sys.executable, "-m", "mypy", "--no-error-summary"], [path]) for path in python
-             if not os.path.relpath(path, root).startswith("tests/")]
+    # By folder, because programs in different folders may have modules of the same name.
+    typed = [path for path in python if not os.path.relpath(path, root).startswith("tests/")]
+    runs += [([sys.executable, "-m", "mypy", "--no-error-summary", "--scripts-are-modules"],
+              [path for path in typed if os.path.dirname(path) == folder])
+             for folder in {os.path.dirname(path) for path in typed}]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         findings = tidy.check(root, build, cpp, pool) if cpp else []
         findings += javascript.check(root, scripts) if scripts else []

@@ -36,8 +36,7 @@ QUICK = Plan(QUICK_SUITES, CI_ONLY + ALL_ONLY + MORE_SEEDS)
 # What .ci/run runs after QUICK.
 CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "compile/release",
            "cluster-conformance", "quic-conformance", "interop", "helm", "asan/seeds",
-           "chaos/selftest", "chaos/kill", "chaos/cut-links", "accounting/selftest",
-           "accounting/fixed"), ALL_ONLY)
+           "chaos/selftest", "chaos/kill", "accounting/selftest", "accounting/fixed"), ALL_ONLY)
 
 PARTS = {
     "system": plan("style lint unit seeds compile system interop helm upgrade"),

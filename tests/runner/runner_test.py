@@ -279,7 +279,8 @@ class Plans(unittest.TestCase):
         fixed, other = commands(suites.FIXED_SEED), commands(5)
         self.assertEqual(fixed, commands(suites.FIXED_SEED))
         self.assertEqual({name for name in fixed if fixed[name] == other[name]},
-                         {name for name in fixed if "--count" in fixed[name]})
+                         {name for name in fixed if "--count" in fixed[name]}
+                         | {f"sim/regressions/{layer}" for layer in suites.SIMULATIONS})
 
 
 def main():

@@ -14,7 +14,7 @@ from jobs import matches, read_list
 from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip, from_unittest
 
 FIXED_SEED = 1
-PREVIOUS_RELEASE = "46a31caa"
+PREVIOUS_RELEASES = ("46a31caa", "4bb3b92d")
 # Work at idle priority can wait long for a processor.
 BATCH_SECONDS_MAX = 3600
 SANITIZER_SLOWDOWN = 3  # of the longest files of system tests, and so of their time limit
@@ -64,21 +64,22 @@ def script(name: str, *arguments: str, configuration: Configuration | None = Non
 
 def simulations(seed: int) -> Iterator[Job]:
     """The seeds of quorate-sim, in shares."""
+    def job(name: str, layer: str, *arguments: str) -> Job:
+        return Job(f"sim/{name}", (RELEASE.program("quorate-sim"), "--layer", layer, *arguments),
+                   Kind.BATCH, from_exit_code, configuration=RELEASE, targets=("quorate-sim",),
+                   seconds_max=BATCH_SECONDS_MAX)
     for layer, (arguments, seeds, share, variable) in SIMULATIONS.items():
         seeds = int(os.environ.get(variable, seeds))
+        yield job(f"regressions/{layer}", layer, *arguments, "--seeds", "10",
+                  "--regressions", "tests/sim/regressions.txt")
         for done in range(0, seeds, share):
             count = min(share, seeds - done)
             # Rare situations are sure to occur only in a fixed range of seeds.
             fixed = done == 0 or seed == FIXED_SEED
             first = done + 1 + (0 if fixed else seed * 1_000_000)
-            command = [RELEASE.program("quorate-sim"), "--layer", layer, *arguments,
-                       "--seed", str(first), "--seeds", str(count)]
-            if done == 0:
-                command += ["--regressions", "tests/sim/regressions.txt"]
-                command += ["--count", "1"] if count == share else []
-            yield Job(f"sim/{layer}/{done // share + 1}", tuple(command), Kind.BATCH,
-                      from_exit_code, configuration=RELEASE, targets=("quorate-sim",),
-                      seconds_max=BATCH_SECONDS_MAX)
+            yield job(f"{layer}/{done // share + 1}", layer, *arguments, "--seed", str(first),
+                      "--seeds", str(count),
+                      *(("--count", "1") if done == 0 and count == share else ()))
 
 
 class Suites:
@@ -199,14 +200,14 @@ class Suites:
 
     def upgrade(self) -> Iterator[Job]:
         configure(RELEASE)
-        previous = Job(f"upgrade/build-{PREVIOUS_RELEASE}",
-                       (PYTHON, "tests/upgrade/releases.py", PREVIOUS_RELEASE), Kind.BUILD,
-                       from_build, seconds_max=BUILD_SECONDS_MAX)
-        yield previous
-        yield Job(f"upgrade/from-{PREVIOUS_RELEASE}",
-                  (PYTHON, "tests/upgrade/run.py", f"{BUILD}/previous/{PREVIOUS_RELEASE}/build/bin",
-                   f"{BUILD}/bin", "--backlog", "100000"), Kind.EXCLUSIVE, from_exit_code,
-                  configuration=RELEASE, targets=("quorate", "quoratectl"), after=(previous.name,))
+        for release in PREVIOUS_RELEASES:
+            built = Job(f"upgrade/build-{release}", (PYTHON, "tests/upgrade/releases.py", release),
+                        Kind.BUILD, from_build, seconds_max=BUILD_SECONDS_MAX)
+            yield built
+            yield Job(f"upgrade/from-{release}",
+                      (PYTHON, "tests/upgrade/run.py", f"{BUILD}/previous/{release}/build/bin",
+                       f"{BUILD}/bin", "--backlog", "100000"), Kind.EXCLUSIVE, from_exit_code,
+                      configuration=RELEASE, targets=("quorate", "quoratectl"), after=(built.name,))
 
     def asan(self) -> Iterator[Job]:
         return self._sanitized(ASAN)
