@@ -19,7 +19,6 @@
 #include "broker/server/start_checks.h"
 #include "cluster/link/transport.h"
 #include "cluster/runtime/start_check.h"
-#include "cluster/steward/founding_wait.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -29,6 +28,7 @@ constexpr std::chrono::milliseconds kInterruptLook{50};
 constexpr std::chrono::milliseconds kConnectorsLook{5};
 constexpr std::chrono::seconds kConnectorsWait{5};
 constexpr std::chrono::seconds kRemindEvery{10};
+constexpr std::chrono::seconds kFoundingLimit{30};  // how long a new cluster may balance
 constexpr const char* kInterrupted = "start-up was interrupted by a signal";
 
 int exit_code_of(const Error& error) {
@@ -337,8 +337,7 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
         health_.note_waiting(reason);
         if (node_.clock.now() < deadline) continue;
         // A new cluster takes no clients while it balances its shards.
-        if (first_start && !reason.empty() &&
-            node_.clock.now() < deadline + cluster::FoundingWait::kTotalMax)
+        if (first_start && !reason.empty() && node_.clock.now() < deadline + kFoundingLimit)
             continue;
         // Others may be away for long: clients are told so one by one.
         if (node_.deployment.waits_for_peers) return std::nullopt;
