@@ -78,6 +78,7 @@ SubscriptionDesk::Request SubscriptionDesk::close(uint64_t id) {
     Request request = std::move(found->second);
     requests_.erase(found);
     const auto naming = naming_.find(request.client.slot);
+    std::erase(naming->second.subscribing, id);
     if (--naming->second.open == 0) {
         naming_.erase(naming);
         return request;
@@ -110,11 +111,22 @@ void SubscriptionDesk::subscribe(Client& client, SubscribeRequest&& packet) {
     request.subscription_id = packet.subscription_id;
     request.partly.assign(request.entries.size(), false);
     request.rules = access_.rules_version();
+    if (client.session.durable) naming_.at(client.slot()).subscribing.push_back(id);
     start(client, id, request);
 }
 
+// Routes are in different Raft groups. If the old one ended before the new one is made, a client
+// that replaces a filter would miss messages that match both.
+bool SubscriptionDesk::awaits_routes(uint64_t id, const Request& request) const {
+    if (request.subscribe) return false;
+    const std::vector<uint64_t>& earlier = naming_.at(request.client.slot).subscribing;
+    return !earlier.empty() && earlier.front() < id;
+}
+
 void SubscriptionDesk::start(Client& client, uint64_t id, Request& request) {
-    if (!backlog_.contains(client.slot()) && take_slice(client, id, request)) return arrived(id);
+    if (!backlog_.contains(client.slot()) && !awaits_routes(id, request) &&
+        take_slice(client, id, request))
+        return arrived(id);
     backlog_[client.slot()].push_back(id);
     plan_work();
 }
@@ -176,7 +188,8 @@ bool SubscriptionDesk::work_on_backlog() {
     // at the shards.
     const auto ready = [this](const auto& entry) {
         const Request& request = requests_.at(entry.second.front());
-        return request.told || (request.awaited == 1 && !asking_.contains(entry.first));
+        return request.told || (request.awaited == 1 && !asking_.contains(entry.first) &&
+                                !awaits_routes(entry.second.front(), request));
     };
     auto next = std::find_if(backlog_.upper_bound(last_served_), backlog_.end(), ready);
     if (next == backlog_.end()) next = std::find_if(backlog_.begin(), backlog_.end(), ready);
@@ -189,7 +202,11 @@ bool SubscriptionDesk::work_on_backlog() {
     const uint64_t id = next->second.front();
     Request& request = requests_.at(id);
     Client* client = loop_.find(request.client);
-    if (client != nullptr && !request.told && !take_slice(*client, id, request)) return true;
+    // A late UNSUBSCRIBE is still sent, since it may have to undo the SUBSCRIBE before it.
+    const bool undoes =
+        client != nullptr && client->session.durable && !request.subscribe && request.taken == 0;
+    if (client != nullptr && (!request.told || undoes) && !take_slice(*client, id, request))
+        return true;
     next->second.pop_front();
     if (next->second.empty()) backlog_.erase(next);
     arrived(id);
@@ -438,6 +455,15 @@ mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const Subscri
 }
 
 void SubscriptionDesk::drop_all(Client& client) {
+    // A client need not wait for its UNSUBACK, so what awaits_routes() has held goes out now.
+    const auto held = backlog_.find(client.slot());
+    if (held != backlog_.end() && client.session.durable &&
+        !requests_.at(held->second.front()).subscribe) {
+        for (const uint64_t id : held->second) {
+            Request& request = requests_.at(id);
+            if (!(request.told && request.subscribe) && !take_slice(client, id, request)) break;
+        }
+    }
     retained_.drop(client);
     histories_.drop(client);
     sys_.drop(client);
@@ -445,6 +471,8 @@ void SubscriptionDesk::drop_all(Client& client) {
     untold_.erase(client.key());
     reviews_.erase(client.slot());
     asking_.erase(client.slot());
+    if (const auto naming = naming_.find(client.slot()); naming != naming_.end())
+        naming->second.subscribing.clear();
     if (const auto left = backlog_.extract(client.slot())) {
         for (const uint64_t id : left.mapped()) {
             requests_.at(id).told = true;  // nobody is left to answer
@@ -541,6 +569,7 @@ void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
 
 void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
     request.told = true;
+    std::erase(naming_.at(request.client.slot).subscribing, id);
     if (!backlog_.empty()) plan_work();
     Client* client = loop_.find(request.client);
     if (client == nullptr) return;

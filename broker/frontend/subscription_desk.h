@@ -147,6 +147,7 @@ class SubscriptionDesk {
     void start(Client& client, uint64_t id, Request& request);
     // True when it was the last.
     [[nodiscard]] bool take_slice(Client& client, uint64_t id, Request& request);
+    [[nodiscard]] bool awaits_routes(uint64_t id, const Request& request) const;
     // Has work() called in the next turn.
     void plan_work();
     void work();
@@ -224,6 +225,7 @@ class SubscriptionDesk {
     struct Naming {
         std::size_t open = 0;
         std::unordered_map<std::string, uint64_t> last;
+        std::vector<uint64_t> subscribing;  // unanswered SUBSCRIBEs of a durable session, ascending
     };
     std::unordered_map<uint32_t, Naming> naming_;
     // By the slot of their client, until it detaches:

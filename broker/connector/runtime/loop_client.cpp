@@ -294,6 +294,7 @@ void LoopClient::on_suback(const mqtt::Frame& frame) {
             return end(fmt::format("cannot change subscriptions: {}", mqtt::to_string(reason)));
     }
     if (--subscription_answers_ == 0) pipe_->on_subscribed();
+    if (!opening_.empty()) front_end_.post([] {});
 }
 
 void LoopClient::on_ack(const mqtt::Ack& ack) {
@@ -389,6 +390,8 @@ void LoopClient::feed(Client& client) {
 bool LoopClient::next_packet(Client& client) {
     if (!connected_ || !client.session.attached) return false;
     if (!opening_.empty()) {
+        // The old filters stay until the new ones are granted.
+        if (opening_.size() < subscription_answers_) return false;
         input_ = std::move(opening_.front());
         opening_.pop_front();
         return true;

@@ -341,6 +341,20 @@ TEST_CASE("UNSUBSCRIBE without a quorum: 0x83, and the end for version 3, whose 
     CHECK(client->receive_nothing_more().empty());
 }
 
+TEST_CASE("An UNSUBSCRIBE waits for the routes of an earlier SUBSCRIBE", "[R-4]") {
+    Rig rig;
+    const auto client = rig.durable_client("c1");
+    client->send("SUBSCRIBE 8 a/+:1");
+    const FakePort::Sent asked = rig.command("subscribe");
+    client->send("UNSUBSCRIBE 9 a/b");
+    CHECK(client->receive_nothing_more().empty());
+    CHECK(rig.no_command());
+    cluster::SubscribeResult made;
+    made.filters.resize(1);
+    rig.answer(asked.token, made);
+    rig.command("unsubscribe");
+}
+
 TEST_CASE("A CONNECT that was refused is given up, and leaves no will if it was applied",
           "[G10][R-3][G6]") {
     const bool replaced = GENERATE(false, true);
