@@ -43,6 +43,7 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     ASSERT(message.has_value(), "a message of this process is well formed");
     const bool answered = delivery.qos != mqtt::QoS::AtMostOnce;
     if (!access_.may_deliver(*found, message->topic)) {
+        ++loop_.channels.counters.dropped[static_cast<std::size_t>(DropCause::Denied)];
         if (answered) shared_settled(shared_ticket(delivery), AckKind::Denied);
         return;
     }

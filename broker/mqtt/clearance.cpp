@@ -14,7 +14,7 @@ std::optional<OfferResult> Channel::screen(LoopTime now, const Offer& offer) {
     const Clearance clearance = host_.clear(offer.message->topic, next);
     if (clearance == Clearance::Denied) {
         if (offer.shared_ticket != 0)
-            host_.acknowledge(MessageNumber(), AckKind::Denied, offer.shared_ticket);
+            return drop(DropCause::Denied, AckKind::Denied, offer.shared_ticket);
         return OfferResult::Dropped;
     }
     if (clearance == Clearance::Allowed && next) return std::nullopt;

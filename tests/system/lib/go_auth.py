@@ -83,6 +83,21 @@ class AclCases:
         self.assertEqual(root.publish("acc/root/no-2", b"x", qos=1).code, 0)
         self.assertEqual(self.store.checks("acc/root/no-2").count(WRITE), 0)
 
+    def test_each_message_that_the_only_member_of_a_group_may_not_read_is_counted(self):
+        def denied():
+            return sum(node.metric("quorate_publish_dropped_total", reason="denied")
+                       for node in {self.near, self.far})
+        before = denied()
+        self.store.denied.add((READ, "jobs/closed"))
+        member = log_in(self, self.near, "jobs-member")
+        member.subscribe("$share/g/jobs/#", qos=1)
+        writer = log_in(self, self.far, "jobs-writer")
+        for _ in range(20):
+            writer.publish("jobs/closed", b"closed", qos=1)
+            writer.publish("jobs/open", b"open", qos=1)
+            self.assertEqual(member.message().payload, b"open")
+        wait_until(lambda: denied() >= before + 20, "all are counted")
+
     def test_a_wildcard_in_a_client_id_never_reaches_the_endpoint(self):
         client = log_in(self, self.near, "#")
         self.assertEqual(client.publish("wild/a", b"x", qos=1).code, 0x87)
