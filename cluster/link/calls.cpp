@@ -32,10 +32,16 @@ Asking::Asking(LinkCore& core, std::string address, Question question, std::stri
     : core_(core),
       address_(std::move(address)),
       wanted_(question.node),
+      anonymous_(question.anonymous),
       wire_(std::make_unique<Wire>()),
       reply_(std::move(reply)),
       finish_(*this, kFinish) {
-    encode(core_.hello(TrafficClass::Bulk, {}), *wire_->question.mutable_greeting());
+    Hello hello = core_.hello(TrafficClass::Bulk, {});
+    if (anonymous_) {
+        hello.cluster_id.clear();
+        hello.peer = {};
+    }
+    encode(hello, *wire_->question.mutable_greeting());
     wire_->question.set_kind(question.kind.value());
     wire_->question.set_data(std::move(bytes));
     wire_->context.set_deadline(std::chrono::system_clock::now() + question.deadline);
@@ -60,7 +66,9 @@ void Asking::start() {
 }
 
 void Asking::cancel() {
-    wire_->context.TryCancel();
+    if (wire_->reader != nullptr) return wire_->context.TryCancel();
+    if (!std::exchange(done_, true))
+        reply_(Error{ErrorCode::Unavailable, "the node is shutting down"});
 }
 
 Result<std::string> Asking::judge() {
@@ -77,8 +85,9 @@ Result<std::string> Asking::judge() {
         core_.refused(LinkRefusal::Malformed);
         return Error{ErrorCode::Corrupt, "malformed response from the peer"};
     }
+    const Proof proof = core_.transport().proof_of(wire_->context.auth_context());
     const Verdict verdict =
-        core_.judge_question(hello, core_.transport().proof_of(wire_->context.auth_context()));
+        anonymous_ ? judge_question(hello, {}, nullptr, proof) : core_.judge_question(hello, proof);
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
         core_.log_refusal({"peer_response_rejected", "rejected a response from a peer"}, address_,
@@ -187,9 +196,18 @@ void Answering::answer(Result<std::string> result) {
 }
 
 void Calls::ask(std::string address, Question question, std::string bytes, Asking::Reply reply) {
-    asking_.push_back(std::make_unique<Asking>(core_, std::move(address), std::move(question),
-                                               std::move(bytes), std::move(reply)));
-    asking_.back()->start();
+    waiting_.push_back(std::make_unique<Asking>(core_, std::move(address), std::move(question),
+                                                std::move(bytes), std::move(reply)));
+    start_waiting();
+}
+
+void Calls::start_waiting() {
+    while (!waiting_.empty() && asking_.size() < core_.options().questions_max) {
+        std::unique_ptr<Asking> next = std::move(waiting_.front());
+        waiting_.pop_front();
+        next->start();
+        if (!next->done()) asking_.push_back(std::move(next));
+    }
 }
 
 void Calls::offer_next() {
@@ -209,6 +227,8 @@ std::size_t Calls::answering() const {
 }
 
 void Calls::stop() {
+    for (const auto& each : std::exchange(waiting_, {}))
+        each->cancel();
     for (const auto& each : asking_)
         each->cancel();
     for (const auto& each : answering_) {
@@ -221,6 +241,7 @@ void Calls::stop() {
 void Calls::reap() {
     std::erase_if(asking_, [](const auto& each) { return each->done(); });
     std::erase_if(answering_, [](const auto& each) { return each->done(); });
+    start_waiting();
 }
 
 }  // namespace quorate::link

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -34,6 +35,7 @@ class Asking final : public Completion {
     LinkCore& core_;
     const std::string address_;  // numeric
     const NodeId wanted_;
+    const bool anonymous_;
     const std::unique_ptr<Wire> wire_;
     Reply reply_;
     bool done_ = false;
@@ -83,9 +85,12 @@ class Calls {
     [[nodiscard]] bool empty() const { return asking_.empty() && answering_.empty(); }
 
   private:
+    void start_waiting();
+
     LinkCore& core_;
     uint64_t last_number_ = 0;
     std::vector<std::unique_ptr<Asking>> asking_;
+    std::deque<std::unique_ptr<Asking>> waiting_;  // for a place in asking_; their deadlines run
     std::vector<std::unique_ptr<Answering>> answering_;
 };
 

@@ -63,7 +63,7 @@ class LinkHost::Impl {
     const uint16_t port;
     CompletionLoop loop;
     LinkCore core;
-    std::atomic<uint32_t> asked{0};
+    std::atomic<uint64_t> asked{0};      // bytes
     std::mutex stop_mutex;               // one stop at a time
     std::array<std::thread, 2> threads;  // one stands by
 };
@@ -131,12 +131,14 @@ void LinkHost::flush() {
 
 Status LinkHost::ask(Question question, std::string bytes,
                      std::function<void(Result<std::string>)> reply) {
-    if (impl_->asked.fetch_add(1) >= impl_->options.questions_max) {
-        impl_->asked.fetch_sub(1);
+    const uint64_t cost = bytes.size() + (16U << 10U);
+    if (impl_->asked.fetch_add(cost) >= impl_->options.question_bytes_max) {
+        impl_->asked.fetch_sub(cost);
         return Error{ErrorCode::LimitExceeded, "too many requests to other nodes are pending"};
     }
-    auto counted = [impl = impl_.get(), reply = std::move(reply)](Result<std::string> result) {
-        impl->asked.fetch_sub(1);
+    auto counted = [impl = impl_.get(), cost,
+                    reply = std::move(reply)](Result<std::string> result) {
+        impl->asked.fetch_sub(cost);
         reply(std::move(result));
     };
     const bool posted =
@@ -145,7 +147,7 @@ Status LinkHost::ask(Question question, std::string bytes,
             core->ask(std::move(question), std::move(bytes), std::move(counted));
         });
     if (posted) return {};
-    impl_->asked.fetch_sub(1);
+    impl_->asked.fetch_sub(cost);
     return Error{ErrorCode::Unavailable, "the cluster links have stopped"};
 }
 

@@ -125,7 +125,9 @@ struct LinkOptions {
     uint32_t members_max = 1024;
     uint32_t strangers_max = 64;  // incoming streams that have not greeted yet
     uint32_t questions_max = 64;  // under way, in each direction
-    uint64_t seed = 0;            // of the random parts; 0: from the operating system
+    // Of this node's questions, including those that wait their turn. Each counts 16 KiB more.
+    uint64_t question_bytes_max = uint64_t{64} << 20U;
+    uint64_t seed = 0;  // of the random parts; 0: from the operating system
 };
 
 // One peer and class as it is now, for metrics and administration.
@@ -167,7 +169,8 @@ struct Question {
     std::string address;  // host:port; of a name the first address
     QuestionKind kind;
     std::chrono::milliseconds deadline{2000};
-    NodeId node{};  // who has to answer; 0: anybody
+    NodeId node{};           // who has to answer; 0: anybody
+    bool anonymous = false;  // asked as by a node of no cluster, so that any cluster answers
 };
 
 // All links of this node.
@@ -207,8 +210,8 @@ class LinkHost {
     // caller, which costs it a system call and never waits. Cheap when there is nothing.
     void flush();
 
-    // Asks whoever answers at an address, member or not. Not even tried when questions_max are
-    // under way or the host has stopped; otherwise `reply` is called exactly once.
+    // Asks whoever answers at an address, member or not. Not even tried at question_bytes_max
+    // or when the host has stopped; otherwise `reply` is called exactly once.
     [[nodiscard]] Status ask(Question question, std::string bytes,
                              std::function<void(Result<std::string>)> reply);
 

@@ -98,7 +98,10 @@ TEST_CASE("a question to another cluster is refused with a reason", "[link]") {
 }
 
 TEST_CASE("questions under way are limited on both sides", "[link]") {
-    TestNode one(1, 1, [](LinkOptions& options) { options.questions_max = 2; });
+    TestNode one(1, 1, [](LinkOptions& options) {
+        options.questions_max = 2;
+        options.question_bytes_max = 48U << 10U;
+    });
     TestNode two(2);
     std::vector<AnswerDoor> kept;
     std::mutex mutex;
@@ -113,6 +116,7 @@ TEST_CASE("questions under way are limited on both sides", "[link]") {
     };
     CHECK(go());
     CHECK(go());
+    CHECK(go());  // it waits its turn
     CHECK(go().error().code == ErrorCode::LimitExceeded);
     const auto wait_kept = [&](std::size_t count) {
         return eventually([&] {
@@ -126,10 +130,12 @@ TEST_CASE("questions under way are limited on both sides", "[link]") {
         kept.clear();
     }
     CHECK(eventually([&] { return answered == 2; }));
-    CHECK(go());
     REQUIRE(wait_kept(1));
+    CHECK(go());
+    CHECK(go());
+    REQUIRE(wait_kept(2));
     one.stop();
-    CHECK(answered == 3);  // each reply comes once, at the latest when the host stops
+    CHECK(answered == 5);  // each reply comes once, at the latest when the host stops
     two.stop();
 }
 

@@ -172,7 +172,10 @@ TEST_CASE("hosts stop amid dials, writes and questions, and every question is an
     const uint64_t rounds = given != nullptr ? std::strtoull(given, nullptr, 10) : 40;
     Random random(rounds);
     for (uint64_t round = 0; round < rounds; ++round) {
-        const auto few = [](LinkOptions& options) { options.questions_max = 4; };
+        const auto few = [](LinkOptions& options) {
+            options.questions_max = 4;
+            options.question_bytes_max = 128U << 10U;
+        };
         TestNode one(1, 1, few);
         TestNode two(2, 1, few);
         one.knows({&two});
