@@ -46,10 +46,13 @@ enum class Feature : uint32_t {
     Rules = 14,           // a command of shards; the kind `republish` and the key `sql`
     Histories = 14,       // their commands and records in shards, and their pages on links
     PlantProtocols = 15,  // the kinds `opcua` and `bacnet`, and the question that browses them
+    LayoutBounds = 16,    // no fixed bound on repeat filters, retained bytes or past members
+    DelayedHandover = 16,  // a command of shards
+    HeldConnectors = 16,   // a connector's record makes it wait for the others of its file
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 15;  // of this build
+inline constexpr uint32_t kFeatureLevel = 16;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

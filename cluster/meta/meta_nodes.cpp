@@ -123,6 +123,12 @@ void MetaState::on(const JoinNode& body, MetaAnswer& answer) {
         answer.code = MetaCode::Invalid;
         return;
     }
+    if (nodes_.size() >= kNodesMax && allows(cluster_.feature_level, Feature::LayoutBounds)) {
+        const auto oldest = std::ranges::find_if(nodes_, [this](const auto& each) {
+            return each.second.state == NodeState::Gone && !each.second.up() && !holds(each.first);
+        });
+        if (oldest != nodes_.end()) on(ForgetNode{oldest->first}, answer);
+    }
     if (nodes_.size() >= kNodesMax || cluster_.next_node.value() == UINT32_MAX ||
         !fits(body.name) || !fits(body.address)) {
         answer.code = MetaCode::LimitExceeded;

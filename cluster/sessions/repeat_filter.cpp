@@ -40,15 +40,16 @@ RepeatVerdict RepeatFilters::take(const OutboxSource& source, Place place) {
         return RepeatVerdict::Refused;
     }
     const auto found = streams_.find(source.stream);
-    if (found == streams_.end() && streams_.size() >= kStreamsMax) return RepeatVerdict::Refused;
-    Stream& stream = found == streams_.end() ? streams_[source.stream] : found->second;
+    if (capped_ && found == streams_.end() && streams_.size() >= kStreamsMax)
+        return RepeatVerdict::Refused;
+    Stream& stream = found == streams_.end() ? add(source.stream) : found->second;
     if (!stream.dirty) dirty_.push_back(source.stream);
     stream.dirty = true;
     stream.learn(source);
     if (stream.taken(source.number, place) && !mutated(RuleMutant::RepeatsIgnored)) {
         return RepeatVerdict::Repeat;
     }
-    if (stream.seen.size() >= kSeenMax) return RepeatVerdict::Refused;
+    if (capped_ && stream.seen.size() >= kSeenMax) return RepeatVerdict::Refused;
     stream.seen.insert({source.number, place});
     return RepeatVerdict::First;
 }
@@ -67,28 +68,31 @@ bool RepeatFilters::settled(const OutboxSource& source) const {
     return done || (found != streams_.end() && found->second.settled(n));
 }
 
-void RepeatFilters::forget_publishers(Incarnation node, storage::StateBatch* batch) {
-    std::erase_if(streams_, [&](const auto& entry) {
-        const OutboxTarget& target = entry.first.target;
-        const bool gone = target.kind == OutboxTargetKind::Publisher &&
-                          node_of(target.node) == node_of(node) && target.node <= node;
-        if (gone && batch != nullptr) batch->remove(key_of(entry.first));
-        return gone;
-    });
-    forget_dirty();
+RepeatFilters::Stream& RepeatFilters::add(const OutboxStream& name) {
+    if (name.target.kind == OutboxTargetKind::Publisher)
+        by_publisher_[name.target.node].push_back(name);
+    return streams_[name];
 }
 
-void RepeatFilters::forget_dirty() {
+void RepeatFilters::forget_publishers(Incarnation node, storage::StateBatch* batch) {
+    std::vector<OutboxStream> gone;
+    for (auto at = by_publisher_.lower_bound(make_incarnation(node_of(node), 0));
+         at != by_publisher_.end() && at->first <= node; at = by_publisher_.erase(at)) {
+        gone.insert(gone.end(), at->second.begin(), at->second.end());
+    }
+    if (gone.empty()) return;
+    std::ranges::sort(gone);  // replicas compare the order of their writes
+    for (const OutboxStream& name : gone) {
+        streams_.erase(name);
+        if (batch != nullptr) batch->remove(key_of(name));
+    }
     std::erase_if(dirty_, [this](const OutboxStream& name) { return !streams_.contains(name); });
 }
 
 std::vector<Incarnation> RepeatFilters::publishers() const {
     std::vector<Incarnation> out;
-    for (const auto& [name, stream] : streams_) {
-        if (name.target.kind == OutboxTargetKind::Publisher) out.push_back(name.target.node);
-    }
-    std::ranges::sort(out);
-    out.erase(std::unique(out.begin(), out.end()), out.end());
+    for (const auto& [node, names] : by_publisher_)
+        out.push_back(node);
     return out;
 }
 
@@ -150,7 +154,7 @@ Status RepeatFilters::load_record(std::string_view key, std::string_view value) 
         key != key_of(name)) {
         return corrupt_record("duplicate filter", key);
     }
-    if (!mutated(RuleMutant::RepeatsNotLoaded)) streams_.emplace(name, std::move(stream));
+    if (!mutated(RuleMutant::RepeatsNotLoaded)) add(name) = std::move(stream);
     return {};
 }
 

@@ -13,7 +13,8 @@
 // Each place takes it once, by a name of its own; the number is done when all of them have.
 //
 // Thread: its owner's. Owner: ShardState, or the node's delivery.
-// Errors: Refused when a stream claims more open numbers than any driver may have.
+// Errors: Refused when a stream claims more open numbers than any driver may have, or at a cap.
+// Bounded: streams by the layout (pairs of shards; shards times live loops), each by its window.
 // Spec: rules R-5.
 #pragma once
 
@@ -39,7 +40,8 @@ enum class RepeatVerdict : uint8_t { First, Repeat, Refused };
 
 class RepeatFilters {
   public:
-    static constexpr std::size_t kSeenMax = 65'536;  // per stream; far above any window
+    // The caps of a shard below Feature::LayoutBounds. Part of the stored format.
+    static constexpr std::size_t kSeenMax = 65'536;  // per stream
     static constexpr std::size_t kStreamsMax = 65'536;
 
     // Whom a hand-over is for: the sessions that match, the retained messages, or a shared group.
@@ -47,6 +49,8 @@ class RepeatFilters {
     static constexpr Place kSessions = 0;
     static constexpr Place kRetained = 1;
     [[nodiscard]] static Place place_of(std::string_view group);
+
+    void set_capped(bool capped) { capped_ = capped; }
 
     // Marks the number as taken when it is the first time at that place.
     [[nodiscard]] RepeatVerdict take(const OutboxSource& source, Place place = kSessions);
@@ -93,11 +97,13 @@ class RepeatFilters {
             return settled(n) || seen.contains({n, place});
         }
     };
-    void forget_dirty();
+    Stream& add(const OutboxStream& name);
     static std::string key_of(const OutboxStream& stream);
 
     std::map<OutboxStream, Stream> streams_;
     std::vector<OutboxStream> dirty_;
+    std::map<Incarnation, std::vector<OutboxStream>> by_publisher_;
+    bool capped_ = false;
 };
 
 }  // namespace quorate::cluster

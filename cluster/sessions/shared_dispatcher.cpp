@@ -7,19 +7,23 @@
 
 namespace quorate::cluster {
 
+// From the last one on, so that a walk through all members takes linear time.
 SharedDispatcher::Member* SharedDispatcher::find(const Destination& member) {
-    const auto at = std::ranges::find_if(
-        members_, [&member](const Member& m) { return m.member.member == member; });
-    return at == members_.end() ? nullptr : &*at;
+    for (std::size_t left = members_.size(), at = last_found_; left > 0; --left, ++at) {
+        if (at >= members_.size()) at = 0;
+        if (members_[at].member.member != member) continue;
+        last_found_ = at;
+        return &members_[at];
+    }
+    return nullptr;
 }
 
 void SharedDispatcher::set_members(std::span<const GroupMember> members) {
     std::vector<Member> kept;
     kept.reserve(members.size());
     for (const GroupMember& member : members) {
-        const std::size_t at = kept.size();
-        const bool in_place = at < members_.size() && members_[at].member.member == member.member;
-        Member* old = in_place ? &members_[at] : find(member.member);
+        Member* old = find(member.member);
+        if (old == nullptr) next_look_ms_ = 0;
         Member next = old == nullptr ? Member{} : std::move(*old);
         next.member = member;
         kept.push_back(std::move(next));
@@ -59,10 +63,35 @@ void SharedDispatcher::use_credit(const Destination& member) {
 }
 
 void SharedDispatcher::set_connected(const Destination& member, bool connected) {
-    if (Member* found = find(member)) found->connected = connected;
+    Member* found = find(member);
+    if (found == nullptr || std::exchange(found->connected, connected) == connected) return;
+    found->away_since_ms.reset();
+    found->recalled = false;
+    next_look_ms_ = 0;
+}
+
+std::vector<Destination> SharedDispatcher::take_overdue(uint64_t now_ms, uint64_t delay_ms) {
+    std::vector<Destination> overdue;
+    if (!next_look_ms_ || now_ms < *next_look_ms_) return overdue;
+    next_look_ms_.reset();
+    const bool any_taker = any_connected();
+    for (Member& each : members_) {
+        if (each.connected || each.recalled) continue;
+        if (!each.away_since_ms) each.away_since_ms = now_ms;
+        if (!any_taker) continue;
+        const uint64_t due_ms = *each.away_since_ms + delay_ms;
+        each.recalled = due_ms <= now_ms;
+        if (each.recalled) {
+            overdue.push_back(each.member.member);
+        } else {
+            next_look_ms_ = std::min(due_ms, next_look_ms_.value_or(due_ms));
+        }
+    }
+    return overdue;
 }
 
 void SharedDispatcher::all_durable_away() {
+    next_look_ms_ = 0;
     for (Member& member : members_)
         member.connected = !member.member.durable();
 }
@@ -173,6 +202,7 @@ void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
         if (found->credit == found->window) found->burst_bytes = 0;
     } else if (found->in_transit > 0) {  // of an earlier leader's picks only a window is counted
         --found->in_transit;
+        if (std::exchange(found->recalled, false)) next_look_ms_ = 0;  // it may have come later
     }
 }
 

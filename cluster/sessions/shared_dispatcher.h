@@ -64,6 +64,11 @@ class SharedDispatcher {
     // A new member counts as connected, since it takes a connection to subscribe.
     void set_connected(const Destination& member, bool connected);
     void all_durable_away();
+    // The members that have been away for `delay_ms` while another is connected, each once per
+    // absence. An absence counts from the first call after it began.
+    [[nodiscard]] std::vector<Destination> take_overdue(uint64_t now_ms, uint64_t delay_ms);
+    // Whether take_overdue() has to be called again.
+    [[nodiscard]] bool watches_absences() const { return next_look_ms_.has_value(); }
     // From now on a durable member takes QoS 1 and 2 only while it is connected and has room, so
     // that the backlog stays in the group (G11). What is picked for it uses room until unpick().
     void bound_durable_members() { bounded_ = true; }
@@ -115,6 +120,8 @@ class SharedDispatcher {
         Term term{};
         std::optional<ShardId> part{};
         bool busy = false;
+        bool recalled = false;
+        std::optional<uint64_t> away_since_ms{};
     };
     // How well a member can take a message, best first.
     enum class Rank : uint8_t { Connected, Busy, Keeps, Loses };
@@ -135,6 +142,8 @@ class SharedDispatcher {
     SharedStrategy strategy_;
     Random random_;
     std::vector<Member> members_;
+    mutable std::size_t last_found_ = 0;
+    std::optional<uint64_t> next_look_ms_;  // for take_overdue()
     bool bounded_ = false;
     std::size_t next_ = 0;                 // of round robin
     uint64_t part_turn_ = 0;               // the same among the members of a part

@@ -233,7 +233,8 @@ enum class QueueLimit : uint8_t {
     Promotion,
     ReplayStall,
     DeadLetters,
-    HistoryBudget
+    HistoryBudget,
+    RepeatFilter
 };
 
 // What a limit did to a session or a shared group, for the log.
@@ -279,11 +280,11 @@ struct Actions {
     std::vector<SessionId> member_room;     // members whose shared entries changed; may repeat
     std::vector<SessionId> home_picks;      // members of parts, once for each message from the home
     std::vector<OutboxTarget> outbox_targets;  // those that `outbox_ready` is about; may repeat
+    std::vector<std::string> changed_filters;  // of the route table; may repeat
     uint32_t acknowledged = 0;                 // messages that subscribers have settled
     bool routes_wanted = false;                // wanted_routes() has more than before
     bool outbox_ready = false;                 // outbox_window() has more than before
     bool work_left = false;  // a bounded step (Tick, NodeDown) has more to do: propose it again
-    bool topics_changed = false;  // the exact route table changed
     bool retained_changed = false;
 
     void clear();

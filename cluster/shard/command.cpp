@@ -50,6 +50,7 @@ enum class Kind : uint8_t {
     Forward = 35,
     TrimHistory = 36,
     Requeue = 37,
+    RecallShared = 38,
 };
 
 template <typename Enum>
@@ -339,6 +340,11 @@ void write(RecordWriter& out, const SetPart& body) {
     out.u32(static_cast<uint32_t>(body.members.size()));
     for (const GroupMember& member : body.members)
         member.write(out);
+}
+
+void write(RecordWriter& out, const RecallShared& body) {
+    out.id(body.session);
+    out.text(body.group);
 }
 
 void write(RecordWriter& out, const ReturnBacklog& body) {
@@ -751,6 +757,7 @@ CommandBody read_later_body(RecordReader& in, Kind kind) {
         return TrimHistory{in.id<SessionId>(), in.u64(),
                            read_enum<HistoryTrim>(in, static_cast<uint8_t>(HistoryTrim::Budget))};
     }
+    if (kind == Kind::RecallShared) return RecallShared{in.id<SessionId>(), in.text()};
     if (kind == Kind::Requeue) return Requeue{in.id<SessionId>(), read_messages(in)};
     in.fail();
     return Void{};
@@ -935,7 +942,8 @@ const char* command_name(const CommandBody& body) {
                                              "announce-clients",
                                              "forward",
                                              "trim-history",
-                                             "requeue"};
+                                             "requeue",
+                                             "recall-shared"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -471,12 +471,20 @@ struct Requeue {
     std::vector<std::string_view> messages;  // flat
 };
 
+// From a group's home: a member that is still away gives back what another member may take.
+// Needs Feature::DelayedHandover.
+struct RecallShared {
+    SessionId session;
+    std::string_view group;
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
-                 SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue>;
+                 SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue,
+                 RecallShared>;
 
 struct Command {
     CommandHeader header;

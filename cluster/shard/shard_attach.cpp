@@ -428,9 +428,9 @@ uint32_t ShardState::Impl::node_down_topics(Incarnation incarnation, uint32_t bu
         (void)routes_.remove_node(node, budget,
                                   [&](std::string_view filter, const RouteEntry& route) {
                                       remove_route(*batch_, filter, route.destination);
+                                      actions_->changed_filters.emplace_back(filter);
                                       ++removed;
                                   });
-        actions_->topics_changed = actions_->topics_changed || removed > 0;
         budget -= std::min(budget, removed);
         if (budget == 0) return 0;
     }

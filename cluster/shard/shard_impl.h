@@ -222,6 +222,7 @@ class ShardState::Impl {
     void on(const Forward& body);
     void on(const TrimHistory& body);
     void on(const Requeue& body);
+    void on(const RecallShared& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);

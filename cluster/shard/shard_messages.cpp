@@ -36,6 +36,12 @@ bool ShardState::Impl::take_from_outbox(const std::optional<OutboxSource>& sourc
             answer(AnswerCode::Applied, repeat);
             return false;
         case RepeatVerdict::Refused:
+            ++counters_.group_full;
+            actions_->limited.push_back({stream.kind == OutboxTargetKind::Publisher
+                                             ? LimitAction::Kind::Refused
+                                             : LimitAction::Kind::Dropped,
+                                         QueueLimit::RepeatFilter, SessionId(),
+                                         "shard-" + std::to_string(identity_.shard.value()), 1});
             answer(AnswerCode::LimitExceeded);
             return false;
     }
@@ -474,6 +480,17 @@ void ShardState::Impl::return_shared(Session& session, uint16_t share) {
         return_to_group(durable.shares.at(from), std::move(entry));
     }
     durable.queue.advance();
+}
+
+void ShardState::Impl::on(const RecallShared& body) {
+    Session* session = sessions_.find(body.session);
+    if (session == nullptr || !session->durable) return answer(AnswerCode::NotFound);
+    if (session->attached()) return answer(AnswerCode::StaleEpoch);
+    const auto& subscriptions = session->durable->subscriptions;
+    const auto found = subscriptions.find(share_filter_of(body.group));
+    if (found != subscriptions.end() && session->durable->queue.shared() > 0)
+        return_shared(*session, found->second.share);
+    answer(AnswerCode::Applied);
 }
 
 }  // namespace quorate::cluster

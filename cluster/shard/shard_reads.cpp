@@ -283,10 +283,11 @@ uint64_t ShardState::purgeable(SessionId id) const {
     return count;
 }
 
-std::vector<SessionId> ShardState::attached_members() const {
+std::vector<SessionId> ShardState::active_members() const {
     std::vector<SessionId> out;
     impl_->sessions_.for_each_sharing([&out](const Session& session) {
-        if (session.attached() && !session.durable->shares.empty()) out.push_back(session.id);
+        const bool active = session.attached() || session.durable->queue.shared() > 0;
+        if (active && !session.durable->shares.empty()) out.push_back(session.id);
     });
     return out;
 }

@@ -36,8 +36,9 @@ void Actions::clear() {
     member_room.clear();
     home_picks.clear();
     outbox_targets.clear();
+    changed_filters.clear();
     acknowledged = 0;
-    routes_wanted = outbox_ready = work_left = topics_changed = retained_changed = false;
+    routes_wanted = outbox_ready = work_left = retained_changed = false;
 }
 
 ShardState::Impl::Impl(const Identity& identity, const ShardOptions& options)
@@ -51,8 +52,7 @@ ShardState::Impl::Impl(const Identity& identity, const ShardOptions& options)
       tail_(options.tail_cache_bytes / 2) {
     ASSERT(identity.layout.shards > 0, "a layout without shards");
     sessions_.set_first_number(MessageNumber(options.first_number));
-    if (options.level9) outbox_.reserve_room();
-    if (options.level12) subscriptions_.use_selectors();
+    obey(options);
     if (options.users != nullptr) options.users->shards_changed(1);
 }
 
@@ -314,7 +314,8 @@ void ShardState::Impl::on(const Void& body) {
 void ShardState::Impl::on(const SetLimits& body) {
     // By a leader that had not yet heard of the feature level.
     if ((options_.flow_control && !body.limits.flow_control) ||
-        (options_.level9 && !body.limits.level9) || (options_.level12 && !body.limits.level12))
+        (options_.level9 && !body.limits.level9) || (options_.level12 && !body.limits.level12) ||
+        (options_.level16 && !body.limits.level16))
         return answer(AnswerCode::StaleEpoch);
     const bool begins = body.limits.flow_control && !options_.flow_control;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
@@ -355,6 +356,8 @@ void ShardState::Impl::obey(const ShardLimits& limits) {
     if (limits.level9) outbox_.reserve_room();
     if (limits.level12) subscriptions_.use_selectors();
     retained_.set_topics_max(limits.retained_max);
+    if (limits.level16) retained_.set_bytes_max(UINT64_MAX);
+    repeats_.set_capped(!limits.level16);
 }
 
 void ShardState::Impl::end_entry(storage::StateBatch& batch) {
@@ -560,6 +563,16 @@ void ShardState::mark_never_connected(SessionId id) {
     session->epoch = Epoch();
     impl_->sessions_.mark(*session, SessionTable::kRecord);
 }
+void ShardState::forget_received_ids() {
+    SessionTable& sessions = impl_->sessions_;
+    for (const Session* each : sessions.ordered(SessionId(), sessions.size())) {
+        if (!each->durable || each->durable->received.empty()) continue;
+        Session& session = *sessions.find(each->id);
+        session.durable->received.clear();
+        sessions.mark(session, SessionTable::kReceived);
+    }
+}
+
 void ShardState::skip_outbox_numbers(const OutboxTarget& target, OutboxNumber number) {
     impl_->outbox_.skip(target, number);
 }

@@ -59,8 +59,8 @@ struct ShardOptions : ShardLimits {
     // While so many events are pending, no connection is announced (G12).
     uint64_t events_pending_max = 50'000;
     uint64_t events_bytes_max = 32ULL << 20U;
-    uint64_t retained_bytes_max = 1ULL << 30U;
-    uint32_t group_messages_max = 100'000;  // per shared group
+    uint64_t retained_bytes_max = 1ULL << 30U;  // below Feature::LayoutBounds
+    uint32_t group_messages_max = 100'000;      // per shared group
     uint64_t group_bytes_max = 256ULL << 20U;
     uint32_t takeover_wait_ms = 10'000;
     uint32_t step_limit = 256;  // sessions or entries a Tick or NodeDown touches
@@ -328,6 +328,9 @@ class ShardState {
     // For a restore, after which nobody is connected. After a salvage, no session's shard may know
     // of the connection that such a message stands for.
     void drop_online_messages(storage::StateBatch& batch);
+    // For a restore: clients have released these QoS 2 packet IDs since, and use them for new
+    // messages. Written by end_entry().
+    void forget_received_ids();
 
     // For a salvage, which reconciles shards that stopped at different moments.
     // Every route that others are to keep for this shard, made or not. Views live during the call.
@@ -420,8 +423,8 @@ class ShardState {
     [[nodiscard]] std::vector<std::string_view> shared_filters(SessionId session) const;
     // Messages of its queue that a purge would drop now.
     [[nodiscard]] uint64_t purgeable(SessionId session) const;
-    // Connected members of shared groups, in order of id.
-    [[nodiscard]] std::vector<SessionId> attached_members() const;
+    // Members of shared groups that are connected or hold messages of one, in order of id.
+    [[nodiscard]] std::vector<SessionId> active_members() const;
     // Whether a PUBLISH of QoS 2 under this packet identifier was taken and is not yet released.
     [[nodiscard]] bool has_received(SessionId session, PacketId packet_id) const;
     // How many retained messages the session's queue would take of a Replay: none before there is

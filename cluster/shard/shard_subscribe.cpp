@@ -394,7 +394,7 @@ void ShardState::Impl::on(const Route& body) {
     const RouteChange change{body.filter, body.destination, body.best_qos, body.remove,
                              body.serial, body.selector,    body.parts};
     if (routes_.change(change)) {
-        actions_->topics_changed = true;
+        actions_->changed_filters.emplace_back(body.filter);
         if (body.remove) {
             remove_route(*batch_, body.filter, body.destination);
         } else {

@@ -66,7 +66,7 @@ AnswerCode WildcardState::route(const Route& body, storage::StateBatch& batch, A
     const RouteChange change{body.filter, body.destination, body.best_qos, body.remove,
                              body.serial, body.selector,    body.parts};
     if (!routes_.change(change)) return AnswerCode::Applied;
-    actions.topics_changed = true;
+    actions.changed_filters.emplace_back(body.filter);
     if (body.remove) {
         remove_route(batch, body.filter, body.destination);
     } else {
@@ -85,7 +85,7 @@ void WildcardState::node_down(Incarnation incarnation, storage::StateBatch& batc
             node, budget, [&](std::string_view filter, const RouteEntry& route) {
                 remove_route(batch, filter, route.destination);
                 --budget;
-                actions.topics_changed = true;
+                actions.changed_filters.emplace_back(filter);
             });
         if (!more) continue;
         actions.work_left = true;

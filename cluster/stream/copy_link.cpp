@@ -18,12 +18,21 @@ std::size_t CopySender::unanswered() const {
 }
 
 bool CopySender::send(uint64_t token, Copy copy) {
-    if (full()) return false;
+    if (!full()) {
+        stage(token, std::move(copy));
+        return true;
+    }
+    if (!copy.source || copy.source->stream.target.kind == OutboxTargetKind::Publisher)
+        return false;
+    waiting_.push_back({token, false, std::move(copy)});
+    return true;
+}
+
+void CopySender::stage(uint64_t token, Copy copy) {
     copy.number = next_++;
     bytes_ += copy.message.size();
     out_.push_back(copy);
     pending_.push_back({token, false, std::move(copy)});
-    return true;
 }
 
 void CopySender::answered(uint64_t number, CopyVerdict verdict, std::vector<Done>& done) {
@@ -42,6 +51,8 @@ void CopySender::answered(uint64_t number, CopyVerdict verdict, std::vector<Done
     entry.copy.message = {};
     while (!pending_.empty() && pending_.front().answered)
         pending_.pop_front();
+    for (; !waiting_.empty() && !full(); waiting_.pop_front())
+        stage(waiting_.front().token, std::move(waiting_.front().copy));
 }
 
 void CopySender::resend() {
@@ -56,6 +67,8 @@ void CopySender::down(std::vector<Done>& done) {
     for (const Pending& entry : pending_) {
         if (!entry.answered) done.push_back({entry.token, false});
     }
+    for (const Pending& entry : std::exchange(waiting_, {}))
+        done.push_back({entry.token, false});
     pending_.clear();
     out_.clear();
     bytes_ = 0;
@@ -86,7 +99,6 @@ CopyVerdict CopyReceiver::receive(const CopyProducer& producer, const Copy& copy
     if (stream.kind == OutboxTargetKind::Publisher && !fence_.up(stream.node)) {
         return CopyVerdict::Taken;
     }
-    // Refused: more streams, or open numbers of one, than may be remembered. Never twice, then.
     const RepeatVerdict verdict = repeats_.take(*copy.source);
     refused_ += verdict == RepeatVerdict::Refused ? 1 : 0;
     return verdict == RepeatVerdict::First ? CopyVerdict::Queue : CopyVerdict::Taken;

@@ -15,6 +15,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <vector>
@@ -56,7 +57,8 @@ class CopySender {
         bool stale = false;
     };
 
-    // Stages a copy. False: the window is full, nothing happened.
+    // Stages a copy. False: the window is full, nothing happened. A copy of an outbox entry has
+    // been acknowledged, so it waits for room instead; the outboxes' windows bound those.
     [[nodiscard]] bool send(uint64_t token, Copy copy);
     // The receiver's verdict on a number; adds what is done by it. Gap stages everything again,
     // unless that was done since the number was first sent.
@@ -77,11 +79,14 @@ class CopySender {
         Copy copy;
     };
 
+    void stage(uint64_t token, Copy copy);
+
     CopyWindow window_;
     uint64_t next_ = 1;
     uint64_t resent_ = 0;  // numbers up to here were sent again
     uint64_t bytes_ = 0;
     std::deque<Pending> pending_;  // ends with number next_ - 1
+    std::list<Pending> waiting_;   // without numbers; empty unless the window is full
     std::vector<Copy> out_;
 };
 
@@ -104,7 +109,7 @@ class CopyReceiver {
     void down(Incarnation incarnation);
 
     [[nodiscard]] std::size_t producers() const { return last_.size(); }
-    // Copies dropped because their stream has no place among those that are remembered.
+    // Copies dropped because their source is malformed.
     [[nodiscard]] uint64_t refused() const { return refused_; }
 
   private:

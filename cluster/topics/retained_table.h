@@ -43,6 +43,7 @@ class RetainedTable {
     explicit RetainedTable(const Limits& limits, UserCounts* users = nullptr)
         : limits_(limits), users_(users) {}
     void set_topics_max(uint64_t topics) { limits_.topics_max = topics; }
+    void set_bytes_max(uint64_t bytes) { limits_.bytes_max = bytes; }
     ~RetainedTable();
     RetainedTable(const RetainedTable&) = delete;
     RetainedTable& operator=(const RetainedTable&) = delete;

@@ -62,6 +62,8 @@ std::string_view option_of(QueueLimit limit) {
             return "dead_letter_queue of the connector";
         case QueueLimit::HistoryBudget:
             return "limits.queue_disk_bytes or storage.disk_high_water";
+        case QueueLimit::RepeatFilter:
+            return "65,536 sources of QoS 2 messages and wills per shard, below feature level 16";
         case QueueLimit::Qos0:
             break;
     }

@@ -98,7 +98,6 @@ Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
     // What a replica that stopped in the middle of a turn had not told yet.
     actions_.clear();
     waiting_.clear();
-    changed_filters_.clear();
     // Not the limits of this node: another node, or the last start of this one, may have others.
     ShardOptions alike = options_;
     static_cast<ShardLimits&>(alike) = {};
@@ -137,7 +136,7 @@ Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch)
         if (Status status = state_->apply(entry.time, *command, batch, actions_); !status.ok()) {
             return status;
         }
-        note_route_changes(*command, first);
+        note_member_changes(*command, first);
         note_waiting_answers(*command, first);
     }
     state_->end_entry(batch);
@@ -146,7 +145,7 @@ Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch)
     return {};
 }
 
-void ShardRunner::note_route_changes(std::string_view command, std::size_t first) {
+void ShardRunner::note_member_changes(std::string_view command, std::size_t first) {
     if (!leading()) return;  // a new leader reads all routes and groups
     for (std::size_t at = first; at < actions_.answers.size(); ++at) {
         if (!std::holds_alternative<RouteResult>(actions_.answers[at].result)) continue;
@@ -154,11 +153,7 @@ void ShardRunner::note_route_changes(std::string_view command, std::size_t first
         ASSERT(decoded.ok(), "an applied command can be decoded");
         const auto* route = std::get_if<Route>(&decoded->body);
         if (route == nullptr) continue;
-        if (const auto group = shared_group_of(route->filter)) {
-            shared_.touch(*group);
-        } else {
-            changed_filters_.emplace_back(route->filter);
-        }
+        if (const auto group = shared_group_of(route->filter)) shared_.touch(*group);
     }
 }
 
@@ -237,7 +232,6 @@ void ShardRunner::applied(LogIndex) {
     }
     actions_.clear();
     waiting_.clear();
-    changed_filters_.clear();
 }
 
 void ShardRunner::send_live(const LiveCopy& copy) {
@@ -384,9 +378,9 @@ void ShardRunner::send_answers() {
         routes_.made(made, ready);
     for (GroupAnswer& answer : ready)
         services_.route_answer(std::move(answer));
-    if (changed_filters_.empty() && when_shown.empty()) return;
+    if (actions_.changed_filters.empty() && when_shown.empty()) return;
     std::vector<DirectoryOp> ops;
-    for (const std::string& filter : changed_filters_) {
+    for (const std::string& filter : actions_.changed_filters) {
         ops.push_back(directory_op(filter, state_->routes().routes_of(filter)));
     }
     show(std::move(ops), std::move(when_shown));
@@ -484,7 +478,7 @@ void ShardRunner::deal_with_others() {
     // A new leader takes all durable members of its groups to be away until they are said to be
     // there.
     if (std::exchange(presence_dirty_, false)) {
-        for (const SessionId member : state_->attached_members())
+        for (const SessionId member : state_->active_members())
             tell_presence(member);
     }
     for (Made made; routes_.take_made(made);) {
@@ -838,7 +832,7 @@ void ShardRunner::schedule_flow() {
 }
 
 bool ShardRunner::limits_unsettled() const {
-    return (options_.flow_control && !limits_.level12) ||
+    return (options_.flow_control && !limits_.level16) ||
            options_.client_events != limits_.client_events ||
            (options_.client_events && options_.online_events != limits_.online_events);
 }
@@ -854,6 +848,8 @@ ShardLimits ShardRunner::wanted_limits() const {
         wanted.flow_control && (limits_.level9 || services_.mode().has(Feature::StoredGroups));
     wanted.level12 =
         wanted.level9 && (limits_.level12 || services_.mode().has(Feature::RouteSelectors));
+    wanted.level16 =
+        wanted.level12 && (limits_.level16 || services_.mode().has(Feature::LayoutBounds));
     return wanted;
 }
 

@@ -147,7 +147,7 @@ class ShardRunner final : public GroupRunnerBase {
     void open_gate();
     void schedule_flow();
     void schedule_feed();
-    void note_route_changes(std::string_view command, std::size_t first);
+    void note_member_changes(std::string_view command, std::size_t first);
     void note_waiting_answers(std::string_view command, std::size_t first);
     void count_retained();
     void count_sessions();
@@ -207,7 +207,6 @@ class ShardRunner final : public GroupRunnerBase {
     ShardCounters counted_;                     // in earlier terms
     std::optional<ShardCounters> before_term_;  // the state's; nothing after the term's entries
     OrderDone order_done_;                      // null: no order is under way
-    std::vector<std::string> changed_filters_;
     // Positions in actions_.answers of those that wait for routes, and for which.
     std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
     std::vector<SessionFeed::Expired> expired_;

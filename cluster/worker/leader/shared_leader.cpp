@@ -743,6 +743,21 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
     }
 }
 
+// Only the home knows whether any member is connected. If none is, messages keep their place.
+void SharedLeader::recall_from_absent(Group& group, ClusterTime now) {
+    if (options_.handover_delay_ms == 0 || group.spread.role() == GroupRole::Part ||
+        !services_.mode().has(Feature::DelayedHandover)) {
+        return;
+    }
+    for (const Destination& member :
+         group.dispatcher.take_overdue(now.value(), options_.handover_delay_ms)) {
+        services_.lanes().submit(group_of(member.shard), LaneClass::Publish,
+                                 lane_token(LaneUser::Unwatched, 0), std::nullopt,
+                                 CommandBody(RecallShared{member.session, group.name}));
+    }
+    if (group.dispatcher.watches_absences()) waits_ = group.waits = true;
+}
+
 Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
     Status result;
     std::vector<Group*> touched;
@@ -752,6 +767,7 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
             load(*to, state);
         drain(*to, state);
+        if (to->dispatcher.watches_absences()) recall_from_absent(*to, leader_now);
         if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
         const bool watched = to->spread.work(status_of(*to, state));
         if (watched) waits_ = to->waits = true;

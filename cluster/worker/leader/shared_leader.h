@@ -58,6 +58,7 @@ struct SharedLeaderOptions {
     // A group is spread after two periods with this many messages a second; 0: never.
     uint32_t spread_rate = 500;
     uint32_t spread_period_ms = 1'000;
+    uint32_t handover_delay_ms = 0;  // after which an absent member's messages move; 0: never
 };
 
 // An outbox entry that a connection has been sent and has not settled.
@@ -189,6 +190,7 @@ class SharedLeader {
     [[nodiscard]] bool stores(const Group& group, const ShardState& state) const;
     [[nodiscard]] bool spills(const Group& group, const ShardState& state) const;
     void report_memory();
+    void recall_from_absent(Group& group, ClusterTime now);
     [[nodiscard]] std::optional<GroupMember> pick_member(Group& group,
                                                          const mqtt::MessageView& message,
                                                          ClusterTime now, bool for_part = false);

@@ -21,7 +21,6 @@ WildcardsRunnerBase::WildcardsRunnerBase(WorkerServices& services, const Log& lo
 
 Status WildcardsRunnerBase::load(storage::StateStore& store, LogIndex, ClusterTime) {
     actions_.clear();
-    changed_filters_.clear();
     return state_.load(store);
 }
 
@@ -39,15 +38,12 @@ void WildcardsRunnerBase::applied(LogIndex index) {
     }
     publish(index, std::move(answers));
     actions_.clear();
-    changed_filters_.clear();
 }
 
 Status WildcardsRunnerBase::apply(const CommandEntry& entry, storage::StateBatch& batch) {
     CommandReader reader = entry.commands;
     while (const auto command = reader.next()) {
-        const std::size_t first = actions_.answers.size();
         if (Status status = state_.apply(*command, batch, actions_); !status.ok()) return status;
-        note_route_changes(*command, first);
     }
     state_.end_entry(batch);
     if (!reader.finished())
@@ -55,20 +51,9 @@ Status WildcardsRunnerBase::apply(const CommandEntry& entry, storage::StateBatch
     return {};
 }
 
-void WildcardsRunnerBase::note_route_changes(std::string_view command, std::size_t first) {
-    for (std::size_t at = first; at < actions_.answers.size(); ++at) {
-        if (!std::holds_alternative<RouteResult>(actions_.answers[at].result)) continue;
-        const auto decoded = decode_command(command);
-        ASSERT(decoded.ok(), "an applied command can be decoded");
-        if (const auto* route = std::get_if<Route>(&decoded->body)) {
-            changed_filters_.emplace_back(route->filter);
-        }
-    }
-}
-
 std::vector<DirectoryOp> WildcardsRunnerBase::changed_ops() const {
     std::vector<DirectoryOp> ops;
-    for (const std::string& filter : changed_filters_)
+    for (const std::string& filter : actions_.changed_filters)
         ops.push_back(directory_op(filter, state_.routes().routes_of(filter)));
     return ops;
 }

@@ -40,11 +40,8 @@ class WildcardsRunnerBase : public GroupRunnerBase {
     void owe_node_downs();
 
   private:
-    void note_route_changes(std::string_view command, std::size_t first);
-
     WildcardState state_;
     Actions actions_;
-    std::vector<std::string> changed_filters_;
 };
 
 // On a standalone node a route is made once this node's tables show it.

@@ -8,8 +8,8 @@
 // order, their term and repeats, before any loop sees them.
 //
 // Thread: its worker's. Owner: the WorkerNodes. Errors: none; what is stale is nobody's. Bounded
-// by a window to each node, beyond which copies are dropped, counted, and refused to their
-// publishers. Spec.
+// by a window to each node, beyond which publishes are refused and counted, and outbox entries
+// wait. Spec.
 #pragma once
 
 #include <cstdint>
@@ -74,8 +74,7 @@ class CopyDesk {
     void peers_changed(const PeerMap& before, const PeerMap& now);
 
     [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
-    // Dropped: copies beyond the window; messages that came by more outboxes and streams than
-    // RepeatFilters may remember, since a repeat could not be told from a first one.
+    // Publishes beyond the window, and copies with a malformed source.
     [[nodiscard]] uint64_t refused() const { return refused_ + receiver_.refused(); }
 
   private:

@@ -99,6 +99,23 @@ TEST_CASE("Limits are answers") {
     CHECK(meta.ask(JoinNode{"one-more", ""}).node == NodeId(MetaState::kNodesMax + 1));
 }
 
+TEST_CASE("From level 16, a node that joins takes the record of the oldest that has left") {
+    for (const uint32_t level : {15U, 16U}) {
+        Meta meta;
+        meta.ask(form_of({"n1"}, 1, 1));
+        meta.ask(StartNode{NodeId(1), "h:1", level});
+        for (std::size_t i = 1; i < MetaState::kNodesMax; ++i) {
+            const NodeId node = meta.ask(JoinNode{"x", ""}).node;
+            meta.ask(DecommissionNode{node, "", true});
+            REQUIRE(meta.code(NodeGone{node}) == MetaCode::Applied);
+        }
+        CHECK(meta.code(JoinNode{"x", ""}) ==
+              (level == 16 ? MetaCode::Applied : MetaCode::LimitExceeded));
+        CHECK((meta.state.node(NodeId(2)) == nullptr) == (level == 16));
+        CHECK(meta.state.nodes().size() == MetaState::kNodesMax);
+    }
+}
+
 TEST_CASE("A restart finds the same state, and nothing of before is left after a second load") {
     Meta meta;
     meta.ask(form_of({"n1", "n2", "n3"}, 3, 4));

@@ -30,6 +30,21 @@ uint64_t picked(SharedDispatcher& from, const SharedMessage& message = {}) {
     return member ? member->member.session.value() : 0;
 }
 
+TEST_CASE("A member is overdue once per absence, and only while another is connected") {
+    SharedDispatcher group = dispatcher(SharedStrategy::RoundRobin, 2, 1);
+    group.all_durable_away();
+    CHECK(group.take_overdue(0, 20).empty());
+    CHECK_FALSE(group.watches_absences());
+    group.set_connected(session(2), true);
+    CHECK(group.take_overdue(30, 20) == std::vector{session(1)});
+    CHECK_FALSE(group.watches_absences());
+    group.set_connected(session(1), true);
+    group.set_connected(session(1), false);
+    CHECK(group.take_overdue(40, 20).empty());
+    CHECK(group.take_overdue(59, 20).empty());
+    CHECK(group.take_overdue(60, 20) == std::vector{session(1)});
+}
+
 TEST_CASE("Round robin goes round and passes over a member without credit", "[MQTT-4.8.2-3]") {
     auto group = dispatcher(SharedStrategy::RoundRobin, 3, 2);
     CHECK(picked(group) == 1);

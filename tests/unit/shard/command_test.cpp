@@ -83,7 +83,8 @@ std::vector<CommandBody> examples() {
             AnnounceClients{{SessionId(1), SessionId(2)}},
             Forward{SessionId(1), Epoch(2), {MessageNumber(3), MessageNumber(5)}, {"one", "two"}},
             TrimHistory{SessionId(1), 7, HistoryTrim::Budget},
-            Requeue{SessionId(1), {"one", "two"}}};
+            Requeue{SessionId(1), {"one", "two"}},
+            RecallShared{SessionId(1), "g/t"}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

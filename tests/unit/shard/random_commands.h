@@ -303,6 +303,8 @@ class RandomCommands {
             body = TrimHistory{session(), below_(12), static_cast<HistoryTrim>(below_(2))};
         } else if (choice == 1) {
             body = Requeue{session(), copies(message())};
+        } else if (choice == 3) {
+            body = RecallShared{session(), group()};
         } else if (choice == 2) {
             body = Forward{session(), epoch(), {MessageNumber(1 + below_(4))}, copies(message())};
         }

@@ -40,7 +40,7 @@ TEST_CASE("Wildcard routes follow lanes, fences and serials like a shard's", "[R
     const Destination shard = Destination::to_shard(ShardId(4));
     const auto qos = mqtt::QoS::AtLeastOnce;
     CHECK(w.apply(Route{"a/+", shard, qos, false, RouteSerial(2)}, 0, 5) == AnswerCode::Applied);
-    CHECK(w.actions.topics_changed);
+    CHECK(w.actions.changed_filters == std::vector<std::string>{"a/+"});
     CHECK(w.apply(Route{"a/+", shard, qos, true, RouteSerial(3)}, 0, 4) == AnswerCode::StaleSource);
     CHECK(w.state.routes().size() == 1);
     CHECK(w.apply(Route{"a/+", shard, qos, true, RouteSerial(1)}, 0, 5) == AnswerCode::Applied);
@@ -77,6 +77,7 @@ TEST_CASE("Routes of a node that is down go in steps and do not come back", "[R-
     }
     w.apply(NodeDown{node});
     CHECK(w.actions.work_left);
+    CHECK(w.actions.changed_filters == std::vector<std::string>{"a/+", "b/+"});
     CHECK(w.state.routes().size() == 1);
     w.apply(NodeDown{node});
     CHECK_FALSE(w.actions.work_left);

@@ -207,7 +207,7 @@ std::vector<uint64_t> numbers(const std::vector<Copy>& copies) {
     return out;
 }
 
-TEST_CASE("What comes by more outboxes than can be remembered is dropped and counted", "[R-9]") {
+TEST_CASE("A node takes copies from any number of outboxes", "[R-9]") {
     Listening loop;
     OutboxSource source;
     source.stream = {ShardId(0), Generation(1), {OutboxTargetKind::Topic, ShardId(3), {}, {}}};
@@ -223,8 +223,26 @@ TEST_CASE("What comes by more outboxes than can be remembered is dropped and cou
     Copy unknown = copy(2);
     unknown.source = source;
     unknown.source->stream.source = ShardId(RepeatFilters::kStreamsMax);
-    CHECK(loop.receiver.receive(kOwner, unknown) == CopyVerdict::Taken);
-    CHECK(loop.receiver.refused() == 1);
+    CHECK(loop.receiver.receive(kOwner, unknown) == CopyVerdict::Queue);
+    CHECK(loop.receiver.refused() == 0);
+}
+
+TEST_CASE("Outbox entries wait for a node's window, in order", "[R-9][G6]") {
+    CopySender sender({1, 1000});
+    Copy owed = copy(0);
+    owed.source = OutboxSource();
+    for (uint64_t token = 10; token < 13; ++token)
+        CHECK(sender.send(token, owed));
+    owed.source->stream.target.kind = OutboxTargetKind::Publisher;
+    CHECK_FALSE(sender.send(13, owed));
+    CHECK(numbers(sender.take()) == Tokens{1});
+    std::vector<CopySender::Done> done;
+    sender.answered(1, CopyVerdict::Taken, done);
+    CHECK(numbers(sender.take()) == Tokens{2});
+    sender.down(done);
+    REQUIRE(done.size() == 3);
+    CHECK(done[1].token == 11);
+    CHECK(done[2].token == 12);
 }
 
 TEST_CASE("Copies are sent again after a break until they are answered", "[R-1]") {

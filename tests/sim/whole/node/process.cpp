@@ -174,6 +174,7 @@ void Process::make_machines() {
     options.shared_handover_on_disconnect = limits.handover_on_disconnect;
     cluster::SharedLeaderOptions shared;
     shared.strategy = limits.strategy;
+    shared.handover_delay_ms = static_cast<uint32_t>(world_.stage.plan.seed % 7) * 300;
     shared.member_window = limits.max_inflight;
     if (limits.spread_period_ms != 0) {
         shared.spread_rate = 1;
