@@ -83,9 +83,11 @@ class Restorer {
     storage::RocksEngine& engine_;
     std::unique_ptr<SnapshotWriter> writer_;  // of the group that is being read
     std::vector<GroupId> groups_;
+    bool from_backup_ = false;  // an import has the last state of its clients
 };
 
 Status Restorer::take(const BackupPart& part) {
+    from_backup_ = true;
     if (writer_ == nullptr) {
         writer_ = std::make_unique<SnapshotWriter>(engine_.state(),
                                                    storage::state_prefix(part.group, kFirst));
@@ -129,6 +131,10 @@ Status Restorer::settle_shard(ShardId shard) {
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
     state.drop_online_messages(batch);
+    if (from_backup_) {
+        state.forget_received_ids();
+        state.end_entry(batch);
+    }
     if (Status written = store.write(batch); !written.ok()) return written;
     batch.clear();
     Actions actions;

@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import unittest
 
+from lib import mqtt_wire as wire
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.load import ROOM
@@ -101,6 +102,20 @@ class Alone(BackupCase):
         self.assertEqual([away.message().payload, busy.message().payload], [b"new", b"new"])
         second.restart_after_kill()
         self.assertTrue(self.durable(second, "away", **alice).connack.session_present)
+
+    def test_a_packet_id_that_was_released_after_the_backup_carries_a_new_message(self):
+        first = self.broker().start()
+        publisher = self.durable(first, "publisher")
+        publisher.send(wire.publish("old", b"old", qos=2, packet_id=1))
+        publisher.expect_for(wire.PUBREC, 1)
+        path = self.backup(first)
+        publisher.release(1)
+        second = self.broker()
+        self.assertEqual(restore(second, path), (OK, ""))
+        reader = self.durable(second.start(), "reader")
+        reader.subscribe("new", qos=2)
+        self.durable(second, "publisher").send(wire.publish("new", b"new", qos=2, packet_id=1))
+        self.assertEqual(reader.message().payload, b"new")
 
     def test_a_backup_that_cannot_be_used_changes_nothing(self):
         first = self.broker().start()

@@ -43,6 +43,7 @@ class OneNodeAfterAFlushAndAKill(OneNode):
 
 @quorate_only
 class Backup(fixture_case.FixtureCase):
+    restored = True
     release = "cdd5ea1"
 
     @classmethod

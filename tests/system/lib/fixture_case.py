@@ -31,6 +31,7 @@ class FixtureCase(unittest.TestCase):
     nodes: list[Broker]
     packet_ids: dict[str, dict[str, list[int]]]
     maxDiff = None
+    restored = False  # which frees the packet IDs of QoS 2 publishes
     has_origins = False  # from level 13 on, messages are stored with their time and sender
     more_retained: tuple[str, ...] = ()  # topics beside those of fixture_state.py
 
@@ -139,14 +140,16 @@ class FixtureCase(unittest.TestCase):
             receiver.acknowledge(second)
             self.assertEqual(self.read_to_end(part, receiver, f"{part}/outbound"), [])
 
-    def test_inbound_qos_2_is_delivered_once_although_it_is_sent_again(self) -> None:
+    def test_inbound_qos_2_that_is_sent_again_is_repeated_only_after_a_restore(self) -> None:
         for part in PARTS:
             sender, topic = self.resume(part, "sender"), f"{part}/inbound"
             sender.send(wire.publish(topic, f"inbound {state.RESENT_ID}", qos=2, dup=True,
                                      packet_id=state.RESENT_ID))
             self.assertLess(sender.expect_for(wire.PUBREC, state.RESENT_ID).code, 0x80)
             ids = (state.RESENT_ID, state.RELEASED_ID)
-            self.assertEqual([sender.release(packet_id).code for packet_id in ids], [0, 0])
+            self.assertEqual([sender.release(packet_id).code for packet_id in ids],
+                             [0, 0x92 if self.restored else 0])
+            ids += (state.RESENT_ID,) * self.restored
             sender.publish(topic, END, 2)
             packets = receive_until(self.resume(part, "collector"), END)
             self.assertEqual([(each.payload.decode(), each.qos) for each in packets],
