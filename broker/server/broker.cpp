@@ -134,9 +134,10 @@ void Broker::open_connectors() {
             std::ranges::find(summary->nodes, summary->self, &cluster::NodeSummary::node);
         if (self != summary->nodes.end()) name = self->name;
     }
-    connectors_.emplace(connector::Manager::Parts{
-        *cluster_, loops_.front_ends(), name,
-        std::filesystem::path(sources_.file).parent_path().string(), node_.log.as("connector")});
+    connectors_.emplace(
+        connector::Manager::Parts{*cluster_, loops_.front_ends(), name,
+                                  std::filesystem::path(sources_.file).parent_path().string(),
+                                  node_.log.as("connector"), make_subscription_probe(*cluster_)});
     (void)connectors_->follow(cluster_->connectors());
 }
 
@@ -531,6 +532,7 @@ void Broker::stop() {
     health_.set_serving(nullptr);
     if (http_ != nullptr) http_->stop();
     health_server_.reset();
+    if (connectors_) connectors_->store().stop_waiting();
     console_.reset();
     if (admin_ != nullptr) admin_->stop();
     if (inspector_ != nullptr) inspector_->stop();

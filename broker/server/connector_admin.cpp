@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "broker/admin/connector_views.h"
+#include "broker/admin/node_asker.h"
 #include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/placement.h"
 #include "broker/frontend/internal_client.h"
@@ -212,6 +214,26 @@ class ManagedConnectors final : public ConnectorTarget {
 std::unique_ptr<ConnectorTarget> make_connector_target(const cluster::Cluster& cluster,
                                                        connector::Manager& manager) {
     return std::make_unique<ManagedConnectors>(cluster, manager);
+}
+
+connector::StartBarrier::Probe make_subscription_probe(cluster::Cluster& cluster) {
+    return [&cluster](std::vector<connector::StartBarrier::Consumer>& consumers) {
+        const NodeAsker nodes({[&] { return cluster.running(); },
+                               std::bind_front(&cluster::Cluster::ask_broker, &cluster)},
+                              std::chrono::seconds(2));
+        v1::NodeQuestion question;
+        question.mutable_connector_status();
+        v1::ConnectorStatusPart status;
+        for (const NodeAnswer& answer : nodes.ask_all(question)) {
+            if (answer.bytes.ok()) status.MergeFromString(*answer.bytes);
+        }
+        std::erase_if(consumers, [&status](const connector::StartBarrier::Consumer& each) {
+            ConnectorEntry entry;
+            entry.name = each.name;
+            entry.partitions = each.partitions;
+            return why_not_in_force(entry, each.revision, status).empty();
+        });
+    };
 }
 
 }  // namespace quorate::broker

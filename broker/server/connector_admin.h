@@ -12,4 +12,6 @@ namespace quorate::broker {
 [[nodiscard]] std::unique_ptr<ConnectorTarget> make_connector_target(
     const cluster::Cluster& cluster, connector::Manager& manager);
 
+[[nodiscard]] connector::StartBarrier::Probe make_subscription_probe(cluster::Cluster& cluster);
+
 }  // namespace quorate::broker

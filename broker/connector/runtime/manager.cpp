@@ -78,7 +78,7 @@ QueueStatus history_status(const std::string& name, const cluster::SessionView& 
 Manager::Manager(Parts parts)
     : parts_(std::move(parts)),
       secrets_(parts_.secrets_directory),
-      store_(parts_.cluster),
+      store_(parts_.cluster, parts_.probe),
       writer_(store_, parts_.node, parts_.log),
       followed_(std::make_shared<StoredConnectors>()),
       connectors_(followed_) {}

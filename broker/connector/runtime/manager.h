@@ -37,6 +37,7 @@ class Manager {
         std::string node;
         std::string secrets_directory;
         Log log;
+        StartBarrier::Probe probe;
     };
 
     explicit Manager(Parts parts);

@@ -40,10 +40,29 @@ bool PartitionRunner::paused() const {
     return record().state == Record::State::Paused || record().withdrawn;
 }
 
-bool PartitionRunner::record_is_current() const {
+std::optional<Record> PartitionRunner::stored_record() const {
     const auto records = job_.records->connectors();
     const auto found = records->find(job_.name);
-    return found != records->end() && decode_record(found->second) == record();
+    return found != records->end() ? decode_record(found->second) : std::nullopt;
+}
+
+bool PartitionRunner::record_is_current() const {
+    std::optional<Record> stored = stored_record();
+    if (stored) stored->held_until_ms = 0;
+    return stored == record();
+}
+
+bool PartitionRunner::await_release(SessionPipe& pipe) const {
+    const SystemClock clock;
+    const auto deadline = clock.now() + std::chrono::milliseconds(Record::kHoldMaxMs);
+    while (!pipe.interrupt().requested()) {
+        const std::optional<Record> stored = stored_record();
+        if (!stored || stored->held_until_ms <= static_cast<uint64_t>(clock.wall().count()) ||
+            clock.now() >= deadline)
+            return true;
+        (void)pipe.interrupt().wait(-1, 0, std::chrono::milliseconds(20));
+    }
+    return false;
 }
 
 AttachPlan PartitionRunner::attach_plan() const {
@@ -127,7 +146,7 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
     } else if (attached && !cycle().empty()) {
         job_.reporter->failed(cycle());
         idle(*pipe);
-    } else if (attached && definition) {
+    } else if (attached && definition && await_release(*pipe)) {
         job_.reporter->set_state(RunState::Connecting);
         definition->driver->run({definition->settings, job_.partition, *pipe, pipe->interrupt(),
                                  *job_.secrets, *job_.reporter, record().retired_filters});

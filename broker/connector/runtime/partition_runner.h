@@ -66,6 +66,9 @@ class PartitionRunner {
     [[nodiscard]] bool paused() const;
     // The manager may be late, and an attachment by an old record could recreate a removed queue.
     [[nodiscard]] bool record_is_current() const;
+    [[nodiscard]] std::optional<Record> stored_record() const;
+    // See Record::held_until_ms. False: the attachment has ended.
+    [[nodiscard]] bool await_release(SessionPipe& pipe) const;
 
     const Job job_;
     Interrupt stop_;

@@ -7,13 +7,15 @@ namespace quorate::broker::connector {
 namespace {
 
 constexpr uint8_t kRecordVersion = 1;
+constexpr uint8_t kHeldRecordVersion = 2;
 
 }  // namespace
 
 std::string encode_record(const Record& record) {
     std::string bytes;
     RecordWriter out(bytes);
-    out.u8(kRecordVersion);
+    out.u8(record.held_until_ms != 0 ? kHeldRecordVersion : kRecordVersion);
+    if (record.held_until_ms != 0) out.u64(record.held_until_ms);
     out.u8(static_cast<uint8_t>(record.state));
     out.u8(record.withdrawn ? 1 : 0);
     out.u64(record.revision);
@@ -29,6 +31,7 @@ std::optional<Record> decode_record(std::string_view bytes) {
     RecordReader in(bytes);
     Record record;
     const uint8_t version = in.u8();
+    if (version == kHeldRecordVersion) record.held_until_ms = in.u64();
     const uint8_t state = in.u8();
     const uint8_t withdrawn = in.u8();
     record.revision = in.u64();
@@ -37,7 +40,7 @@ std::optional<Record> decode_record(std::string_view bytes) {
     record.text = in.text();
     while (!in.failed() && !in.finished())
         record.retired_filters.emplace_back(in.text());
-    if (in.failed() || version != kRecordVersion || withdrawn > 1 ||
+    if (in.failed() || (version != kRecordVersion && record.held_until_ms == 0) || withdrawn > 1 ||
         state > static_cast<uint8_t>(Record::State::Removing) || record.partitions == 0 ||
         record.partitions > kPartitionsMax)
         return std::nullopt;

@@ -22,6 +22,10 @@ struct Record {
     uint32_t partitions = 1;
     std::string text;  // Definition::text
     std::vector<std::string> retired_filters;
+    // Until this Unix time it subscribes, but its driver waits for the other connectors of its
+    // file. Their `put` resets it within the same revision. Needs Feature::HeldConnectors.
+    uint64_t held_until_ms = 0;
+    static constexpr uint64_t kHoldMaxMs = 60'000;
 
     bool operator==(const Record&) const = default;
 };

@@ -8,6 +8,7 @@
 
 #include "broker/config/units.h"
 #include "broker/connector/kinds/kinds.h"
+#include "proto/base/environment.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker::connector {
@@ -204,6 +205,7 @@ StoredConnectors Store::parse(const cluster::MetaTexts& records, const StoredCon
             continue;
         }
         stored.record = std::move(*record);
+        stored.record.held_until_ms = 0;
         const auto same = known.find(name);
         if (same != known.end() && same->second.definition &&
             same->second.record.text == stored.record.text) {
@@ -232,7 +234,9 @@ Result<PutResult::Entry> Store::update(const std::string& name, const Edit& edit
         if (Status edited = edit(after); !edited.ok()) return edited.error();
         if (after == before)
             return PutResult::Entry{name, Change::Unchanged, before ? before->revision : 0};
-        if (before && after) ++after->revision;
+        const bool releases =
+            before && after && before->held_until_ms != 0 && after->held_until_ms == 0;
+        if (before && after && !releases) ++after->revision;
         const PutResult::Entry entry{name, exists ? Change::Updated : Change::Created,
                                      after ? after->revision : 0};
         if (dry_run) return entry;
@@ -280,12 +284,23 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
     const LoopGraph graph = graph_of(stored, definitions, source);
     if (const Status free = refuse_loops(graph, definitions); !free.ok()) return free.error();
     const std::vector<std::size_t> order = graph.safe_order();
+    const std::vector<bool> producers = StartBarrier::producers(definitions);
+    const auto summary = cluster_.summary();
+    const bool may_hold =
+        summary.ok() && allows(summary->feature_level, cluster::Feature::HeldConnectors);
     PutResult result;
     result.entries.resize(definitions.size());
     for (const bool rehearsal : {true, false}) {
         for (const std::size_t index : order) {
             const Definition& wanted = definitions[index];
-            const Edit edit = [&](auto& record) { return redefine(record, wanted, source); };
+            const Edit edit = [&](std::optional<Record>& record) {
+                const std::optional<Record> before = record;
+                Status status = redefine(record, wanted, source);
+                if (may_hold && producers[index] && record && record != before)
+                    record->held_until_ms =
+                        static_cast<uint64_t>(SystemClock().wall().count()) + Record::kHoldMaxMs;
+                return status;
+            };
             auto entry = update(wanted.settings.name, edit, rehearsal || dry_run);
             if (!entry.ok()) return entry.error();
             result.entries[index] = std::move(entry).value();
@@ -296,7 +311,38 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
             return refusal({}, cluster::MetaCode::LimitExceeded);
     }
     result.warnings = warnings_of(definitions, stored);
+    if (const Status released = dry_run ? Status() : release(result); !released.ok())
+        return released.error();
     return result;
+}
+
+Status Store::release(PutResult& result) {
+    std::vector<StartBarrier::Consumer> consumers;
+    std::vector<PutResult::Entry> held;  // also by an earlier `put` that was interrupted
+    const auto records = cluster_.connectors();
+    for (const PutResult::Entry& entry : result.entries) {
+        const auto found = records->find(entry.name);
+        const auto record = found != records->end() ? decode_record(found->second) : std::nullopt;
+        if (!record) continue;
+        consumers.push_back({entry.name, entry.revision, record->partitions});
+        if (record->held_until_ms != 0) held.push_back(entry);
+    }
+    if (held.empty()) return {};
+    for (const StartBarrier::Consumer& late : barrier_.await(std::move(consumers))) {
+        result.warnings.push_back(
+            fmt::format("connector {} has not subscribed within {} s, so it may miss the first "
+                        "messages of the others in its file",
+                        late.name, StartBarrier::kWaitMax.count()));
+    }
+    if (barrier_.stopped()) return Error{ErrorCode::Unavailable, "the node is shutting down"};
+    for (const PutResult::Entry& entry : held) {
+        const auto released = update(entry.name, [&entry](std::optional<Record>& record) {
+            if (record && record->revision == entry.revision) record->held_until_ms = 0;
+            return Status();
+        });
+        if (!released.ok()) return released.error();
+    }
+    return {};
 }
 
 std::vector<std::string> Store::warnings_of(const std::vector<Definition>& definitions,

@@ -15,12 +15,13 @@
 
 #include "broker/connector/definition/definition.h"
 #include "broker/connector/runtime/record.h"
+#include "broker/connector/runtime/start_barrier.h"
 #include "cluster/runtime/cluster.h"
 
 namespace quorate::broker::connector {
 
 struct StoredConnector {
-    Record record;
+    Record record;  // without its hold, whose end restarts nothing
     // Absent if this node cannot read it, as when its build lacks the library.
     std::optional<Definition> definition;
     std::string error;  // why not
@@ -43,7 +44,10 @@ struct PutResult {
 
 class Store {
   public:
-    explicit Store(cluster::Cluster& cluster) : cluster_(cluster) {}
+    Store(cluster::Cluster& cluster, StartBarrier::Probe probe)
+        : cluster_(cluster), barrier_(std::move(probe)) {}
+
+    void stop_waiting() { barrier_.stop(); }
 
     [[nodiscard]] StoredConnectors read() const;
     // Reading a definition may compile a statement, so those of `known` that are unchanged are
@@ -51,7 +55,8 @@ class Store {
     [[nodiscard]] static StoredConnectors parse(const cluster::MetaTexts& records,
                                                 const StoredConnectors& known = {});
 
-    // Checks all definitions before it stores the first. It does not wait for their subscriptions.
+    // Checks all definitions before it stores the first. It waits for their subscriptions only
+    // if one may publish to another.
     [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run);
     // Whether storing them would make a loop with a rule, or too long a chain of rules.
     [[nodiscard]] Status check_loops(const std::vector<Definition>& definitions) const;
@@ -71,6 +76,8 @@ class Store {
 
     [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
                                             const std::string& source, bool dry_run);
+    // Ends the holds of `result.entries` when they have subscribed.
+    [[nodiscard]] Status release(PutResult& result);
     [[nodiscard]] Status check_levels(const std::vector<Definition>& definitions, bool waits) const;
     [[nodiscard]] Result<PutResult::Entry> update(const std::string& name, const Edit& edit,
                                                   bool dry_run = false);
@@ -78,6 +85,7 @@ class Store {
                                                        const StoredConnectors& stored) const;
 
     cluster::Cluster& cluster_;
+    StartBarrier barrier_;
     mutable std::mutex mutex_;
     mutable StoredConnectors last_read_;
 };

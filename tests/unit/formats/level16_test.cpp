@@ -1,0 +1,71 @@
+// What feature level 16 adds to commands and records, and to how they are applied.
+#include "broker/connector/runtime/record.h"
+#include "cluster/sessions/repeat_filter.h"
+#include "tests/unit/formats/recorded_shard.h"
+
+namespace quorate::cluster::formats {
+namespace {
+
+SetLimits limits_of_level16() {
+    ShardLimits limits;
+    limits.flow_control = limits.level9 = limits.level12 = limits.level16 = true;
+    return {limits};
+}
+
+TEST_CASE("Commands and records of level 16 keep their bytes", "[formats]") {
+    RecordedShard shard;
+    shard.add("SetLimits", limits_of_level16());
+    shard.add("RecallShared", RecallShared{SessionId(1), "g/t"});
+    check_golden("level16/shard_commands.txt", shard.lines);
+    check_golden("level16/shard_records.txt", dump_records(shard.store));
+
+    broker::connector::Record held;
+    held.text = "text";
+    held.held_until_ms = 1'800'000'000'000;
+    check_golden("level16/connector_records.txt", {{"held", encode_record(held)}});
+    CHECK(broker::connector::decode_record(golden_bytes("level16/connector_records.txt", "held")) ==
+          held);
+}
+
+TEST_CASE("Level 16 lifts the caps on a shard's streams and retained bytes", "[formats][R-5]") {
+    ShardOptions options;
+    options.retained_bytes_max = 1;
+    ShardState state({ShardId(0), {512, 0}}, options);
+    const auto apply = [&state](const CommandBody& body) {
+        std::string bytes;
+        encode_command(bytes, {sample_lane(LaneClass::Leader), {}, 0, {}}, body);
+        storage::StateBatch batch;
+        Actions actions;
+        REQUIRE(state.apply(ClusterTime(1), bytes, batch, actions).ok());
+        return actions.answers.at(0).code;
+    };
+    mqtt::MessageView message;
+    message.topic = message.payload = "t";
+    std::string flat;
+    mqtt::encode_message(flat, message);
+    const auto enqueue = [&](uint32_t pair) {
+        OutboxSource source;
+        source.stream.source = ShardId(pair / 512);
+        source.stream.target.shard = ShardId(pair % 512);
+        source.number = OutboxNumber(1);
+        return apply(Enqueue{flat, source, {}});
+    };
+    uint32_t pair = 0;
+    while (pair < RepeatFilters::kStreamsMax)
+        REQUIRE(enqueue(pair++) == AnswerCode::Applied);
+    CHECK(enqueue(pair) == AnswerCode::LimitExceeded);
+    CHECK(state.counters().group_full == 1);
+    CHECK(apply(Retain{flat}) == AnswerCode::LimitExceeded);
+
+    SetLimits limits = limits_of_level16();
+    CHECK(apply(limits) == AnswerCode::Applied);
+    limits.limits.level16 = false;
+    CHECK(apply(limits) == AnswerCode::StaleEpoch);
+    while (pair < 512 * 512)
+        REQUIRE(enqueue(pair++) == AnswerCode::Applied);
+    CHECK(state.counters().outbox_repeats == 0);
+    CHECK(apply(Retain{flat}) == AnswerCode::Applied);
+}
+
+}  // namespace
+}  // namespace quorate::cluster::formats
