@@ -1,9 +1,15 @@
 #include "storage/data_directory.h"
 
+#include <cstdio>
 #include <filesystem>
 #include <utility>
 
+#include <fcntl.h>
+#include <sys/file.h>
+
 #include "proto/base/text_file.h"
+#include "proto/base/unique_fd.h"
+#include "storage/files/durable_file.h"
 #include "storage/records.h"
 
 namespace quorate::storage {
@@ -35,6 +41,34 @@ Error interrupted_restore(const std::string& data_dir) {
                      " is incomplete because a restore or import was interrupted; run it again "
                      "(quorate --restore FILE or --import-mosquitto FILE), or start with an "
                      "empty data directory"};
+}
+
+Status begin_discard(const std::string& data_dir) {
+    const std::string log = data_dir + "/log";
+    if (std::rename(log.c_str(), (data_dir + "/UNUSED-LOG").c_str()) != 0) return system_error(log);
+    return sync_directory(data_dir);
+}
+
+Status finish_discard(const std::string& data_dir) {
+    const std::filesystem::path root(data_dir);
+    std::error_code failure;
+    if (!std::filesystem::exists(root / "UNUSED-LOG", failure)) return {};
+    const UniqueFd lock(::open((root / "LOCK").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+    if (!lock) return system_error(root / "LOCK");
+    if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0)
+        return Error{ErrorCode::Locked, data_dir + " is used by another process"};
+    const auto remove = [&](const char* name) -> Status {
+        if (!failure) std::filesystem::remove_all(root / name, failure);
+        if (!failure) return sync_directory(data_dir);
+        return Error{ErrorCode::Io, (root / name).string() + ": " + failure.message()};
+    };
+    // With a log, a restore has filled the directory since.
+    if (!std::filesystem::exists(root / "log", failure)) {
+        for (const char* name : {"state", "node", "peers", "DURABLE", "SECRET", "FORMAT"}) {
+            if (Status removed = remove(name); !removed.ok()) return removed;
+        }
+    }
+    return remove("UNUSED-LOG");
 }
 
 }  // namespace quorate::storage

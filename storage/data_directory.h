@@ -17,4 +17,10 @@ namespace quorate::storage {
 // Why no start opens a directory that has the file RESTORING and no group.
 [[nodiscard]] Error interrupted_restore(const std::string& data_dir);
 
+// These two empty a data directory, also if the process ends in between. Audit logs stay.
+// Requires: this process holds its lock, and its stores are closed.
+[[nodiscard]] Status begin_discard(const std::string& data_dir);
+// Does nothing unless a discard has begun. It takes the lock, or answers Locked.
+[[nodiscard]] Status finish_discard(const std::string& data_dir);
+
 }  // namespace quorate::storage

@@ -15,6 +15,12 @@ constexpr std::chrono::seconds kForgetAfter{30};
 
 }  // namespace
 
+std::string describe_foreign_seed(uint64_t own_cluster, const std::string& seed,
+                                  uint64_t its_cluster) {
+    return "the data directory belongs to cluster " + link_cluster_id(own_cluster) + ", but seed " +
+           seed + " belongs to cluster " + link_cluster_id(its_cluster);
+}
+
 Bootstrap::Bootstrap(BootstrapOptions options, std::optional<BootstrapRecord> record,
                      uint64_t random_seed)
     : options_(std::move(options)), random_(random_seed) {
@@ -180,9 +186,7 @@ std::optional<ForeignSeed> Bootstrap::foreign_seed() const {
             found.own = address;
             found.disk_is_wrong = false;
         } else {
-            found.what = "the data directory belongs to cluster " +
-                         link_cluster_id(durable_.cluster_id) + ", but seed " + address +
-                         " belongs to cluster " + link_cluster_id(seed.cluster_id);
+            found.what = describe_foreign_seed(durable_.cluster_id, address, seed.cluster_id);
         }
     }
     if (found.what.empty()) return std::nullopt;

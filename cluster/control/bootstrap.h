@@ -96,6 +96,9 @@ struct ForeignSeed {
     bool disk_is_wrong = true;
 };
 
+[[nodiscard]] std::string describe_foreign_seed(uint64_t own_cluster, const std::string& seed,
+                                                uint64_t its_cluster);
+
 class Bootstrap {
   public:
     using Time = std::chrono::nanoseconds;

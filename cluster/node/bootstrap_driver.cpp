@@ -49,7 +49,7 @@ Result<Arrival> BootstrapDriver::run() {
         bootstrap_.tick(now(), pending_);
         if (Status done = carry_out(lock); !done.ok()) return done.error();
         std::optional<Arrival> arrived = arrival();
-        if (bootstrap_.in_cluster() && (arrived || settled())) {
+        if (!options_.sole && bootstrap_.in_cluster() && (arrived || settled())) {
             const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
             if (foreign && foreign->disk_is_wrong) return Error{ErrorCode::Corrupt, foreign->what};
             if (foreign && arrived) {

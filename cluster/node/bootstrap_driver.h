@@ -57,6 +57,7 @@ class BootstrapDriver {
         uint64_t seed = 0;
         std::chrono::milliseconds settle{1000};
         uint32_t feature_level = kFeatureLevel;  // that this node offers
+        bool sole = false;                       // then SeedWatch judges foreign seeds
     };
 
     BootstrapDriver(Options options, NodeFile file, std::optional<NodeRecord> record,

@@ -65,6 +65,7 @@ Result<Identity> NodeControl::enter() {
     options.bootstrap = options_.bootstrap;
     options.has_meta = on_disk(kMetaGroup);
     if (options_.rejoins) options.settle = {};
+    options.sole = options_.sole;
     options.seed = options_.seed;
     options.feature_level = options_.feature_level;
     {
@@ -79,6 +80,8 @@ Result<Identity> NodeControl::enter() {
     arrival_ = std::move(*arrived);
 
     const BootstrapRecord& entered = arrival_.record.bootstrap;
+    if (Status may = hooks_.may_enter ? hooks_.may_enter(entered) : Status(); !may.ok())
+        return may.error();
     DiskName name{entered.cluster_id, options_.bootstrap.layout};
     if (arrival_.founding) {
         name.layout = arrival_.founding->layout;

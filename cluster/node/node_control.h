@@ -55,6 +55,7 @@ struct NodeControlOptions {
     std::optional<link::LinkTlsFiles> tls;  // of the links
     bool rejoins = false;  // this process has been in the cluster, so its seeds were checked
     std::string zone;      // empty: the recorded one stays
+    bool sole = false;     // the data directory knows of no other member
 };
 
 // Which start of a node counts; also of this one.
@@ -67,6 +68,8 @@ struct PeerState {
 
 struct NodeControlHooks {
     GroupHooks groups;
+    // An error ends enter() before the data directory is changed. May be null.
+    std::function<Status(const BootstrapRecord&)> may_enter;
     // All nodes, after each change. Thread: the one of this object.
     std::function<void(const std::vector<PeerState>&)> peers;
     // Who takes part in `meta` besides those that its copy here names, as other nodes say: it has

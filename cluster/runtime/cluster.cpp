@@ -32,6 +32,7 @@
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/worker_router.h"
 #include "proto/base/log_names.h"
+#include "storage/data_directory.h"
 
 namespace quorate::cluster {
 namespace {
@@ -39,6 +40,7 @@ namespace {
 // How often workers report their counts.
 constexpr std::chrono::milliseconds kReportEvery{1000};
 constexpr std::chrono::seconds kReplaceLimit{2};
+constexpr std::chrono::seconds kOneSeedLimit{30};
 
 }  // namespace
 
@@ -53,6 +55,7 @@ class Cluster::Impl {
     void group_here(GroupId id, Group* group);
     [[nodiscard]] std::string not_ready() const;
     [[nodiscard]] std::string not_serving() const;
+    [[nodiscard]] bool shards_hold_data() const;
     void hook_turns();
     void on_each_worker(const std::function<void(WorkerId)>& work);
     void hold_shards(WorkerId worker, bool held);
@@ -91,20 +94,28 @@ class Cluster::Impl {
     std::vector<WorkerCounts> reports;  // by worker; guarded by mutex
 };
 
+bool Cluster::Impl::shards_hold_data() const {
+    const std::lock_guard lock(mutex);
+    return std::ranges::any_of(reports, holds_client_data, &WorkerCounts::shards);
+}
+
 Status Cluster::Impl::open() {
+    if (Status done = storage::finish_discard(options.host.storage.data_dir); !done.ok())
+        return done;
+    auto disk = survey_data_directory(options);
+    if (!disk.ok()) return disk.error();
     if (options.node.clustered) {
-        auto clustered = std::make_unique<ClusterNodes>(options, log);
+        auto clustered = std::make_unique<ClusterNodes>(options, log, disk->stake,
+                                                        [this] { return shards_hold_data(); });
         options.host.messages = &clustered->messages();
         nodes = std::move(clustered);
     } else {
         nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
     }
     options.host.cadence = &cadence;
-    auto found = survey_data_directory(options);
-    if (!found.ok()) return found.error();
     if (Status may = options.may_start ? options.may_start() : Status(); !may.ok()) return may;
-    const bool has_data = found->has_value();
-    host = GroupHost::hold(options.host, std::move(*found).value_or(FoundDisk()));
+    const bool has_data = disk->found.has_value();
+    host = GroupHost::hold(options.host, std::move(disk->found).value_or(FoundDisk()));
     // A new node keeps its part in the bootstrap there.
     if (Status made = has_data ? Status() : host->open_stores(); !made.ok()) return made;
     const auto layout = nodes->enter(
@@ -323,7 +334,7 @@ void Cluster::Impl::report(WorkerId worker) {
 void Cluster::Impl::stop() {
     if (exchange) exchange->note_loops_stopped();
     if (running) nodes->leave();
-    nodes->stop();
+    if (nodes) nodes->stop();
     if (!std::exchange(running, false)) return;
     cuts->stop();
     history_thread.stop();
@@ -339,10 +350,32 @@ Cluster::~Cluster() {
 
 Result<std::unique_ptr<Cluster>> Cluster::open(ClusterOptions options, const Log& log) {
     log.names().set_group_namer(group_display_name);
-    auto impl = std::make_unique<Impl>(std::move(options), log);
+    auto impl = std::make_unique<Impl>(options, log);
     auto made = std::make_unique<Cluster>(Passkey{}, std::move(impl));  // it stops what was begun
-    if (Status status = made->impl_->open(); !status.ok()) return status.error();
-    return made;
+    const Status status = made->impl_->open();
+    if (status.ok()) return made;
+    const std::string seed =
+        made->impl_->nodes != nullptr ? made->impl_->nodes->seed_to_join() : "";
+    if (seed.empty()) return status.error();
+    log.info({"unused_directory_reset",
+              "this node has run alone and holds no data; joining the cluster of a seed"},
+             {{"seed", seed}});
+    if (Status begun = storage::begin_discard(options.host.storage.data_dir); !begun.ok())
+        return begun.error();
+    made.reset();
+    // At first only through this seed: the others may be sole members that have yet to yield.
+    ClusterOptions joining = options;
+    joining.node.seeds = {seed};
+    const auto deadline = SystemClock().now() + kOneSeedLimit;
+    std::atomic<bool> interrupted{false};
+    joining.node.waiting = [&](const std::string& what) {
+        if (options.node.waiting && !options.node.waiting(what)) interrupted = true;
+        return !interrupted && SystemClock().now() < deadline;
+    };
+    auto joined = open(std::move(joining), log);
+    if (joined.ok()) (*joined)->impl_->options.node.waiting = options.node.waiting;
+    if (joined.ok() || interrupted || SystemClock().now() < deadline) return joined;
+    return open(std::move(options), log);
 }
 
 Status Cluster::start() {

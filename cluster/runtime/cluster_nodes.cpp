@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cluster/meta/replica_id.h"
+#include "cluster/runtime/start_survey.h"
 #include "cluster/steward/lease_items.h"
 #include "proto/base/assert.h"
 #include "proto/base/log_names.h"
@@ -82,9 +83,12 @@ class Companion {
 
 }  // namespace
 
-ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log)
+ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake stake,
+                           std::function<bool()> shards_hold_data)
     : options_(options),
       log_(log.as("node")),
+      stake_at_start_(stake),
+      shards_hold_data_(std::move(shards_hold_data)),
       group_post_(node_of),
       meta_(log.as("meta")),
       office_({leaders_, peers_, group_post_,
@@ -172,7 +176,9 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     if (const auto& tls = options_.node.tls) control.tls = {tls->cert, tls->key, tls->ca};
     control.zone = options_.node.zone;
     control.rejoins = options_.node.rejoins;
+    control.sole = stake_at_start_ != Stake::Settled && !host.cluster_id().empty();
     NodeControlHooks hooks;
+    hooks.may_enter = [this](const BootstrapRecord& self) { return check_seeds(self); };
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };
     hooks.groups.here = [this](GroupId id, Group* group) { group_here(id, group); };
     hooks.peers = [this](const std::vector<PeerState>& peers) { peers_changed(peers); };
@@ -200,6 +206,32 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     make_stewards(identity->layout);
     others_.emplace(OtherNodes{identity->node, leaders_, office_, peers_, *this, clock_});
     return identity->layout;
+}
+
+Precedence ClusterNodes::precedence() const {
+    const Incarnation self = incarnation_.load();
+    if (self == Incarnation() || stake_at_start_ == Stake::Settled)
+        return {stake_at_start_, self != Incarnation()};
+    const Stake shards = shards_hold_data_() ? Stake::Data : stake_at_start_;
+    return {std::max(shards, stake_of(options_.node, *meta_.view().state, node_of(self))), true};
+}
+
+Status ClusterNodes::check_seeds(const BootstrapRecord& self) {
+    if (stake_at_start_ == Stake::Settled) return {};
+    const SeedWatch& watch =
+        seed_watch_.emplace(*links_, bootstrap_of(options_), self, [this] { return precedence(); });
+    if (host_->cluster_id().empty()) return {};  // a new node has just heard its seeds
+    // A sole member rejoins because it has found that it must yield.
+    const bool again = options_.node.rejoins;
+    const auto rival = watch.look(again);
+    if (!rival || !(rival->outranks || again)) return {};
+    if (stake_at_start_ == Stake::Nothing) seed_to_join_ = rival->address;
+    return Error{ErrorCode::Corrupt,
+                 rival->what +
+                     ". This node has run alone and holds data of its own, which cannot be merged; "
+                     "nothing was deleted. To join that cluster, move " +
+                     options_.host.storage.data_dir +
+                     " away. To go on alone, remove that seed from cluster.seeds"};
 }
 
 void ClusterNodes::make_leases(NodeId self) {
@@ -261,6 +293,12 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     if (!incarnation.ok()) return incarnation.error();
     founding_.store(*incarnation == make_incarnation(others_->self, 1));
     incarnation_.store(*incarnation);
+    if (seed_watch_ && options_.node.fenced) {
+        // The next start decides, when no client can add data any more.
+        seed_watch_->start([this](const SeedWatch::Rival& rival) {
+            if (!leaving_.load()) options_.node.fenced({rival.what});
+        });
+    }
     ingress_ = std::make_unique<Ingress>(exchange, options_.layout, *incarnation);
     office_.open(*ingress_);
     const auto begin = [&](GroupId group, TableLease& lease) {
@@ -435,6 +473,7 @@ void ClusterNodes::stop() {
     office_.disconnect();
     group_post_.disconnect();
     if (links_ != nullptr) links_->stop();
+    seed_watch_.reset();
 }
 
 std::string ClusterNodes::not_ready() const {
@@ -575,6 +614,7 @@ ClusterSummary ClusterNodes::asked_summary() const {
 }
 
 void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerDoor door) {
+    if (question.kind == kPrecedenceQuestion) return door.answer(precedence().encode());
     if (question.kind == kLeadsQuestion) {
         if (!question.from.member || incarnation_ == Incarnation()) {
             return door.answer(Error{ErrorCode::Unavailable, "this node is still starting"});

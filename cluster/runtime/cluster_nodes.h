@@ -20,6 +20,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_post.h"
 #include "cluster/node/node_control.h"
+#include "cluster/node/seed_watch.h"
 #include "cluster/runtime/membership.h"
 #include "cluster/steward/founding_wait.h"
 #include "cluster/steward/group_steward.h"
@@ -31,14 +32,17 @@ namespace quorate::cluster {
 
 class ClusterNodes final : public Membership, private TableLeases {
   public:
-    // `options` outlive it.
-    ClusterNodes(const ClusterOptions& options, const Log& log);
+    // `options` outlive it. `stake` is that of the data directory; `shards_hold_data` is asked
+    // later, on any thread.
+    ClusterNodes(const ClusterOptions& options, const Log& log, Stake stake,
+                 std::function<bool()> shards_hold_data);
     ~ClusterNodes() override;
 
     // For the host's options, before it is opened.
     [[nodiscard]] MessageSink& messages() { return group_post_; }
 
     Result<ShardLayout> enter(GroupHost& host, Machine machine, Here here) override;
+    std::string seed_to_join() const override { return seed_to_join_; }
     const OtherNodes* others() const override { return &*others_; }
     std::unique_ptr<WildcardsRunnerBase> make_wildcards(WorkerServices& services,
                                                         const Log& log) override {
@@ -85,6 +89,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     // Whether it should lead is judged by that.
     [[nodiscard]] NodeCondition condition() const;
     [[nodiscard]] Status open_links();
+    [[nodiscard]] Precedence precedence() const;
+    [[nodiscard]] Status check_seeds(const BootstrapRecord& self);
     void on_question(const link::QuestionView& question, link::AnswerDoor door);
     void ask(NodeId node, link::QuestionKind kind, std::string bytes, BrokerReply reply);
     // Groups that another node leads, as it says; nothing when it does not answer.
@@ -114,6 +120,9 @@ class ClusterNodes final : public Membership, private TableLeases {
 
     const ClusterOptions& options_;
     Log log_;
+    const Stake stake_at_start_;
+    const std::function<bool()> shards_hold_data_;
+    std::string seed_to_join_;
     const SystemClock clock_{};
     const std::chrono::nanoseconds waiting_since_ = clock_.now();
     std::chrono::nanoseconds remind_after_ = std::chrono::seconds(5);
@@ -148,6 +157,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<Incarnation> incarnation_{Incarnation()};  // 0: none yet
     std::unique_ptr<link::LinkHost> links_;
     std::unique_ptr<NodeControl> control_;
+    std::optional<SeedWatch> seed_watch_;
 };
 
 }  // namespace quorate::cluster

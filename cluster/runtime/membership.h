@@ -82,6 +82,9 @@ class Membership {
     [[nodiscard]] virtual std::vector<NodeId> running() const = 0;
     [[nodiscard]] virtual std::vector<link::LinkState> link_states() const { return {}; }
     [[nodiscard]] virtual uint64_t dropped() const { return 0; }
+    // After enter() has failed. Not empty: the data directory is unused, and the node is to join
+    // the cluster of this seed instead.
+    [[nodiscard]] virtual std::string seed_to_join() const { return {}; }
     [[nodiscard]] virtual uint64_t refused() const { return 0; }
 
   private:

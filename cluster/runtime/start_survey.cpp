@@ -44,6 +44,11 @@ std::optional<raft::Configuration> last_configuration(const Result<storage::Grou
                                                          : log->noted.back().data);
 }
 
+bool has_other_seeds(const NodeOptions& options) {
+    return std::ranges::any_of(options.seeds,
+                               [&options](const auto& seed) { return seed != options.advertise; });
+}
+
 class StartSurvey {
   public:
     StartSurvey(const ClusterOptions& options, storage::ReadOnlyEngine& engine,
@@ -52,8 +57,11 @@ class StartSurvey {
 
     // `member`: as the node file has it; 0: there is none.
     Status judge(NodeId member);
+    Stake stake(NodeId member);
 
   private:
+    // Calls `visit` with the state after the whole log, unless that cannot be read.
+    void read_newest(GroupId id, const std::function<void(OfflineMachine&)>& visit);
     bool has_state_without_log(GroupId id);
     // Why a start would stop this replica; empty: it is sound.
     std::string damage_of(GroupId id);
@@ -143,6 +151,35 @@ Status StartSurvey::check_meta(const storage::GroupLog& log, NodeId member) {
     return node_is_too_old(options_.node.feature_level);
 }
 
+void StartSurvey::read_newest(GroupId id, const std::function<void(OfflineMachine&)>& visit) {
+    const Result<storage::GroupLog> log = engine_.log().load(id);
+    if (!log.ok() || !log->exists) return;
+    const storage::StateView stored(engine_.state(),
+                                    storage::state_prefix(id, log->meta.generation));
+    storage::OverlayState state(&stored);
+    OfflineMachine machine(id, layout_, options_.shard);
+    const Result<EntryId> applied = last_entry_of(state);
+    if (!applied.ok() || !machine.load(state, applied->index, {}).ok()) return;
+    if (replay_tail({engine_.log(), id, *applied, log->last.index}, machine, state).stopped.ok())
+        visit(machine);
+}
+
+Stake StartSurvey::stake(NodeId member) {
+    Stake stake = Stake::Settled;
+    const auto last = last_configuration(engine_.log().load(kMetaGroup));
+    if (!has_other_seeds(options_.node) || !last || last->voters.size() > 1) return stake;
+    read_newest(kMetaGroup, [&](const OfflineMachine& machine) {
+        stake = stake_of(options_.node, machine.meta(), std::max(member, NodeId(1)));
+    });
+    for (uint32_t shard = 0; stake == Stake::Nothing && shard < layout_.shards; ++shard) {
+        stake = Stake::Data;  // also if it is unreadable
+        read_newest(group_of(ShardId(shard)), [&stake](OfflineMachine& machine) {
+            if (!holds_client_data(machine.shard().counts())) stake = Stake::Nothing;
+        });
+    }
+    return stake;
+}
+
 Status StartSurvey::judge(NodeId member) {
     const Result<storage::GroupLog> log = engine_.log().load(kMetaGroup);
     const std::optional<raft::Configuration> last = last_configuration(log);
@@ -161,8 +198,7 @@ Status StartSurvey::judge(NodeId member) {
         if (Status accepted = check_meta(*log, member); !accepted.ok()) return accepted;
     }
     // A log that was set back may not know of the nodes that its seeds lead to.
-    const bool has_seeds = std::ranges::any_of(
-        options_.node.seeds, [this](const auto& seed) { return seed != options_.node.advertise; });
+    const bool has_seeds = has_other_seeds(options_.node);
     const bool alone = lone_voter && last->learners.empty();
     if (member != NodeId() && (!lone_voter || (alone && has_seeds))) return {};
     std::vector<GroupId> groups{kMetaGroup};
@@ -176,13 +212,32 @@ Status StartSurvey::judge(NodeId member) {
 
 }  // namespace
 
-Result<std::optional<FoundDisk>> survey_data_directory(const ClusterOptions& options) {
+Stake stake_of(const NodeOptions& options, const MetaState& meta, NodeId self) {
+    const bool has_others = std::ranges::any_of(meta.nodes(), [self](const auto& each) {
+        return each.first != self && each.second.state != NodeState::Gone;
+    });
+    if (has_others || meta.node(self) == nullptr || !has_other_seeds(options))
+        return Stake::Settled;
+    const bool unused =
+        meta.users()->empty() && meta.rules()->empty() && meta.connectors()->empty();
+    return unused ? Stake::Nothing : Stake::Data;
+}
+
+bool holds_client_data(const ShardCounts& counts) {
+    return counts.durable_sessions > 0 || counts.retained > counts.retained_exempt ||
+           counts.group_messages > 0 || counts.outbox > counts.events_pending;
+}
+
+Result<SurveyedDisk> survey_data_directory(const ClusterOptions& options) {
     storage::StorageOptions storage = options.host.storage;
     storage.log_sync_interval = options.host.sync_interval.count() > 0;
     auto opened = storage::ReadOnlyEngine::open(storage, storage::OnDamage::Refuse);
     if (!opened.ok() && opened.error().code != ErrorCode::NotFound) return opened.error();
     if (const Result<NodeId> fits = check_data_directory(options); !fits.ok()) return fits.error();
-    if (!opened.ok() || (*opened)->cluster_id().empty()) return std::optional<FoundDisk>();
+    if (!opened.ok() || (*opened)->cluster_id().empty()) {
+        const bool may_be_sole = options.node.expect == 1 && has_other_seeds(options.node);
+        return SurveyedDisk{std::nullopt, may_be_sole ? Stake::Nothing : Stake::Settled};
+    }
     storage::ReadOnlyEngine& engine = **opened;
     if (Status writable = check_writable(storage.data_dir); !writable.ok()) return writable.error();
 
@@ -191,11 +246,12 @@ Result<std::optional<FoundDisk>> survey_data_directory(const ClusterOptions& opt
     const auto record = NodeFile(storage.data_dir).read();
     if (!record.ok()) return record.error();
     const NodeId member = *record ? (*record)->bootstrap.node : NodeId();
-    if (Status sound = StartSurvey(options, engine, name->layout).judge(member); !sound.ok())
-        return sound.error();
+    StartSurvey survey(options, engine, name->layout);
+    if (Status sound = survey.judge(member); !sound.ok()) return sound.error();
     auto groups = groups_on_disk(engine.log());
     if (!groups.ok()) return groups.error();
-    return std::optional(FoundDisk{engine.take_lock(), engine.cluster_id(), std::move(*groups)});
+    return SurveyedDisk{FoundDisk{engine.take_lock(), engine.cluster_id(), std::move(*groups)},
+                        survey.stake(member)};
 }
 
 }  // namespace quorate::cluster

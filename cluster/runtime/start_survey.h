@@ -9,11 +9,21 @@
 
 #include <optional>
 
+#include "cluster/meta/meta_state.h"
+#include "cluster/node/precedence.h"
 #include "cluster/runtime/cluster.h"
 
 namespace quorate::cluster {
 
-// Nothing: the directory belongs to no cluster yet.
-[[nodiscard]] Result<std::optional<FoundDisk>> survey_data_directory(const ClusterOptions& options);
+struct SurveyedDisk {
+    std::optional<FoundDisk> found;  // nothing: the directory belongs to no cluster yet
+    Stake stake = Stake::Settled;
+};
+
+[[nodiscard]] Result<SurveyedDisk> survey_data_directory(const ClusterOptions& options);
+
+// Of the node `self`, apart from what its shards hold.
+[[nodiscard]] Stake stake_of(const NodeOptions& options, const MetaState& meta, NodeId self);
+[[nodiscard]] bool holds_client_data(const ShardCounts& counts);
 
 }  // namespace quorate::cluster

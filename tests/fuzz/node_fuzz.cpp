@@ -16,6 +16,7 @@
 #include "cluster/node/address_cache.h"
 #include "cluster/node/names.h"
 #include "cluster/node/node_file.h"
+#include "cluster/node/precedence.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
@@ -91,6 +92,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
             break;
         case 2:
             check_round_trip(decode_standing(bytes), bytes);
+            if (const auto precedence = Precedence::decode(bytes, 1))
+                ASSERT(precedence->encode() == bytes, "a precedence has one encoding");
             break;
         case 3:
             if (const auto name = decode_disk_name(bytes)) {

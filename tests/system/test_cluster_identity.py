@@ -80,6 +80,9 @@ class FewNodes(unittest.TestCase):
         nodes.await_ready()
         first, other = nodes
         self.assertNotEqual(cluster_of(first), cluster_of(other))
+        with other.client() as client:
+            client.connect()
+            client.publish("kept", b"value", qos=1, retain=True)
         self.assertEqual(other.terminate(), 0)
         other.seeds = [f"127.0.0.1:{first.link_port}"]
         other.launch()
@@ -97,19 +100,24 @@ class FewNodes(unittest.TestCase):
             node.launch()
         nodes.await_ready()
         foreign, node = nodes
+        member = Node(3, nodes.options)  # a sole member would yield
+        member.seeds = [f"127.0.0.1:{node.link_port}"]
+        nodes.nodes.append(member.launch())
+        nodes.await_ready()
         self.assertEqual(node.terminate(), 0)
         # The seed that is silent might be of its own cluster. No name has an empty label.
         node.seeds = [f"127.0.0.1:{foreign.link_port}", f"127.0.0.1:{free_port()}", "a..b:7400"]
         node.launch()
         nodes.await_ready()
-        with socket.create_connection(("127.0.0.1", node.link_port)) as stranger:
+        with socket.create_connection(("127.0.0.1", foreign.link_port)) as stranger:
             stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
-        for line, metric, reason in (("event=seed_ignored", "refused", "cluster_id"),
-                                     ("event=peer_lookup_failed", "reset", "unreachable"),
-                                     ("event=link_handshake_incomplete", "reset", "refused")):
-            wait_until(lambda: line in node.output() and
-                       node.metric(f"quorate_link_{metric}_total", reason=reason), line)
-        self.assertEqual([len(each.listed()) for each in nodes], [1, 1])
+        for seen_by, line, metric, reason in (
+                (node, "event=seed_ignored", "refused", "cluster_id"),
+                (node, "event=peer_lookup_failed", "reset", "unreachable"),
+                (foreign, "event=link_handshake_incomplete", "reset", "refused")):
+            wait_until(lambda: line in seen_by.output() and
+                       seen_by.metric(f"quorate_link_{metric}_total", reason=reason), line)
+        self.assertEqual([len(each.listed()) for each in nodes], [1, 2, 2])
 
 
 class LostDisks(ClusterCase):

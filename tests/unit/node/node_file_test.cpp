@@ -1,10 +1,14 @@
 #include "cluster/node/node_file.h"
 
+#include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <string>
+#include <vector>
 
 #include "cluster/node/names.h"
+#include "storage/data_directory.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/storage/temp_dir.h"
 
@@ -114,4 +118,31 @@ TEST_CASE("the name of a cluster on the disk reads back, and nothing else does",
                             "11111111111111111-2-3", "1-99999999999-3"}) {
         CHECK_FALSE(decode_disk_name(bad));
     }
+}
+
+TEST_CASE("a discard ends wherever it was interrupted, and spares a later restore", "[node]") {
+    const test::TempDir dir;
+    const std::filesystem::path root(dir.path());
+    const std::vector<std::string> names{"log", "state", "node", "FORMAT", "audit.log"};
+    const auto fill = [&] {
+        for (const std::string& name : names)
+            put(root / name, "x");
+    };
+    const auto finish = [&] {
+        REQUIRE(storage::finish_discard(root).ok());
+        return std::ranges::count_if(names, [&](const auto& name) { return exists(root / name); });
+    };
+    for (std::size_t removed = 1; removed < names.size(); ++removed) {
+        fill();
+        CHECK(finish() == 5);
+        REQUIRE(storage::begin_discard(root).ok());
+        for (std::size_t at = 0; at < removed; ++at)
+            std::filesystem::remove(root / names[at]);
+        CHECK(finish() == 1);
+        CHECK(exists(root / "audit.log"));
+    }
+    fill();
+    REQUIRE(storage::begin_discard(root).ok());
+    fill();
+    CHECK(finish() == 5);
 }

@@ -1,0 +1,120 @@
+#include "cluster/node/seed_watch.h"
+
+#include <future>
+#include <memory>
+
+#include "cluster/node/bootstrap_driver.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::chrono::seconds kSeedDeadline{1};
+constexpr std::chrono::seconds kSeedPeriod{2};
+constexpr int kRivalLooksMax = 15;  // after which a rival is taken not to know of this node
+
+// Calls `start(key, reply)` for all keys at once. Returns the replies that came within `limit`.
+template <typename Value, typename Keys, typename Start>
+std::map<std::string, Value> collect_replies(const Keys& keys, std::chrono::seconds limit,
+                                             const Start& start) {
+    std::map<std::string, std::future<Value>> pending;
+    // style-exempt(shared_ptr): a reply may come after the wait has ended.
+    std::vector<std::shared_ptr<std::promise<Value>>> promises;
+    for (const std::string& key : keys) {
+        // style-exempt(shared_ptr): as above.
+        const auto promise = promises.emplace_back(std::make_shared<std::promise<Value>>());
+        pending[key] = promise->get_future();
+        if (!start(key, [promise](Value value) { promise->set_value(std::move(value)); }).ok())
+            pending.erase(key);
+    }
+    const auto until = std::chrono::steady_clock::now() + limit;
+    std::map<std::string, Value> replies;
+    for (auto& [key, reply] : pending) {
+        if (reply.wait_until(until) == std::future_status::ready) replies.emplace(key, reply.get());
+    }
+    return replies;
+}
+
+}  // namespace
+
+SeedWatch::~SeedWatch() {
+    {
+        const std::lock_guard lock(mutex_);
+        stopped_ = true;
+    }
+    changed_.notify_all();
+    if (thread_.joinable()) thread_.join();
+}
+
+std::set<std::string> SeedWatch::addresses(bool patient) const {
+    const std::chrono::seconds limit = patient ? std::chrono::seconds(60) : kSeedDeadline;
+    const auto found = collect_replies<std::vector<std::string>>(
+        options_.seeds, limit, [this](const std::string& seed, const auto& reply) {
+            return links_.resolve({seed}, reply);
+        });
+    std::set<std::string> out;
+    for (const auto& [seed, each] : found)
+        out.insert(each.begin(), each.end());
+    out.erase(options_.address);
+    return out;
+}
+
+SeedWatch::Answers SeedWatch::ask(const std::set<std::string>& addresses, link::QuestionKind kind,
+                                  const std::string& bytes) const {
+    return collect_replies<Result<std::string>>(
+        addresses, kSeedDeadline, [&](const std::string& address, const auto& reply) {
+            return links_.ask(
+                {.address = address, .kind = kind, .deadline = kSeedDeadline, .anonymous = true},
+                bytes, reply);
+        });
+}
+
+std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) const {
+    std::set<std::string> foreign;
+    std::map<std::string, uint64_t> clusters;
+    for (const auto& [address, answer] :
+         ask(addresses(patient), kBootstrapQuestion, encode(BootstrapRequest{}))) {
+        const Result<Standing> seed = answer.ok() ? decode_standing(*answer) : answer.error();
+        if (!seed.ok() || seed->cluster_id == 0 || seed->cluster_id == options_.abandoned ||
+            seed->self.id == self_.candidate)
+            continue;
+        if (seed->cluster_id == self_.cluster_id) return std::nullopt;  // so it is no sole member
+        foreign.insert(address);
+        clusters[address] = seed->cluster_id;
+    }
+    const Answers answers = ask(foreign, kPrecedenceQuestion, {});
+    Precedence own = own_();
+    own.cluster_id = self_.cluster_id;
+    if (own.stake == Stake::Settled) return std::nullopt;
+    std::optional<Rival> best;
+    for (const auto& [address, answer] : answers) {
+        std::optional<Precedence> other;
+        if (answer.ok()) {
+            other = Precedence::decode(*answer, clusters[address]);
+        } else if (answer.error().code == ErrorCode::InvalidArgument) {
+            other = {Stake::Settled, true, clusters[address]};  // release 0.4.0 or older
+        }
+        if (!other || (best && other->below(best->precedence))) continue;
+        const bool outranks = own.below(*other);
+        if (!outranks && !other->serving) continue;
+        best = {address, *other, describe_foreign_seed(own.cluster_id, address, other->cluster_id),
+                outranks};
+    }
+    return best;
+}
+
+bool SeedWatch::pause() {
+    std::unique_lock lock(mutex_);
+    return !changed_.wait_for(lock, kSeedPeriod, [this] { return stopped_; });
+}
+
+void SeedWatch::start(std::function<void(const Rival&)> found) {
+    thread_ = std::thread([this, found = std::move(found)] {
+        for (int seen = 0; pause() && own_().stake != Stake::Settled;) {
+            const std::optional<Rival> rival = look(true);
+            seen = rival ? seen + 1 : 0;
+            if (rival && (rival->outranks || seen >= kRivalLooksMax)) return found(*rival);
+        }
+    });
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,112 @@
+"""Nodes that have each run alone, and then get each other as seeds."""
+
+import json
+import signal
+import unittest
+
+from lib.case import quorate_only
+from lib.default_node import DefaultNode
+from lib.nodes import FORM_DEADLINE, Nodes
+from lib.users import ctl, hashed
+from lib.wait import wait_until
+
+DIRECTORY_UNUSABLE = 3
+DURABLE = {"clean": False, "props": {"session_expiry": 3600}}
+
+
+def keep_session(node):
+    """Whether the node had it before."""
+    with node.client() as client:
+        client.connect("kept", **DURABLE)
+        client.subscribe("t", qos=1)
+        return client.connack.session_present
+
+
+@quorate_only
+class SoleMembers(unittest.TestCase):
+    def setUp(self):
+        self.nodes = Nodes(0)
+        self.addCleanup(self.nodes.stop)
+        self.nodes.nodes = [DefaultNode(number, {"cluster.bootstrap_expect": 3})
+                            for number in (1, 2, 3)]
+        for node in self.nodes:
+            node.start()
+
+    def configure_seeds(self):
+        for node in self.nodes:
+            self.assertEqual(node.terminate(), 0)
+            node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
+
+    def assert_one_cluster(self):
+        def members(node):
+            self.assertTrue(node.is_running(), node.output())
+            code, out, _ = node.ctl("-o", "json", "node", "list")
+            return 0 if code else len(json.loads(out)["nodes"])
+        wait_until(lambda: all(members(node) == 3 for node in self.nodes), self.nodes.why_not,
+                   FORM_DEADLINE)
+        self.nodes.await_ready()
+        with self.nodes[0].client() as reader, self.nodes[2].client() as writer:
+            reader.connect("reader", **DURABLE)
+            reader.subscribe("t", qos=1)
+            writer.connect("writer")
+            writer.publish("t", b"across", qos=1)
+            self.assertEqual(reader.message().payload, b"across")
+
+    def assert_stops(self, node):
+        self.assertEqual(node.process.wait(FORM_DEADLINE), DIRECTORY_UNUSABLE)
+        node.join()
+        self.assertIn(f"To join that cluster, move {node.data_dir} away", node.output())
+
+    def test_unused_nodes_that_start_together_become_one_cluster(self):
+        self.configure_seeds()
+        for node in self.nodes:
+            node.launch()
+        self.assert_one_cluster()
+
+    def test_an_unused_node_that_serves_joins_a_later_one_with_data(self):
+        keep_session(self.nodes[1])
+        self.configure_seeds()
+        for node in self.nodes:
+            node.start()
+        self.assert_one_cluster()
+        self.assertTrue(keep_session(self.nodes[0]))
+
+    def test_later_nodes_with_data_or_users_stop_and_keep_them(self):
+        first, second, third = self.nodes
+        keep_session(first)
+        keep_session(second)
+        third.options["auth.cluster_users"] = True
+        third.restart_after_kill()
+        self.assertEqual(ctl(third, "user", "put", given=hashed("alice", "secret"))[0], 0)
+        self.configure_seeds()
+        first.start()
+        for node in second, third:
+            self.assert_stops(node.launch())
+            node.seeds = []
+        self.assertTrue(keep_session(first))
+        self.assertTrue(keep_session(second.start()))
+        self.assertIn("alice", third.start().ctl("user", "list")[1])
+
+    def test_one_of_two_that_serve_stops_when_they_meet(self):
+        first, second, _ = self.nodes
+        keep_session(first)
+        keep_session(second)
+        self.configure_seeds()
+        first.start().freeze()
+        second.start()
+        first.process.send_signal(signal.SIGCONT)
+        ended = wait_until(lambda: [each for each in (first, second) if not each.is_running()],
+                           "one of them stops", FORM_DEADLINE)
+        self.assert_stops(ended[0])
+        survivor = second if ended == [first] else first
+        self.nodes.await_ready([survivor])
+        self.assertTrue(keep_session(survivor))
+
+    def test_a_node_yields_to_a_seed_that_does_not_know_of_it(self):
+        first, second, _ = self.nodes
+        keep_session(second)
+        self.configure_seeds()
+        first.seeds.remove(f"127.0.0.1:{second.link_port}")
+        first.start()
+        self.assert_stops(second.start())
+        self.assertTrue(first.is_running())
