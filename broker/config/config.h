@@ -334,11 +334,11 @@ struct MqttConfig {
 };
 
 enum class SharedStrategy : uint8_t { RoundRobin, Random, HashClientId, HashTopic, Sticky };
-enum class SharedHandover : uint8_t { SessionEnd, Disconnect };
+enum class SharedHandover : uint8_t { SessionEnd, Disconnect, Delayed };
 
 struct SharedConfig {
     SharedStrategy strategy = SharedStrategy::RoundRobin;
-    SharedHandover handover = SharedHandover::SessionEnd;
+    SharedHandover handover = SharedHandover::Delayed;
     uint32_t spread_rate = 500;
 };
 

@@ -19,7 +19,7 @@ constexpr std::array<std::string_view, 4> kQueueFullNames = {"drop_oldest", "dro
 constexpr std::array<std::string_view, 5> kStrategyNames = {
     "round_robin", "random", "hash_clientid", "hash_topic", "sticky"};
 constexpr std::array<std::string_view, 2> kRateExceededNames = {"wait", "disconnect"};
-constexpr std::array<std::string_view, 2> kHandoverNames = {"session_end", "disconnect"};
+constexpr std::array<std::string_view, 3> kHandoverNames = {"session_end", "disconnect", "delayed"};
 constexpr std::array<std::string_view, 3> kAnonymousNames = {"auto", "false", "true"};
 constexpr std::array<std::string_view, 2> kDenyNames = {"ignore", "disconnect"};
 constexpr std::array<std::string_view, 5> kMethodNames = {"certificate", "jwt", "cluster_users",
@@ -353,7 +353,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "How a shared subscription selects the member that receives a message."),
     CHOICE(shared.handover, kHandoverNames, Restart,
            "When a member's unacknowledged QoS 1 messages are redelivered to another member: when "
-           "its session ends, or as soon as it disconnects."),
+           "its session ends, as soon as it disconnects, or when it has been away for 20 s and "
+           "another member is connected."),
     OPTION(shared.spread_rate, 0, kCountMax, Restart,
            "Messages a second above which a shared group in a cluster is spread over the shards of "
            "its members, so that more nodes carry more. 0: this node spreads no group, and sends "

@@ -351,6 +351,8 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     options.retained_user_max = config.mqtt.retained_max_per_user;
     options.count_users = config.limits.max_sessions_per_user != 0;
     shard.shared_handover_on_disconnect = config.shared.handover == SharedHandover::Disconnect;
+    if (config.shared.handover == SharedHandover::Delayed)
+        options.shared_handover_delay_ms = 20'000;
     options.shared_member_window = config.mqtt.max_inflight;
     options.shared_strategy = strategy(config.shared.strategy);
     options.shared_spread_rate = config.shared.spread_rate;

@@ -191,6 +191,7 @@ Status Cluster::Impl::make_groups() {
     router_of(kWildcardsGroup).add_runner(kWildcardsGroup, *wildcards);
     SharedLeaderOptions shared;
     shared.strategy = options.shared_strategy;
+    shared.handover_delay_ms = options.shared_handover_delay_ms;
     shared.spread_rate = options.shared_spread_rate;
     shared.member_window = options.shared_member_window;
     shared.waiting_max = options.shard.group_messages_max;

@@ -86,6 +86,7 @@ struct ClusterOptions {
     bool count_users = false;            // so that users() can be asked
     uint32_t shared_member_window = 32;  // messages a connection may have from a shared group
     SharedStrategy shared_strategy = SharedStrategy::RoundRobin;
+    uint32_t shared_handover_delay_ms = 0;              // see SharedLeaderOptions
     uint32_t shared_spread_rate = 500;                  // messages a second; 0: never
     uint64_t unread_bytes_max = 32ULL << 20;            // of each thread, see Exchange
     std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
