@@ -1,4 +1,4 @@
-"""The nodes of a run, with default options, and their counters across restarts."""
+"""The nodes of a run, and their counters across restarts."""
 
 import collections
 import contextlib
@@ -48,7 +48,8 @@ class Deployment(Nodes, Site):
 
     def make(self):
         events = EVENTS_ON if self.plan.presence else {}
-        node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size, **events})
+        node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size, **events,
+                                                **self.plan.options})
         self.ever.append(add_listeners(node, {"sn": {}}))
         if self.plan.volume:
             # The pages of a tmpfs would count against the memory limit.

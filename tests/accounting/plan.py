@@ -20,6 +20,10 @@ WINDOWS = {1: 1, 2: 1, 10: 3, 20: 5, 100: 3, 300: 1, DEFAULT_WINDOW: 2}
 SOURCE_WINDOWS = {1: 1, 20: 2, 300: 2, DEFAULT_WINDOW: 4}
 VOLUMES = {0: 6, 256 * MIB: 2, 400 * MIB: 1}  # 0: the file system of the temporary folder
 QOS = {0: 1, 1: 6, 2: 6}
+THREADS = (1, 2, 3, 8, 32)
+OPTIONS = {"cluster.shards": (1, 2, 7, 64, 256, 512), "cluster.topic_hash_levels": (0, 1, 2),
+           "node.loops": THREADS, "node.workers": THREADS,
+           "shared.strategy": ("round_robin", "random", "hash_clientid", "hash_topic", "sticky")}
 STANDALONE_EVENTS = {"kill": 4, "restart": 2, "reload": 1, "pause": 1}
 CLUSTER_EVENTS = {"drain": 3, "transfer": 2, "restart": 3, "reload": 1, "resize": 1, "kill": 4,
                   "pause": 1, "freeze": 1, "partition": 2}
@@ -44,12 +48,14 @@ class Plan:
     presence: bool = False  # client events are on
     operator: Reader | None = None  # of a gateway; None for no gateway
     churn: bool = False
+    options: dict[str, int | str] = dataclasses.field(default_factory=dict)  # of every node
 
     def __str__(self):
         lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders, "
                  f"volume {self.volume // MIB} MiB, memory {self.memory // MIB} MiB, "
                  f"client events {'on' if self.presence else 'off'}, "
-                 f"{'a' if self.operator else 'no'} gateway, churn {'on' if self.churn else 'off'}"]
+                 f"{'a' if self.operator else 'no'} gateway, churn {'on' if self.churn else 'off'}",
+                 f"options: {self.options or 'the defaults'}"]
         for each in self.subscriptions:
             lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
         return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
@@ -216,6 +222,20 @@ def with_rule_and_history(plan, dice, homes):
     return dataclasses.replace(plan, subscriptions=plan.subscriptions + tuple(added))
 
 
+def draw_options(plan, dice):
+    options = {name: dice.choice(values) for name, values in OPTIONS.items()}
+    # With fewer than three replicas, a shard stops with one of its nodes.
+    gentle = all(each.kind in ("transfer", "reload", "pause") for each in plan.events)
+    if plan.nodes > 1:
+        options["cluster.replication_factor"] = dice.choice(range(1 if gentle else 3,
+                                                                  plan.nodes + 1, 2))
+    if any(each.spreads for each in plan.sources):
+        # Its members need shards of their own, and other strategies do not spread a backlog.
+        options["cluster.shards"] = max(options["cluster.shards"], 64)
+        options["shared.strategy"] = dice.choice(("round_robin", "random"))
+    return options
+
+
 def draw(seed, nodes=None):
     """Each part has dice of its own, so that a new choice in one leaves the others as they are."""
     nodes = nodes or (1, 3, 5)[seed % 3]
@@ -249,4 +269,6 @@ def draw(seed, nodes=None):
     # A full disk refuses its sessions, and a fleet or a flood would starve its threads.
     if not (plan.volume or plan.memory or flood):
         plan = dataclasses.replace(plan, churn=Dice(f"{seed} churn").chance(2 / 3))
+        if (options_dice := Dice(f"{seed} options")).chance(2 / 3):
+            plan = dataclasses.replace(plan, options=draw_options(plan, options_dice))
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

@@ -112,6 +112,11 @@ class Plans(unittest.TestCase):
             self.assertIn(sum(spread_group(plans.draw(seed, nodes)) for seed in range(200)),
                           expected)
 
+    def test_every_value_of_every_option_is_drawn(self):
+        drawn = [each.options for each in map(plans.draw, range(1000))]
+        for name, values in {**plans.OPTIONS, "cluster.replication_factor": (1, 3, 5)}.items():
+            self.assertEqual({each.get(name) for each in drawn}, {None, *values}, name)
+
     def test_a_seed_fixes_its_plan(self):
         self.assertEqual(plans.draw(7), plans.draw(7, nodes=3))
         self.assertNotEqual(plans.draw(7).sources, plans.draw(10).sources)
