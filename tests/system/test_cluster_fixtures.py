@@ -99,5 +99,9 @@ class ThreeNodesOfLevel15(GatewayChecks, ThreeNodesOfLevel14):
     release = "level15"
 
 
+class ThreeNodesOfLevel16(ThreeNodesOfLevel15):
+    release = "level16"
+
+
 if __name__ == "__main__":
     unittest.main()

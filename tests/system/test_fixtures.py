@@ -162,5 +162,13 @@ class BackupOfLevel15WithoutOpcUa(GatewayChecks, BackupOfLevel14):
         node.binary = without_opcua()
 
 
+class OneNodeOfLevel16(OneNodeOfLevel15):
+    release = "level16"
+
+
+class BackupOfLevel16(GatewayChecks, BackupOfLevel14):
+    release = "level16"
+
+
 if __name__ == "__main__":
     unittest.main()
