@@ -56,7 +56,7 @@ const LocalSubscriber* LocalSubscriptions::find(std::string_view filter, uint32_
 }
 
 bool LocalSubscriptions::match(std::string_view topic, std::vector<LocalTarget>& targets,
-                               std::vector<uint32_t>& subscription_ids) {
+                               std::vector<uint32_t>& subscription_ids, bool whole) {
     targets.clear();
     subscription_ids.clear();
     found_.clear();
@@ -65,10 +65,12 @@ bool LocalSubscriptions::match(std::string_view topic, std::vector<LocalTarget>&
         ++filters;
         found_.insert(found_.end(), list.begin(), list.end());
     };
-    const bool whole = tree_.match(topic, take, cluster::DirectoryTable::kMatchStepsMax);
+    using Table = cluster::DirectoryTable;
+    const bool complete =
+        tree_.match(topic, take, whole ? Table::kNoStepLimit : Table::kMatchStepsMax);
     if (filters > 1) std::ranges::stable_sort(found_, {}, &LocalSubscriber::client);
     merge(targets, subscription_ids);
-    return whole;
+    return complete;
 }
 
 void LocalSubscriptions::merge(std::vector<LocalTarget>& targets,

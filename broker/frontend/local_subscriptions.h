@@ -63,9 +63,9 @@ class LocalSubscriptions {
 
     // Fills `targets`, one for each client, in no particular order, and the identifiers they refer
     // to. False when the match was cut off at its step limit: then some may be missing. The node's
-    // table has all these filters too, and the same limit.
+    // table has all these filters too, and the same limit. `whole`: without that limit.
     bool match(std::string_view topic, std::vector<LocalTarget>& targets,
-               std::vector<uint32_t>& subscription_ids);
+               std::vector<uint32_t>& subscription_ids, bool whole = false);
 
     // Rises with every change: what was matched at another version is out of date.
     [[nodiscard]] uint64_t version() const { return version_; }

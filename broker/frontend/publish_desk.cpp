@@ -149,7 +149,9 @@ bool PublishDesk::look_due(std::size_t receivers) {
 bool PublishDesk::on_publishes(cluster::PublishBatch& batch) {
     return batch.read_on([&](cluster::Ticket ticket, uint8_t, const mqtt::MessageView& message) {
         const uint64_t before = cache_.matches();
-        const RoutePlan& plan = cache_.local_plan(message.topic);
+        // An outbox entry passes its owner without the step limit, and cannot be refused here.
+        const RoutePlan& plan =
+            cache_.local_plan(message.topic, message.qos != mqtt::QoS::AtMostOnce);
         const bool matched = cache_.matches() != before;
         const std::size_t cost = matched ? kReceiversPerLook : plan.local.size() + 1;
         const auto [receivers, code, hold_ms] = offer_local(plan, message);

@@ -40,10 +40,10 @@ void RouteCache::forget_topics() {
     topic_bytes_ = 0;
 }
 
-void RouteCache::refresh_local(RoutePlan& plan) {
+void RouteCache::refresh_local(RoutePlan& plan, bool whole) {
     targets_ -= std::min<uint64_t>(targets_, plan.local.size());
     ++matches_;
-    plan.local_cut_off = !local_.match(plan.topic, plan.local, plan.subscription_ids);
+    plan.local_cut_off = !local_.match(plan.topic, plan.local, plan.subscription_ids, whole);
     plan.local_version = local_.version();
     targets_ += plan.local.size();
     if (targets_ <= kTargetsMax) return;
@@ -73,9 +73,10 @@ const RoutePlan& RouteCache::plan(std::string_view topic) {
     return plan;
 }
 
-const RoutePlan& RouteCache::local_plan(std::string_view topic) {
+const RoutePlan& RouteCache::local_plan(std::string_view topic, bool whole) {
     RoutePlan& plan = place(topic);
     if (plan.local_version != local_.version()) refresh_local(plan);
+    if (whole && plan.local_cut_off) refresh_local(plan, true);
     return plan;
 }
 

@@ -39,8 +39,8 @@ class RouteCache {
 
     // Both halves are up to date; valid until the next call.
     [[nodiscard]] const RoutePlan& plan(std::string_view topic);
-    // Only the local half is.
-    [[nodiscard]] const RoutePlan& local_plan(std::string_view topic);
+    // Only the local half is. `whole`: it is not cut off at the step limit.
+    [[nodiscard]] const RoutePlan& local_plan(std::string_view topic, bool whole = false);
 
     // Of the topics it remembers.
     [[nodiscard]] uint64_t topic_bytes() const { return topic_bytes_; }
@@ -54,7 +54,7 @@ class RouteCache {
 
     RoutePlan& place(std::string_view topic);
     void forget_topics();
-    void refresh_local(RoutePlan& plan);
+    void refresh_local(RoutePlan& plan, bool whole = false);
     void refresh_remote(RoutePlan& plan, uint64_t version);
 
     LocalSubscriptions& local_;

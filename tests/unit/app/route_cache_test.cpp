@@ -71,6 +71,21 @@ TEST_CASE("Who asks for this loop's subscribers alone makes no other match") {
     CHECK(setup.port.matches == 1);
 }
 
+TEST_CASE("A whole match finds the subscribers beyond the step limit") {
+    Setup setup;
+    constexpr uint32_t kLevels = 14;
+    constexpr uint32_t kClients = 1U << kLevels;
+    std::string filter;  // the last has no wildcard
+    for (uint32_t client = 0; client < kClients; ++client) {
+        filter = "t";
+        for (uint32_t level = 0; level < kLevels; ++level)
+            filter += ((client >> level) & 1U) != 0 ? "/a" : "/+";
+        setup.subscribe(filter, client);
+    }
+    CHECK(setup.cache.local_plan(filter).local.size() < kClients);
+    CHECK(setup.cache.local_plan(filter, true).local.size() == kClients);
+}
+
 TEST_CASE("More topics than places are answered as well as few") {
     Setup setup;
     setup.subscribe("t/7/+", 7);
