@@ -216,10 +216,11 @@ bool Admission::sessions_full(std::string_view user) const {
 void Admission::note_session_refused(Client& client) {
     loop_.metrics.add<Metric::Throttled>(LimitLabel::Sessions);
     if (!sessions_full(client.principal().username)) {
-        return log_limit_on(
-            loop_, client,
-            {"session_storage_full", "connection refused: no disk space to store a new session"},
-            "storage.disk_high_water");
+        return log_limit_on(loop_, client,
+                            {"session_storage_full",
+                             "connection refused: no disk space to store a new session, or its "
+                             "shard has too many sessions or pending wills"},
+                            "storage.disk_high_water");
     }
     log_limit_on(loop_, client, {"session_limit_reached", "connection refused: too many sessions"},
                  sessions_full({}) ? "limits.max_sessions" : "limits.max_sessions_per_user");

@@ -250,10 +250,11 @@ void log_storage_refusal(LoopContext& loop, Client& client, bool retained) {
         log_limit_on(loop, client, {"publish_storage_full", "publish refused: the disk is full"},
                      "storage.disk_high_water");
     } else if (!retained) {  // the topic's owner logs that: retained_not_stored
-        log_limit_on(
-            loop, client,
-            {"publish_storage_full", "publish refused: a disk or a subscriber's queue is full"},
-            "storage.disk_high_water or mqtt.queue_full");
+        log_limit_on(loop, client,
+                     {"publish_storage_full",
+                      "publish refused: a disk, a subscriber's queue or the backlog for another "
+                      "node is full"},
+                     "storage.disk_high_water or mqtt.queue_full");
     }
 }
 

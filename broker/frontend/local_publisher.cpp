@@ -3,6 +3,7 @@
 #include <bit>
 #include <chrono>
 
+#include "broker/frontend/limit_events.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -17,6 +18,13 @@ mqtt::Sighting route_sighting(const mqtt::MessageView& message, const RoutePlan&
             .routed = true,
             .destinations = 1 + static_cast<uint32_t>(std::popcount(plan.remote.loops)) +
                             static_cast<uint32_t>(replicated)};
+}
+
+void note_cut_off(LoopContext& loop, Client& from) {
+    loop.metrics.add<Metric::PublishDropped>(DropReason::Refused);
+    log_limit_on(loop, from,
+                 {"match_limit_reached", "publish refused or dropped: its match takes too long"},
+                 "steps of one match (not configurable)");
 }
 
 }  // namespace
@@ -51,7 +59,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
     const mqtt::MessageView& message = publish.message;
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     if (plan.cut_off || plan.local_cut_off) {
-        loop_.metrics.add<Metric::PublishDropped>(DropReason::Refused);
+        note_cut_off(loop_, from);
         // Success would be a promise to subscribers that were not looked for.
         if (answered) return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
     }

@@ -35,6 +35,12 @@ bool applied(cluster::AnswerCode code) {
     return code == cluster::AnswerCode::Applied || code == cluster::AnswerCode::Duplicate;
 }
 
+void log_lane_full(LoopContext& loop, Client& client) {
+    log_limit_on(loop, client,
+                 {"subscription_shard_busy", "subscription not changed: its shard is too busy"},
+                 "unanswered commands for one shard (not configurable)");
+}
+
 }  // namespace
 
 std::string SubscriptionDesk::whole_filter(const std::string& share_name,
@@ -244,7 +250,7 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
     if (filters.empty()) return;
     const uint64_t token = next_token();
     if (!loop_.port->command(client.session.shard, token, body))
-        return;  // every code stays QuotaExceeded
+        return log_lane_full(loop_, client);  // every code stays QuotaExceeded
     commands_[token] = std::move(command);
     ++request.awaited;
 }
@@ -313,7 +319,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     const ShardId shard = cluster::shard_of_group(group, loop_.port->layout());
     const cluster::Route body = member_route(client, filter, entry.qos);
     const uint64_t token = next_token();
-    if (!loop_.port->command(shard, token, body)) return;
+    if (!loop_.port->command(shard, token, body)) return log_lane_full(loop_, client);
     request.is_new[index] = known == memberships.end();
     if (known == memberships.end()) {
         ++memberships_;
@@ -416,7 +422,8 @@ void SubscriptionDesk::unsubscribe_durable(Client& client, uint64_t id, Request&
         if (entry.share_name.empty()) retained_.cancel(client, entry.filter);
     }
     const uint64_t token = next_token();
-    if (!loop_.port->command(client.session.shard, token, body)) return;
+    if (!loop_.port->command(client.session.shard, token, body))
+        return log_lane_full(loop_, client);
     commands_[token] = std::move(command);
     ++request.awaited;
 }

@@ -318,6 +318,8 @@ void Cluster::Impl::report(WorkerId worker) {
     {
         const std::lock_guard lock(mutex);
         refusals.note(log, SystemClock().now(), reports[worker.value()], made);
+        refusals.note_cut_off(log, SystemClock().now(), worker,
+                              routers[worker.value()]->owner().cut_off());
         reports[worker.value()] = made;
     }
     Worker& thread = host->worker(worker);

@@ -6,8 +6,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
+#include <utility>
 
 #include "cluster/worker/leader/count_sums.h"
+#include "proto/base/ids.h"
 #include "proto/base/limit_log.h"
 #include "proto/base/log.h"
 
@@ -35,6 +38,17 @@ class RefusalLog {
         }
     }
 
+    // `total`: the worker's Owner::cut_off().
+    void note_cut_off(const Log& log, std::chrono::nanoseconds now, WorkerId worker,
+                      uint64_t total) {
+        if (const uint64_t count =
+                match_.due(now, total - std::exchange(cut_off_[worker], total))) {
+            log.warn(
+                {"match_limit_reached", "publish refused or dropped: its match takes too long"},
+                {{"count", count}, {"option", "steps of one match (not configurable)"}});
+        }
+    }
+
   private:
     struct Episode {
         // How many to report now.
@@ -53,6 +67,8 @@ class RefusalLog {
     Episode retained_disk_;
     Episode retained_limit_;
     Episode disk_;
+    Episode match_;
+    std::map<WorkerId, uint64_t> cut_off_;
 };
 
 }  // namespace quorate::cluster
