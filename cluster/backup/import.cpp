@@ -9,6 +9,7 @@
 #include "cluster/backup/session_importer.h"
 #include "cluster/control/placement.h"
 #include "cluster/group/group_ids.h"
+#include "cluster/meta/features.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/shard/wildcard_state.h"
 #include "proto/base/hash.h"
@@ -191,8 +192,10 @@ Status form_meta(storage::StateView store, uint64_t cluster_id, const ShardLayou
     return write_imported(store, batch);
 }
 
-Status import_data(const RestoreOptions& options, uint32_t feature_level, const ImportData& data,
+Status import_data(RestoreOptions options, uint32_t feature_level, const ImportData& data,
                    const ImportProgress& progress) {
+    // A shard loads what it has stored without this check, and its first leader lifts the bound.
+    if (allows(feature_level, Feature::LayoutBounds)) options.shard.retained_bytes_max = UINT64_MAX;
     const std::vector<ShardShare> shares = divide(data, options.layout);
     for (const ShardShare& share : shares) {
         if (Status fits = check_share(share, data, options.shard); !fits.ok()) return fits;
