@@ -1,4 +1,4 @@
-// What bounds the memory of a message on its way to many durable sessions. Only simulations and
+// What bounds the memory of a message on its way to many sessions. Only simulations and
 // tests change these, so that small messages take the paths of large ones.
 #pragma once
 
@@ -22,6 +22,7 @@ struct FanOutLimits {
     uint64_t backlog_from = uint64_t{4} << 10U;
     uint64_t body_cache_bytes = uint64_t{16} << 20U;  // of a worker; see BodyCache
     uint64_t link_window_bytes = uint64_t{8} << 20U;  // see SentPayloads
+    uint32_t copies_max = 1U << 16U;                  // see CopyDesk
 };
 
 }  // namespace quorate::cluster

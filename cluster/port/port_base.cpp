@@ -22,7 +22,7 @@ LaneClient& PortBase::lane(ShardId shard) {
     auto& client = lanes_[shard.value()];
     if (client == nullptr) {
         const Lane lane{context_.incarnation, outbound_.self().value(), LaneClass::Control};
-        client = std::make_unique<LaneClient>(group_of(shard), lane);
+        client = std::make_unique<LaneClient>(group_of(shard), lane, context_.credit.lane);
     }
     return *client;
 }

@@ -26,6 +26,7 @@ struct LoopCredit {
     uint64_t bytes_max = 64ULL << 20;      // of them; one may be larger when it is alone
     uint32_t loop_publishes_max = 16'384;  // unanswered at one other loop
     uint64_t loop_bytes_max = 32ULL << 20;
+    LaneWindow lane{};  // of the commands for each shard
 };
 
 class PortBase : public LoopPort {

@@ -10,7 +10,7 @@ namespace {
 
 // Of one shard's topics to one node. Loops refuse what is not answered in time and come with more,
 // and a node whose leases are out answers nothing, though it is not down.
-constexpr CopyWindow kWindow{1U << 16U, uint64_t{64} << 20U};
+constexpr uint64_t kCopyBytesMax = uint64_t{64} << 20U;
 
 }  // namespace
 
@@ -28,7 +28,8 @@ void CopyDesk::lead(ShardId shard, Term term) {
 void CopyDesk::send(Incarnation to, uint64_t token, Copy copy) {
     const SenderName name{to, copy.fence};
     auto found = senders_.find(name);
-    if (found == senders_.end()) found = senders_.emplace(name, CopySender(kWindow)).first;
+    if (found == senders_.end())
+        found = senders_.emplace(name, CopySender(CopyWindow{copies_max_, kCopyBytesMax})).first;
     if (found->second.send(token, std::move(copy))) return flush(name, found->second);
     ++refused_;
     host_.copied({token, 0, mqtt::ReasonCode::QuotaExceeded}, false, name.from);

@@ -18,6 +18,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/exchange/fan_out_limits.h"
 #include "cluster/exchange/peers.h"
 #include "cluster/exchange/traffic.h"
 #include "cluster/sessions/repeat_filter.h"
@@ -48,7 +49,8 @@ class CopyDesk {
     // Tickets of to_loops() have this bit.
     static constexpr uint64_t kTicketBit = uint64_t{1} << 63U;
 
-    CopyDesk(CopyDeskHost& host, uint32_t shards) : host_(host), fence_(shards) {}
+    CopyDesk(CopyDeskHost& host, uint32_t shards, const FanOutLimits& limits = {})
+        : host_(host), copies_max_(limits.copies_max), fence_(shards) {}
 
     // This node owns the shard's topics from now on; what earlier terms have finished is forgotten.
     void lead(ShardId shard, Term term);
@@ -96,6 +98,7 @@ class CopyDesk {
     [[nodiscard]] bool over(const SenderName& name, const CopySender& sender) const;
 
     CopyDeskHost& host_;
+    uint32_t copies_max_;
 
     std::map<SenderName, CopySender> senders_;
     std::map<SenderName, std::string> runs_;  // of QoS 0, since the turn began

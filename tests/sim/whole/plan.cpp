@@ -88,6 +88,29 @@ void draw_spreading(Plan& plan) {
     if (plan.shards == 1) plan.shards = 3;
 }
 
+void draw_bounds(Plan& plan) {
+    Random random = named_random(plan.seed, "bounds");
+    if (!random.chance(1, 2)) return;
+    SmallBounds& bounds = plan.bounds;
+    bounds.step_limit = one_of(random, {0U, 2U, 8U});
+    bounds.tail_cache_bytes = one_of(random, {0U, 256U});
+    // The others slow down or refuse, which only the random clients are prepared for.
+    if (plan.backlog || plan.wrap || plan.flow || plan.order_story || plan.expiry || plan.rules)
+        return;
+    plan.limits.outbox_window = one_of(random, {2U, 8U});
+    bounds.entry_bytes = one_of(random, {0U, 100U});
+    bounds.loop_publishes = one_of(random, {0U, 4U, 16U});
+    bounds.lane_commands = one_of(random, {0U, 4U, 8U});
+    bounds.copies = one_of(random, {0U, 2U, 8U});
+}
+
+std::string describe_bounds(const SmallBounds& bounds) {
+    return fmt::format(
+        "small bounds: steps {}, tail cache {}, entry {}, publishes {}, lane {}, copies {}",
+        bounds.step_limit, bounds.tail_cache_bytes, bounds.entry_bytes, bounds.loop_publishes,
+        bounds.lane_commands, bounds.copies);
+}
+
 // They need the feature level, and the memory gate would take small items in fragments for large.
 void make_room_for_large(Plan& plan) {
     plan.old_level_until_us = 0;
@@ -189,6 +212,7 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     if (mistake == Mistake::None && plan.members != Members::None) draw_spreading(plan);
     if (plan.large) make_room_for_large(plan);
     if (mistake == Mistake::None && seed % 4 == 1) draw_changes(plan);
+    if (mistake == Mistake::None) draw_bounds(plan);
     return plan;
 }
 
@@ -215,11 +239,12 @@ Plan draw_backlog_plan(uint64_t seed) {
     }
     plan.limits.handover_on_disconnect = random.chance(1, 4);
     draw_spreading(plan);
+    draw_bounds(plan);
     return plan;
 }
 
 std::string describe(const Plan& plan) {
-    if (plan.backlog) return describe_backlog(plan);
+    if (plan.backlog) return describe_backlog(plan) + ", " + describe_bounds(plan.bounds);
     static constexpr const char* kMembers[] = {"none", "durable", "in memory", "both"};
     return fmt::format(
         "seed {}: {} nodes, {} of them later, {} workers, {} loops, {} shards, {} clients, {} "
@@ -228,14 +253,15 @@ std::string describe(const Plan& plan) {
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
         "{} up to {}, break every {} us, MQTT 3 {}, large messages {}, {} zones, spread period {} "
-        "ms, events {}",
+        "ms, events {}, outbox window {}, {}",
         plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
         plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
         plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
         plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3, plan.large,
-        plan.zones, plan.limits.spread_period_ms, plan.events);
+        plan.zones, plan.limits.spread_period_ms, plan.events, plan.limits.outbox_window,
+        describe_bounds(plan.bounds));
 }
 
 }  // namespace quorate::sim::whole

@@ -82,6 +82,16 @@ struct NodeLimits {
     [[nodiscard]] bool small_outbox() const { return outbox_entries < kOutboxEntries; }
 };
 
+// Internal bounds that have no option, cut to a few entries. 0: as in the product.
+struct SmallBounds {
+    uint32_t step_limit = 0;
+    uint32_t tail_cache_bytes = 0;
+    uint32_t entry_bytes = 0;
+    uint32_t loop_publishes = 0;
+    uint32_t lane_commands = 0;
+    uint32_t copies = 0;
+};
+
 // What an operator does to the cluster.
 enum class Change : uint8_t { Join, Drain, Decommission, Replace };
 
@@ -137,6 +147,7 @@ struct Plan {
     bool paced = false;        // FanOutLimits so low that every message is paced and shared
     Members members = Members::None;
     NodeLimits limits;
+    SmallBounds bounds;
     bool backlog = false;  // see checkers/backlog.h and checkers/replay.h
     BacklogMistake backlog_mistake = BacklogMistake::None;
 
