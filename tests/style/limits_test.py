@@ -117,9 +117,6 @@ LIMITS = {
         constants("broker/frontend/history_desk.h", "kPerClientMax"),
     "Sparkplug births kept for a connection, and for a loop":
         constants("broker/frontend/sparkplug/birth_cache.h", "kConnectionBytesMax", "kBytesMax"),
-    "Retained bytes of a shard": constants(SHARD, "retained_bytes_max"),
-    "Sources of QoS 2 messages and wills for one shard":
-        constants("cluster/sessions/repeat_filter.h", "kStreamsMax"),
 }
 
 
