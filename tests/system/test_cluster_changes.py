@@ -8,7 +8,8 @@ from lib import mqtt_wire as wire
 from lib.connectors import Publisher
 from lib.history import HistoryCase, history
 from lib.modbus_device import ModbusDevice
-from lib.nodes import MOVE_DEADLINE
+from lib.nodes import CTL, MOVE_DEADLINE
+from lib.shared_group import listed_groups
 from lib.wait import wait_until
 
 DURABLE = {"clean": False, "keep_alive": 0, "props": {"session_expiry": 3600}}
@@ -75,6 +76,26 @@ class OneNode(HistoryCase):
         again = self.client("returning", **DURABLE).messages(len(jobs))
         self.assertEqual([each.packet_id for each in again], held["returning"])
         self.client("replaced", **DURABLE).silence()
+
+    def test_qos_2_jobs_that_stay_with_an_absent_worker_are_listed_as_stranded(self):
+        group = "$share/pool/once"
+
+        def listed():
+            groups = listed_groups(CTL, self.nodes[0], "queue", "list", "--shared")
+            return [(each["queued"], each["stranded"]) for each in groups if each["group"] == group]
+        writer = self.client("dispatcher", **DURABLE)
+        worker = self.client("absent", self.nodes[-1], **DURABLE)
+        worker.subscribe(group, "private", qos=2)
+        for topic in ["private"] + ["once"] * 5:
+            writer.publish(topic, b"job", qos=2)
+            worker.next_publish()
+        self.assertFalse(any(stranded for _, stranded in listed()))
+        worker.disconnect()
+        self.client("present", **DURABLE).subscribe(group, qos=2)
+        wait_until(lambda: listed() == [(0, 5)], lambda: f"5 are stranded: {listed()}",
+                   HANDOVER_SECONDS + MOVE_DEADLINE)
+        self.client("absent", **DURABLE).messages(6)
+        wait_until(lambda: not listed(), lambda: f"none is stranded: {listed()}")
 
 
 class ThreeNodes(OneNode):
