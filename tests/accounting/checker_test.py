@@ -7,7 +7,7 @@ from lib.workload.history import NEVER, Delivery, History, Message, Outage, Stay
 from lib.workload.specs import Reader, Subscription
 
 SUBSCRIBED, SENT, ARRIVED, EVENT, RELEASED, END = 1, 10, 20, 30, 50, 100
-REASONS = frozenset({"expired", "too_large", "session_ended"})
+REASONS = frozenset({"expired", "too_large", "session_ended", "denied"})
 
 
 class Forged(unittest.TestCase):
@@ -194,6 +194,53 @@ class Forged(unittest.TestCase):
         self.expect("clean", "unserved", "disconnected")
         self.history.outages.append(Outage(stay.node, EVENT - 1, EVENT + 1))
         self.expect("clean")
+
+    def test_a_message_is_owed_to_a_member_that_may_read_it_and_to_no_other(self):
+        barred, allowed = self.reader(denied=("f/0",)), self.reader(durable=True, ended=EVENT)
+        messages = self.publish(1)
+        self.history.dropped.update(denied=1)
+        self.expect("shared-mixed", "lost", "rights")
+        self.history.dropped.clear()
+        self.deliver(allowed, messages)
+        self.expect("shared-mixed")
+        self.deliver(barred, messages)
+        self.expect("shared-mixed", "rights")
+
+    def test_what_no_remaining_member_may_read_is_counted_once(self):
+        self.reader(denied=("f/0",))
+        self.reader(ended=EVENT)
+        self.publish(1)
+        for rules in ["uncounted"], [], ["rights"]:
+            self.expect("shared-clean", *rules)
+            self.history.dropped.update(denied=1)
+
+    def test_what_only_a_stuck_member_may_read_waits_for_it(self):
+        self.reader(denied=("f/0",))
+        away = self.reader(durable=True, habit="away", window=1)
+        self.deliver(away, self.publish(100), at=RELEASED + 1)
+        self.expect("shared-mixed")
+        self.deliver(away, self.publish(100, topic="f/1"), at=RELEASED + 1)
+        self.expect("shared-mixed", "progress")
+
+    def test_a_restore_may_lose_only_what_was_acknowledged_since_its_backup(self):
+        self.reader(durable=True)
+        self.history.backed_up, self.history.restored = ARRIVED, EVENT
+        message, = self.publish(1, answered=ARRIVED + 1)
+        self.expect("durable")
+        for answered in ARRIVED - 1, EVENT + 1:
+            message.answered = answered
+            self.expect("durable", "lost")
+
+    def test_a_restore_may_repeat_only_what_was_sent_before_it(self):
+        for sent, times, rules in ((SENT, (ARRIVED, RELEASED), []),
+                                   (SENT, (ARRIVED, ARRIVED), ["duplicate"]),
+                                   (EVENT + 1, (RELEASED, RELEASED), ["duplicate"])):
+            self.setUp()
+            self.history.restored = EVENT
+            stay, messages = self.reader(durable=True), self.publish(1, qos=2, sent=sent)
+            for at in times:
+                self.deliver(stay, messages, at)
+            self.expect("durable", *rules)
 
     def test_reasons_come_from_the_first_column_of_the_manual(self):
         self.assertEqual(listed_reasons("\n## How a message can be lost\n| `a`, `b` | `c` |\n"

@@ -5,21 +5,46 @@ import contextlib
 import json
 import re
 import time
+from pathlib import Path
 
 from lib.cgroup import CgroupUnavailable, MemoryCgroup
 from lib.default_node import DefaultNode
+from lib.go_auth import READ, fields_of
 from lib.mqttsn import add_listeners
 from lib.nodes import Nodes
 from lib.partition import Partition
 from lib.presence import EVENTS_ON
 from lib.volume import NoVolume, Volume
 from lib.wait import DEADLINE
-from lib.workload.history import NEVER, Outage
+from lib.webhook import Webhook
+from lib.workload.history import ANY_NODE, NEVER, Outage
 from lib.workload.site import Site
 
 DROPPED = re.compile(r'^quorate_publish_dropped_total\{reason="(\w+)"\} (\S+)', re.MULTILINE)
 REJOINS = re.compile(r"^quorate_node_rejoins_total (\S+)", re.MULTILINE)
 LIMITS_UNAVAILABLE = (CgroupUnavailable, NoVolume)
+
+
+class Rights(Webhook):
+    """Lets each member subscribe, and read all but its denied topics."""
+
+    def __init__(self, plan):
+        super().__init__(self.decide)
+        self.members = {reader.name: reader.denied for each in plan.subscriptions
+                        if each.restricted for reader in each.readers}
+
+    def decide(self, request):
+        fields = fields_of(request)
+        reads = int(fields.get("acc", 0)) == READ
+        return 403 if reads and fields["topic"] in self.members[fields["username"]] else 200
+
+    def guard(self, node):
+        """The other clients stay anonymous, and the endpoint is not asked about them."""
+        rules = Path(node.home, "acl.yaml")
+        rules.write_text("rules: [{allow: all, anonymous: true}]\n", "utf-8")
+        node.options.update({
+            "auth.acl": str(rules), "auth.allow_anonymous": "true", "auth.hook.format": "go_auth",
+            "auth.hook.url": self.url + "/user", "auth.hook.acl_url": self.url + "/acl"})
 
 
 class Deployment(Nodes, Site):
@@ -33,6 +58,9 @@ class Deployment(Nodes, Site):
         self.plan, self.size, self.small_volumes = plan, plan.nodes, bool(plan.volume)
         self.ever = []  # removed nodes too
         self.limits, self.partition = contextlib.ExitStack(), None
+        self.rights = Rights(plan)
+        if self.rights.members:
+            self.limits.callback(self.rights.start().stop)
         try:
             self.nodes = [self.make() for _ in range(plan.nodes)]
         except LIMITS_UNAVAILABLE:
@@ -51,6 +79,8 @@ class Deployment(Nodes, Site):
         node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size, **events,
                                                 **self.plan.options})
         self.ever.append(add_listeners(node, {"sn": {}}))
+        if self.rights.members:
+            self.rights.guard(node)
         if self.plan.volume:
             # The pages of a tmpfs would count against the memory limit.
             node.volume = self.limits.enter_context(
@@ -60,6 +90,10 @@ class Deployment(Nodes, Site):
             node.cgroup = self.limits.enter_context(MemoryCgroup(self.plan.memory))
             node.cgroup.confine(node)
         return node
+
+    def credentials_of(self, client_id):
+        member = client_id in self.rights.members
+        return {"username": client_id, "password": b"any"} if member else {}
 
     def out_of_memory(self):
         """Findings. The restart after a `kill` event would otherwise hide one."""
@@ -81,8 +115,8 @@ class Deployment(Nodes, Site):
         return not any(node.metric("quorate_disk_state") for node in self.nodes)
 
     @contextlib.contextmanager
-    def outage(self, node):
-        outage = Outage(node.number, time.monotonic())
+    def outage(self, node=None):
+        outage = Outage(node.number if node else ANY_NODE, time.monotonic())
         self.history.outages.append(outage)
         yield outage
         self.await_health()

@@ -1,12 +1,18 @@
 """What happens to a node while the backlog exists. Each event leaves every node serving."""
 
+import shutil
 import signal
+import subprocess
 import time
 
 from lib.nodes import FORM_DEADLINE
 from lib.wait import let_pass, wait_until
+from lib.workload.connectors import put_connectors
+from lib.workload.history import NEVER
+from plan import EDITED, REUSED_IDS
 
 TRANSFERS = 12
+EDITS = 12  # of each connector
 
 
 def name(node):
@@ -121,5 +127,46 @@ def partition(site, node, _dice):
     fence(site, node, lambda: site.partition.isolate(node), site.partition.heal)
 
 
+def await_load(site, flow, count):
+    """Until each publisher of the flow, which has one topic, has so many new acknowledgements."""
+    topics = [site.history.topics[f"{flow}/{each.first_topic}"]
+              for each in site.plan.sources if each.flow == flow]
+    marks = [len(each) for each in topics]
+    wait_until(lambda: all(sum(each.acknowledged for each in messages[mark:]) >= count
+                           for messages, mark in zip(topics, marks)),
+               f"the flow {flow} goes on", FORM_DEADLINE)
+
+
+def edit(site, node, dice):
+    """Switches `from` between a topic and wildcards, whose routes are in different groups."""
+    for number in range(EDITS):
+        level = dice.choice(("+", "#", "0/#")) if number % 2 else "0"
+        put_connectors(site, node, {each: {**site.connectors[each], "from": [f"edited/{level}"]}
+                                    for each in EDITED})
+        await_load(site, "edited", 3)
+
+
+def restore(site, node, _dice):
+    """A backup under load. Then all nodes lose their data, and this one gets the backup."""
+    history = site.history
+    history.backed_up = time.monotonic()
+    backup = site.ctl(node, "-o", "name", "backup", "create", "--to", node.home).strip()
+    await_load(site, "restored", REUSED_IDS)
+    with site.outage():
+        for each in site.nodes:
+            each.kill()
+        for each in site.nodes:
+            shutil.rmtree(each.data_dir)
+        subprocess.run([*node.command(), "--restore", backup], cwd=node.home, check=True,
+                       stdout=subprocess.DEVNULL, timeout=FORM_DEADLINE)
+        wait_until(lambda: all(stays[-1].ended != NEVER for stays in history.connections.values()),
+                   "every client has read the last answers of the old nodes")
+        history.restored = history.counters_died = time.monotonic()
+        site.await_ready([node.launch()])
+        for each in site.others(node):
+            each.launch()
+    await_load(site, "restored", 2 * REUSED_IDS)
+
+
 EVENTS = {each.__name__: each for each in (drain, transfer, restart, reload, resize, kill, pause,
-                                           fill, freeze, partition)}
+                                           fill, freeze, partition, edit, restore)}

@@ -3,7 +3,8 @@
 import dataclasses
 import random
 
-from lib.workload.specs import DEFAULT_WINDOW, FIRMWARE_BYTES, Reader, Source, Subscription
+from lib.workload.specs import (DEFAULT_WINDOW, FIRMWARE_BYTES, Reader, Source, Subscription,
+                                shared, single)
 
 FLOOD = 110_000  # more than a shard's outbox holds
 JOBS = 8000  # the backlog of a back end
@@ -11,6 +12,8 @@ MIB = 1 << 20
 MEMORY_LIMIT = 1024 * MIB  # of the chart's default pod
 SQL_INPUT_BYTES = 256 << 10
 HOARDED_BYTES = 100_000  # of each message for a session that is away
+EDITED = {"edited-rule": "rule", "edited-history": "history", "edited-sink": "connector"}
+REUSED_IDS = 40  # so few that new messages meet the packet identifiers in a backup
 
 # Each table has the weights of its choices.
 RECEIVERS = {"clean": 2, "durable": 3, "shared-clean": 4, "shared-durable": 2, "shared-mixed": 4,
@@ -222,6 +225,52 @@ def with_rule_and_history(plan, dice, homes):
     return dataclasses.replace(plan, subscriptions=plan.subscriptions + tuple(added))
 
 
+def with_flow(plan, subscriptions, sources):
+    return dataclasses.replace(plan, subscriptions=(*plan.subscriptions, *subscriptions),
+                               sources=(*plan.sources, *sources))
+
+
+def with_event(plan, dice, kind):
+    """Anywhere before a resize."""
+    at = dice.randint(0, sum(each.kind != "resize" for each in plan.events))
+    event = Event(kind, (dice.randint(1, plan.nodes),))
+    return dataclasses.replace(plan, events=(*plan.events[:at], event, *plan.events[at:]))
+
+
+def with_edits(plan, dice, homes):
+    """A flow that is dense enough to show a hole of milliseconds."""
+    connectors = [Subscription(name, "edited", kind, (Reader(
+        name, True, qos=2 if kind == "rule" else 1, node=dice.choice(homes)),))
+        for name, kind in EDITED.items()]
+    return with_flow(with_event(plan, dice, "edit"), connectors, [Source(
+        "editedp0", "edited", qos=dice.randint(1, 2), node=dice.randint(1, plan.nodes), rate=500)])
+
+
+def with_rights(plan, dice, homes):
+    """Each subset of the members has a topic that only it may read. Nobody may read rights/0."""
+    count, qos, durables = dice.randint(2, 3), dice.randint(1, 2), dice.choice((0, 1, 3, 3))
+    members = [Reader(
+        f"rightsr{number}", number < durables,
+        dice.choice(("fast", "fast", "slow", "slow", "returning", "leaving")), qos, 5,
+        dice.choice((10, 100, DEFAULT_WINDOW)), dice.choice(homes), 0.005,
+        denied=tuple(f"rights/{each}" for each in range(1 << count) if not each >> number & 1))
+        for number in range(count)]
+    return with_flow(plan, [shared("rights", "rights", members)], [
+        Source(f"rightsp{each}", "rights", qos=each, window=dice.choice((20, 300)),
+               node=dice.randint(1, plan.nodes), topics=1 << count, burst=200, surge=100)
+        for each in (1, 2)])
+
+
+def with_restore(plan, dice, homes):
+    """The rules of churn, client events and the gateway know of no return to an earlier state."""
+    plan = dataclasses.replace(plan, churn=False, presence=False, operator=None)
+    reader = single("restored", "restored", node=dice.choice(homes))
+    return with_flow(with_event(plan, dice, "restore"), [reader], [
+        Source(f"restoredp{each}", "restored", qos=2, version=dice.choice((4, 5)), window=10,
+               node=dice.randint(1, plan.nodes), first_topic=each, rate=50, surge=400,
+               packet_ids=REUSED_IDS) for each in range(3)])
+
+
 def draw_options(plan, dice):
     options = {name: dice.choice(values) for name, values in OPTIONS.items()}
     # With fewer than three replicas, a shard stops with one of its nodes.
@@ -271,4 +320,7 @@ def draw(seed, nodes=None):
         plan = dataclasses.replace(plan, churn=Dice(f"{seed} churn").chance(2 / 3))
         if (options_dice := Dice(f"{seed} options")).chance(2 / 3):
             plan = dataclasses.replace(plan, options=draw_options(plan, options_dice))
+        for part, add in ("edit", with_edits), ("rights", with_rights), ("restore", with_restore):
+            if (part_dice := Dice(f"{seed} {part}")).chance(1 / 3):
+                plan = add(plan, part_dice, homes)
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

@@ -49,10 +49,13 @@ def passes(plan, options):
     events = f", {len(trial.presence.monitor.events)} client events" if plan.presence else ""
     writes = "".join(f", {len(each.writes())} of {each.commanded} commands written"
                      for each in trial.operators)
+    held = len(trial.history.collisions)
+    collisions = f", {held} packet ID collisions" if held else ""
     print(f"seed {plan.seed} {'failed' if findings else 'passed'} in "
           f"{time.monotonic() - began:.0f} s: {plan.nodes} nodes, "
           f"{' and '.join(each.kind for each in plan.events)}, {acknowledged} acknowledged, "
-          f"{trial.history.deliveries()} deliveries{spread}{events}{writes}", flush=True)
+          f"{trial.history.deliveries()} deliveries{spread}{events}{writes}{collisions}",
+          flush=True)
     return not findings
 
 

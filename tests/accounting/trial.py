@@ -9,6 +9,7 @@ from lib.nodes import CTL
 from lib.shared_group import group_status, queued_in_parts
 from lib.wait import DEADLINE, wait_until, wait_until_still
 from lib.workload import bystanders
+from lib.workload.checker import Checker
 from lib.workload.churn import add_churn
 from lib.workload.driver import Workload
 from lib.workload.gateway import Operator
@@ -88,6 +89,19 @@ class Trial(Workload):
         if spreading:
             self.in_parts = sum(queued_in_parts(CTL, self.site[0], SPREAD_FILTER))
         self.visit("before")
+        if groups := [each for each in self.plan.subscriptions if each.restricted]:
+            self.judge_early(Checker(self.history, only=groups))
+
+    def judge_early(self, checker):
+        """The counters are exact only before the events."""
+        def done():
+            self.site.read_counters()
+            return checker.all_is_accounted_for(time.monotonic())
+        self.while_moving(lambda: self.history.dropped["denied"], done, self.patience)
+        self.site.read_counters()
+        if findings := checker.findings(time.monotonic()):
+            self.history.faults += findings
+            raise AssertionError("before any event")
 
     def visit(self, name):
         if self.plan.volume:

@@ -111,7 +111,7 @@ class MqttActor(Actor):
             self.client_id, clean=not durable, keep_alive=site.keep_alive, props=props,
             will=will and {"topic": will.topic, "payload": will.payload(), "qos": will.qos,
                            "props": {"will_delay": will_delay} if will_delay else None},
-            **site.credentials)
+            **site.credentials_of(self.client_id))
         if connack.code:
             stay.refused = True
             raise Closed(connack)

@@ -101,11 +101,14 @@ def replay(ledger):
 
 
 def duplicate(ledger):
-    """G2, and QoS 0. A reader records no PUBLISH whose packet identifier is still unreleased."""
+    """G2, and QoS 0. A reader records no PUBLISH whose packet identifier is still unreleased.
+    A restore may repeat what was sent before it."""
     once = ()  # by the QoS of the publisher
     if ledger.subscription.direct:
         once = (0, 2) if all(each.qos == 2 for each in ledger.readers) else (0,)
     for _, deliveries in ledger.sessions():
+        deliveries = [each for each in deliveries
+                      if not each.message.sent < ledger.history.restored < each.at]
         counts = collections.Counter(each.message for each in deliveries if each.qos == 2
                                      or (each.message.qos in once and not each.replayed))
         if twice := [message for message, count in counts.items() if count > 1]:
@@ -117,6 +120,22 @@ def qos(ledger):
     raised = [each.message for each in ledger.deliveries if each.qos > each.message.qos]
     if raised and ledger.subscription.direct:
         yield f"{len(raised)} messages came above their own QoS: {some(raised)}"
+
+
+def rights(ledger):
+    """A run has one such group at most. An outage may repeat a message, and so its count."""
+    history = ledger.history
+    if not ledger.subscription.restricted:
+        return
+    for reader in ledger.readers:
+        if leaked := [each.message for stay in history.stays[reader.name]
+                      for each in stay.deliveries if each.message.topic in reader.denied]:
+            yield f"{reader.name} got {len(leaked)} messages that it may not read: {some(leaked)}"
+    unreadable = sum(not ledger.readable(each, ledger.readers)
+                     for each in list(history.messages.values())
+                     if each.topic.startswith(ledger.subscription.flow + "/"))
+    if history.dropped["denied"] > unreadable and not history.outages:
+        yield f"{history.dropped['denied']} counted as denied, but {unreadable} had no reader"
 
 
 def barrier(ledger):
@@ -175,18 +194,20 @@ def unserved(history):
 
 
 HISTORY_RULES = (unserved, will, takeover, session, retained)
-SUBSCRIPTION_RULES = (order, replay, duplicate, qos, barrier, progress, disconnected)
+SUBSCRIPTION_RULES = (order, replay, duplicate, qos, rights, barrier, progress, disconnected)
 # Overload delays and repeats requests without any outage.
 PROMPT_RULES = (unmatched, expiry)
 
 
 class Checker:
-    def __init__(self, history, listed=None):
-        self.history = history
+    """`only`: the subscriptions to judge; by default all."""
+
+    def __init__(self, history, listed=None, only=None):
+        self.history, self.only = history, only
         self.listed = listed_reasons(GUARANTEES.read_text("utf-8")) if listed is None else listed
 
     def _ledgers(self, now):
-        return [Ledger(each, self.history, now) for each in self.history.subscriptions]
+        return [Ledger(each, self.history, now) for each in self.only or self.history.subscriptions]
 
     def healthy_are_served(self, now):
         return all(len(late) <= explained

@@ -5,15 +5,17 @@ import json
 import os
 import time
 
-from lib.workload.history import Delivery
+from lib import mqtt_wire as wire
+from lib.workload.history import NEVER, Delivery
 from lib.workload.readers import MqttReader
 
 
-def put_connector(reader, name, definition):
-    path = os.path.join(reader.node.home, f"{name}.yaml")
+def put_connectors(site, node, definitions):
+    site.connectors.update(definitions)
+    path = os.path.join(node.home, f"{min(definitions)}.yaml")
     with open(path, "w", encoding="utf-8") as out:
-        json.dump({"connectors": {name: definition}}, out)
-    reader.site.ctl(reader.node, "connector", "put", path)
+        json.dump({"connectors": definitions}, out)
+    site.ctl(node, "connector", "put", path)
 
 
 class ConnectorReader(MqttReader):
@@ -25,8 +27,8 @@ class ConnectorReader(MqttReader):
 
     def turn(self):
         if not self.defined:
-            put_connector(self, self.subscription.name,
-                          {"from": self.subscription.filters, **self.definition()})
+            put_connectors(self.site, self.node, {self.subscription.name: {
+                "from": self.subscription.filters, **self.definition()}})
             self.defined = True
         super().turn()
 
@@ -62,10 +64,18 @@ class HistoryReader(ConnectorReader):
         self.resume_at("earliest")
 
     def resume_at(self, start):
+        self.positioned = NEVER if start == "earliest" else time.monotonic()
         self.filters = [f"$history/{self.subscription.name}/{start}/{self.subscription.flow}/#"]
 
     def definition(self):
         return {"history": {"age": "24h", "bytes": "1GiB", "readers": "anyone"}}
+
+    def take(self, packet):
+        if packet.kind == wire.SUBACK and self.positioned < self.history.restored:
+            if packet.codes[0] < 0x80:
+                raise AssertionError(f"{self.filters} is from before the restore and was accepted")
+            self.resume_at("earliest")
+        return super().take(packet)
 
     def delivery_of(self, packet):
         self.resume_at(dict(packet.props["user_property"])["quorate-position"])

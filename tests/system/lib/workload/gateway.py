@@ -10,7 +10,7 @@ from lib.bacnet_device import ANALOG_INPUT, ANALOG_VALUE, PRESENT_VALUE
 from lib.bacnet_device import Device, Station, analog, real
 from lib.wait import NotInTime, wait_until
 from lib.workload.actor import MqttActor, Pace
-from lib.workload.connectors import put_connector
+from lib.workload.connectors import put_connectors
 
 COMMAND_SECONDS = 0.1
 OPEN_MAX = 10  # commands without PUBCOMP
@@ -49,11 +49,12 @@ class Operator(MqttActor):
         self.results, self.readings = [], {}  # the last reading of each point
 
     def begin(self, workload):
-        put_connector(self, "gateway", {"to": "gateway", "bacnet": {"every": "200ms", "devices": [{
+        bacnet = {"every": "200ms", "devices": [{
             "name": "ahu", "address": self.station.address, "instance": self.device.instance,
             "points": [{"name": "sensor", "object": "analog-input:1"},
                        {"name": "setpoint", "object": "analog-value:1",
-                        "write": {"priority": 10, "max_age": "3s"}}]}]}})
+                        "write": {"priority": 10, "max_age": "3s"}}]}]}
+        put_connectors(self.site, self.node, {"gateway": {"to": "gateway", "bacnet": bacnet}})
         workload.add(self)
         wait_until(self.written, "the gateway writes a command")
 

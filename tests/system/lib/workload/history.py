@@ -115,6 +115,9 @@ class History:
         self.stays = collections.defaultdict(list)  # by the reader's name
         self.devices_subscribed = self.partial_deliveries = 0  # of a fleet's single devices
         self.outages = []
+        # When a backup began, and a moment between the old nodes' end and the restored one's start.
+        self.backed_up = self.restored = -NEVER
+        self.collisions = []  # messages whose packet identifier a reader held from before it
         self.dropped = collections.Counter()  # quorate_publish_dropped_total by reason
         # The last time that a node took its counters with it. NEVER if nobody reads them.
         self.counters_died = NEVER
@@ -143,6 +146,11 @@ class History:
 
     def disturbed(self, start, end):
         return any(each.began <= end and start <= each.ended for each in self.outages)
+
+    def undone(self, message):
+        """Whether the broker accepted it in the time that a restore took back."""
+        accepted = message.stay.accepted if message.is_will() else message.answered
+        return self.backed_up < accepted < self.restored
 
     def arrived(self):
         return {each.message for stays in list(self.stays.values())

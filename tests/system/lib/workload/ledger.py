@@ -68,7 +68,7 @@ class Ledger:
 
     def _owed(self):
         matching, since = self._promised(), self._unbroken_since()
-        owed = [each for each in matching if each.sent > since]
+        owed = [each for each in matching if each.sent > since and not self.history.undone(each)]
         if self.subscription.kind == "history":
             # It keeps an expired message, so a reader that skips one is no drop to be counted.
             return [each for each in owed if not 0 < each.expiry < RUN_SECONDS]
@@ -98,7 +98,15 @@ class Ledger:
             return "queue_budget"
         if message.expiry and message.sent + message.expiry <= now:
             return "expired"
+        if self.subscription.restricted and not self.readable(message, self.readers):
+            return "denied"
         return None
+
+    def readable(self, message, readers):
+        """Whether one of them may read it, and has had its session since it was sent."""
+        return any(stay.subscribed < message.sent and (reader.durable or stay.ended == NEVER)
+                   for reader in readers if message.topic not in reader.denied
+                   for stay in self.history.stays[reader.name])
 
     def gone_members(self):
         """(window, earliest end) of each clean member that may have taken QoS 2 with it."""
@@ -115,6 +123,8 @@ class Ledger:
             return [], 0
         seen = {each.message for each in self.deliveries if each.at <= now}
         late = [each for each in self.owed if each not in seen and not self.own_reason(each, now)]
+        if self.subscription.restricted:
+            late = [each for each in late if self.readable(each, set(self.readers) - set(stuck))]
         held = sum(max(each.window, FIRST_CREDIT) for each in stuck if each.durable)
         held += sum(each.window for each in stuck
                     if not each.durable and each.habit in ("hung", "skipping"))

@@ -137,9 +137,9 @@ class Publisher(MqttActor):
             padding=spec.large * large or spec.size, stay=self.stay))
         packet_id = None
         if spec.qos:
-            packet_id = number % 65535 + 1
+            packet_id = number % spec.packet_ids + 1
             while packet_id in self.open:
-                packet_id = packet_id % 65535 + 1
+                packet_id = packet_id % spec.packet_ids + 1
             self.open[packet_id] = message
         self.made += 1
         return self.encode(message, packet_id)

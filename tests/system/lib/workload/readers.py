@@ -90,6 +90,11 @@ class MqttReader(MqttActor):
         first = delivery = self.delivery_of(packet)
         if packet.qos == 2:
             first = self.unreleased.setdefault(packet.packet_id, delivery)
+            if first.at < self.history.restored and first.message is not delivery.message:
+                # The backup does not know that the identifier is in use. A client that goes by
+                # the identifier alone, as MQTT says, loses this message.
+                first = self.unreleased[packet.packet_id] = delivery
+                self.history.collisions.append(delivery.message)
         if first is delivery:
             self.record(packet, delivery)
         if packet.qos:

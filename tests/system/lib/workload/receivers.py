@@ -13,7 +13,7 @@ from lib.transport import Timeout
 from lib.wait import let_pass
 from lib.webhook import Webhook
 from lib.workload.actor import TICK, Actor, MqttActor, Pace
-from lib.workload.connectors import HistoryReader, RuleReader, put_connector
+from lib.workload.connectors import HistoryReader, RuleReader, put_connectors
 from lib.workload.history import NEVER, Delivery, Stay
 from lib.workload.specs import FIRMWARE_BYTES, FLEET
 
@@ -48,9 +48,9 @@ class Connector(StandingReader):
 
     def step(self):
         if not self.settled():
-            put_connector(self, self.name, {
+            put_connectors(self.site, self.node, {self.name: {
                 "from": [self.filter], "queue": {"bytes": "256MiB"}, "retry": {"max": "1s"},
-                "batch": {"messages": self.spec.window}, "http": {"url": self.webhook.url}})
+                "batch": {"messages": self.spec.window}, "http": {"url": self.webhook.url}}})
             self.stay.subscribed = time.monotonic()
         let_pass(TICK)
 

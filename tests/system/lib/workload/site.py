@@ -36,6 +36,10 @@ class Site:
 
     def __init__(self, nodes):
         self.nodes, self.history, self.stage = nodes, History(), Stage()
+        self.connectors = {}  # definitions by name
+
+    def credentials_of(self, _client_id):
+        return self.credentials
 
     def serving(self):
         return list(self.nodes)

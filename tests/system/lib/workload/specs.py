@@ -19,6 +19,7 @@ class Reader:
     node: int = 1  # where it connects first
     job_seconds: float = 0  # for a message, while it is slow
     homes: tuple[int, ...] = ()  # where it connects later; empty for any node
+    denied: tuple[str, ...] = ()  # topics that this member of a group may not read
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,6 +40,10 @@ class Subscription:
     @property
     def shared(self):
         return self.kind.startswith("shared")
+
+    @property
+    def restricted(self):
+        return any(each.denied for each in self.readers)
 
     @property
     def direct(self):
@@ -71,6 +76,7 @@ class Source:
     props: dict | None = None
     will: bool = False
     spreads: bool = False  # before its burst, it publishes until the flow's group is spread
+    packet_ids: int = 65535  # after so many it uses them again; at least its window
 
 
 def single(name, flow, levels=("#",), durable=True, **reader):
