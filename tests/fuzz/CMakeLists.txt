@@ -1,21 +1,34 @@
 # A target NAME_fuzz has its inputs in corpus/, and words in NAME.dict if that exists.
-quorate_library(quorate_fuzz_replay SOURCES replay_main.cpp DEPS quorate_proto)
-quorate_optimize(1 quorate_fuzz_replay)
+#
+# Without libFuzzer all targets are one program. Under ASan, one each would be 11 GB, and writing
+# that stalls the syncs of the clusters that are tested meanwhile.
+if(NOT QUORATE_FUZZ)
+    add_executable(fuzz_replay EXCLUDE_FROM_ALL replay_main.cpp)
+    target_link_options(fuzz_replay PRIVATE "LINKER:--export-dynamic-symbol=*_fuzz")
+    quorate_test_headers(0 fuzz_replay)
+endif()
 
-# quorate_fuzzers(library NAME ...): libFuzzer programs with QUORATE_FUZZ, and otherwise programs
-# that replay inputs. CI builds them under ASan, so a plain build makes them only on request.
+function(quorate_fuzzer_sources name)
+    if(NOT QUORATE_FUZZ)
+        set(name fuzz_replay)
+    endif()
+    target_sources(${name} PRIVATE ${ARGN})
+endfunction()
+
+# quorate_fuzzers(library NAME ...)
 function(quorate_fuzzers library)
     list(TRANSFORM ARGN APPEND _fuzz)
     foreach(name IN LISTS ARGN)
-        add_executable(${name} ${name}.cpp)
-        target_link_libraries(${name} PRIVATE ${library})
         if(QUORATE_FUZZ)
+            add_executable(${name})
+            target_link_libraries(${name} PRIVATE ${library})
             target_link_options(${name} PRIVATE -fsanitize=fuzzer)
         else()
-            target_link_libraries(${name} PRIVATE quorate_fuzz_replay)
-            set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)
-            quorate_test_headers(0 ${name})
+            target_link_libraries(fuzz_replay PRIVATE ${library})
+            set_source_files_properties(${name}.cpp PROPERTIES
+                                        COMPILE_DEFINITIONS LLVMFuzzerTestOneInput=${name})
         endif()
+        quorate_fuzzer_sources(${name} ${name}.cpp)
     endforeach()
 endfunction()
 
@@ -30,10 +43,10 @@ quorate_fuzzers(quorate_broker access auth_password_file auth_scram auth_token b
     connector_template connector_values console dtls go_auth_acl history_filter hook_formats http
     mosquitto_db mqttsn_codec mqttsn_translator net_proxy net_stack net_tls_files net_upgrade
     net_websocket publish queue_rules topic_search user_form will_author)
-target_sources(mqttsn_translator_fuzz PRIVATE ../unit/mqttsn/rig.cpp)
-target_sources(group_peers_fuzz PRIVATE forged_messages.cpp)
+quorate_fuzzer_sources(mqttsn_translator_fuzz ../unit/mqttsn/rig.cpp)
+quorate_fuzzer_sources(group_peers_fuzz forged_messages.cpp)
 # The group of the unit tests, which watch the same invariants.
-target_sources(raft_fuzz PRIVATE
+quorate_fuzzer_sources(raft_fuzz
     forged_messages.cpp ../unit/raft/raft_cluster.cpp ../unit/raft/raft_replica.cpp)
 
 if(QUORATE_BACNET)
@@ -56,6 +69,6 @@ if(QUORATE_SQL)
 endif()
 if(QUORATE_QUIC)
     quorate_fuzzers(quorate_broker quic)
-    target_sources(quic_fuzz PRIVATE
+    quorate_fuzzer_sources(quic_fuzz
         ../unit/app/fake_port.cpp ../unit/quic/quic_client.cpp ../unit/quic/quic_rig.cpp)
 endif()

@@ -15,11 +15,13 @@
 #include <system_error>
 #include <vector>
 
+#include <dlfcn.h>
+
 #include "proto/base/environment.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size);
-
 namespace {
+
+int (*target)(const uint8_t* data, std::size_t size) = nullptr;
 
 volatile std::sig_atomic_t seed_now = 0;
 
@@ -29,7 +31,7 @@ void name_seed(int /*signal*/) {
 }
 
 void run(std::string_view input) {
-    (void)LLVMFuzzerTestOneInput(reinterpret_cast<const uint8_t*>(input.data()), input.size());
+    (void)target(reinterpret_cast<const uint8_t*>(input.data()), input.size());
 }
 
 void run_random(uint64_t seed) {
@@ -63,7 +65,13 @@ bool run_path(const std::filesystem::path& path) {
 int main(int argc, char** argv) {
     uint64_t seed = 1;
     uint64_t runs = 0;
-    for (int i = 1; i < argc; ++i) {
+    const std::string name = std::string(argc > 1 ? argv[1] : "") + "_fuzz";
+    target = reinterpret_cast<decltype(target)>(dlsym(RTLD_DEFAULT, name.c_str()));
+    if (target == nullptr) {
+        std::fprintf(stderr, "ERROR: the first argument must name a fuzz target, such as raft\n");
+        return 1;
+    }
+    for (int i = 2; i < argc; ++i) {
         const std::string_view argument = argv[i];
         if (argument.starts_with("-seed=")) {
             seed = std::strtoull(argv[i] + 6, nullptr, 10);

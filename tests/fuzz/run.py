@@ -67,18 +67,21 @@ def main() -> int:
     parser.add_argument("--artifacts", default=".", metavar="DIR", help="for an input that fails")
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--seed", type=int, default=0, help="default: a new one")
-    parser.add_argument("--replay", action="store_true", help="works in any build")
+    parser.add_argument("--replay", action="store_true", help="in a build without libFuzzer")
     parser.add_argument("--minimize", action="store_true")
     parser.add_argument("name")
     options = parser.parse_args()
     name = options.name
     program, found = options.build / "bin" / f"{name}_fuzz", options.build / "corpus" / name
     corpus, dictionary = options.build / "seeds" / name, HERE / f"{name}.dict"
+    if options.replay:
+        program = program.with_name("fuzz_replay")
     if not program.exists():
-        parser.error(f"{program} does not exist; tests/run.sh fuzz/{name} builds it")
+        suite = "seeds" if options.replay else "fuzz"
+        parser.error(f"{program} does not exist; tests/run.sh {suite}/{name} builds it")
     unpack_corpus(name, corpus)
     if options.replay:
-        os.execv(program, [program, "-runs=0", corpus])
+        os.execv(program, [program, name, corpus])
     found.mkdir(parents=True, exist_ok=True)
     if options.minimize:
         return minimize(program, name, found, corpus)

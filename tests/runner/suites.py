@@ -262,7 +262,7 @@ class Suites:
                       seconds_max=BATCH_SECONDS_MAX if kind is Kind.BATCH else Job.seconds_max)
 
     def _fuzz_targets(self) -> list[str]:
-        """Also corpora without a source, which then fail to build."""
+        """Also corpora without a source, which then fail."""
         sources = {name.removesuffix("_fuzz") for name in files("tests/fuzz", "*_fuzz.cpp")}
         return sorted(sources.union(files("tests/fuzz/corpus", "*")))
 
@@ -271,7 +271,7 @@ class Suites:
             yield Job(f"{suite}/{name}", (PYTHON, "tests/fuzz/run.py", "--replay", "--build",
                                           str(configuration.directory), name),
                       Kind.BATCH, from_exit_code, environment(configuration),
-                      configuration=configuration, targets=(f"{name}_fuzz",),
+                      configuration=configuration, targets=("fuzz_replay",),
                       seconds_max=BATCH_SECONDS_MAX)
 
     def _system(self, suite: str, configuration: Configuration) -> Iterator[Job]:

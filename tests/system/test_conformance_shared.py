@@ -252,8 +252,9 @@ class Failing(SharedCase):
         for n in range(60):
             writer.publish(topic, str(n), qos=1)
         held = [stuck.next_publish().payload for _ in range(3)]
-        rest = [good.message().payload for _ in range(60 - len(held))]
-        self.assertEqual(sorted(held + rest), sorted(str(n).encode() for n in range(60)))
+        missing = {str(n).encode() for n in range(60)} - set(held)
+        while missing:  # QoS 1 may repeat when a leader changes
+            missing.discard(good.message().payload)
         stuck.silence()
 
 
