@@ -117,6 +117,10 @@ class FewNodes(unittest.TestCase):
                 (foreign, "event=link_handshake_incomplete", "reset", "refused")):
             wait_until(lambda: line in seen_by.output() and
                        seen_by.metric(f"quorate_link_{metric}_total", reason=reason), line)
+        self.assertEqual(node.terminate(), 0)
+        del node.seeds[1:]
+        node.launch()
+        nodes.await_ready()
         self.assertEqual([len(each.listed()) for each in nodes], [1, 2, 2])
 
 
