@@ -184,7 +184,7 @@ void Client::unsubscribe(UnsubscribeRequest&& request) {
 void Client::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
     if (shared_ticket != 0) {
         front_end_.shared().note_progress(*this);
-        front_end_.shared().shared_settled(shared_ticket, kind);
+        front_end_.shared().shared_settled(*this, shared_ticket, kind);
     } else if (session.durable) {
         front_end_.sessions().acknowledge(*this, number, kind);
     }

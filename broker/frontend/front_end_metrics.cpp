@@ -248,20 +248,13 @@ void count_close(MetricsShard& metrics, const CloseCause& cause) {
 
 void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& now,
                            cluster::ShardCounters& reported) {
-    const auto dropped = [&](DropReason reason, uint64_t count, uint64_t before) {
-        metrics.add<Metric::PublishDropped>(reason, count - before);
-    };
-    dropped(DropReason::QueueMessages, now.queue_full, reported.queue_full);
-    dropped(DropReason::QueueBudget, now.over_budget, reported.over_budget);
+    for (std::size_t at = 0; at < cluster::DropCounts::kReasons; ++at) {
+        const auto reason = static_cast<DropReason>(at);
+        metrics.add<Metric::PublishDropped>(reason, now.dropped[reason] - reported.dropped[reason]);
+    }
+    metrics.add<Metric::PublishDropped>(DropReason::Qos0Queue,
+                                        now.offline_qos0 - reported.offline_qos0);
     metrics.add<Metric::Evictions>(now.evictions - reported.evictions);
-    dropped(DropReason::Expired, now.expired, reported.expired);
-    dropped(DropReason::Qos0Queue, now.offline_qos0, reported.offline_qos0);
-    dropped(DropReason::TooLarge, now.too_large, reported.too_large);
-    dropped(DropReason::Denied, now.denied, reported.denied);
-    dropped(DropReason::SessionEnded, now.session_ended, reported.session_ended);
-    dropped(DropReason::Purged, now.purged, reported.purged);
-    dropped(DropReason::OutboxFull, now.wills_dropped, reported.wills_dropped);
-    dropped(DropReason::Refused, now.group_full, reported.group_full);
     metrics.add<Metric::SessionsCreated>(now.sessions_created - reported.sessions_created);
     metrics.add<Metric::SessionsExpired>(now.sessions_expired - reported.sessions_expired);
     metrics.add<Metric::SessionTakeovers>(ScopeLabel::Local,

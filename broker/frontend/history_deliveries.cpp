@@ -201,6 +201,7 @@ void HistoryDesk::send(Client& client, Subscription& subscription,
     std::string properties;
     if (client.channel().version() == mqtt::ProtocolVersion::V5) {
         subscription.position.number = item.number;
+        subscription.position.cluster = subscription.cursor.timeline_of(item.number);
         properties = with_history_properties(message.forward, subscription.position, item.time_ms);
     }
     message.forward = properties;

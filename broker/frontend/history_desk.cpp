@@ -60,8 +60,7 @@ mqtt::ReasonCode HistoryDesk::check(const Client& client, const SubscribeEntry& 
     if (directory_->cluster.empty())  // positions contain it
         return refused(mqtt::ReasonCode::ImplementationSpecificError, "the node is still starting");
     if (filter->start == HistoryFilter::Start::Position &&
-        (filter->after.cluster != directory_->cluster ||
-         filter->after.shard != shard_of(history->client_id, loop_.port->layout().shards))) {
+        filter->after.shard != shard_of(history->client_id, loop_.port->layout().shards)) {
         return refused(mqtt::ReasonCode::ImplementationSpecificError,
                        "the position is not one of this history");
     }
@@ -108,8 +107,8 @@ std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const Sub
         const std::string& client_id = history_of(entry.filter)->client_id;
         const ShardId shard = shard_of(client_id, loop_.port->layout().shards);
         const HistoryPosition start{directory_->cluster, shard, SessionId(), 0};
-        subscription = &readers_[client.key()].subscriptions.emplace_back(
-            Subscription{entry, parsed.topics, start, HistoryCursor(parsed, client_id)});
+        subscription = &readers_[client.key()].subscriptions.emplace_back(Subscription{
+            entry, parsed.topics, start, HistoryCursor(parsed, client_id, directory_->cluster)});
         client.replay.reads_history = true;
         loop_.metrics.add<Metric::HistorySubscriptions>();
         ask(client, *subscription);

@@ -212,13 +212,10 @@ bool LiveHolds::release(Client& client, Hold& of, uint64_t below) {
 }
 
 void LiveHolds::offer_held(Client& client, const Hold& of, PendingQueue::Entry& entry) {
-    const auto count = [this](DropCause cause) {
-        ++loop_.channels.counters.dropped[static_cast<std::size_t>(cause)];
-    };
     if (of.began <= loop_.channels.rights_changed &&
         !access_.may_receive(client, entry.message.topic))
-        return count(DropCause::Denied);
-    if (!entry.age(loop_.now)) return count(DropCause::Expired);
+        return client.channel().count_drop(DropCause::Denied);
+    if (!entry.age(loop_.now)) return client.channel().count_drop(DropCause::Expired);
     Offer offer;
     offer.message = &entry.message;
     offer.qos = entry.message.qos;

@@ -70,6 +70,11 @@ std::optional<cluster::QueueLimits> MemoryQueues::apply_rules(Client& client) {
 }
 
 void MemoryQueues::dropped(const Client& client, DropCause cause, uint64_t count) {
+    std::string_view reason;
+    if (cause == DropCause::Expired) reason = "expired";
+    if (cause == DropCause::Denied) reason = "denied";
+    if (cause == DropCause::NotConnected) reason = "session_ended";
+    if (!reason.empty()) return loop_.log_limit(discard_event(client.client_id(), reason, count));
     loop_.log_limit({{"messages_dropped", "messages dropped: a subscriber limit was reached"},
                      client.client_id(),
                      option_behind(cause),

@@ -43,12 +43,11 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     ASSERT(message.has_value(), "a message of this process is well formed");
     const bool answered = delivery.qos != mqtt::QoS::AtMostOnce;
     if (!access_.may_deliver(*found, message->topic)) {
-        ++loop_.channels.counters.dropped[static_cast<std::size_t>(DropCause::Denied)];
-        if (answered) shared_settled(shared_ticket(delivery), AckKind::Denied);
-        return;
+        if (!answered) return found->channel().count_drop(DropCause::Denied);
+        return shared_settled(*found, shared_ticket(delivery), AckKind::Denied);
     }
     if (member->window != found->channel().window()) subscriptions_.tell_window(*found);
-    if (answered && !found->session.durable && !has_room(*found)) {
+    if (answered && !found->session.durable && !has_room(*found, delivery.ordered)) {
         // Its window is full: another member shall have it.
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
@@ -66,15 +65,18 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     if (subscription_id != 0) offer.subscription_ids = {&subscription_id, 1};
     const OfferResult result = found->channel().offer(loop_.now, offer);
     const bool dropped = result == OfferResult::Dropped || result == OfferResult::Rejected;
-    if (answered && dropped) shared_settled(ticket, AckKind::Dropped);
+    if (answered && dropped) shared_settled(*found, ticket, AckKind::Dropped);
 }
 
 // Other subscriptions share the member's window. While it makes progress a message waits here for
 // its turn, since a return costs two commits and the message's place.
-bool SharedDeliveries::has_room(Client& client) const {
+bool SharedDeliveries::has_room(Client& client, bool ordered) const {
     const Channel& channel = client.channel();
     if (channel.credit() > 0 && channel.queued_messages() == 0) return true;
-    const MemoryQueueLimits limits = channel.replay_limits();
+    const MemoryQueueLimits limits = ordered ? channel.queue_limits() : channel.replay_limits();
+    if (ordered)
+        return channel.queued_messages() < limits.messages_max &&
+               channel.queued_bytes() < limits.bytes_max;
     std::size_t windows = 0;
     for (const Client::SharedMembership& member : client.memberships())
         windows += member.window;
@@ -89,7 +91,7 @@ void SharedDeliveries::note_progress(Client& client) const {
     client.extras().takes_shared_until = loop_.now + LoopTime(1'000);
 }
 
-void SharedDeliveries::shared_settled(uint64_t ticket, AckKind kind) {
+void SharedDeliveries::shared_settled(Client& client, uint64_t ticket, AckKind kind) {
     if (kind == AckKind::Pubrec) return;
     cluster::SharedAck ack{ShardId(static_cast<uint32_t>(ticket & kShardMask)),
                            ticket >> kShardBits,
@@ -98,6 +100,11 @@ void SharedDeliveries::shared_settled(uint64_t ticket, AckKind kind) {
     if (kind == AckKind::Unsent) ack.kind = cluster::SharedAck::Kind::Unsent;
     if (kind == AckKind::UnackedQos1) ack.kind = cluster::SharedAck::Kind::UnackedQos1;
     if (kind == AckKind::UnackedQos2) ack.kind = cluster::SharedAck::Kind::UnackedQos2;
+    if (kind == AckKind::Denied && loop_.port->has(cluster::Feature::GroupDenials)) {
+        ack.kind = cluster::SharedAck::Kind::Denied;
+    } else if (kind == AckKind::Denied) {
+        client.channel().count_drop(DropCause::Denied);
+    }
     loop_.port->shared_ack(ack);
 }
 

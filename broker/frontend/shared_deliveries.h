@@ -16,7 +16,7 @@ class SharedDeliveries {
         : loop_(loop), access_(access), subscriptions_(subscriptions) {}
 
     void on_shared(const cluster::SharedDelivery& delivery);
-    void shared_settled(uint64_t ticket, AckKind kind);
+    void shared_settled(Client& client, uint64_t ticket, AckKind kind);
     // The member has settled a message, or has room again.
     void note_progress(Client& client) const;
     // Tells groups whose member had no room that it has some again.
@@ -28,7 +28,7 @@ class SharedDeliveries {
         ShardId shard;
     };
 
-    [[nodiscard]] bool has_room(Client& client) const;
+    [[nodiscard]] bool has_room(Client& client, bool ordered = false) const;
 
     LoopContext& loop_;
     AccessDesk& access_;

@@ -5,8 +5,9 @@
 
 namespace quorate::broker {
 
-HistoryCursor::HistoryCursor(const HistoryFilter& filter, std::string client_id)
-    : start_(filter.start) {
+HistoryCursor::HistoryCursor(const HistoryFilter& filter, std::string client_id,
+                             std::string cluster)
+    : start_(filter.start), cluster_(std::move(cluster)), start_timeline_(filter.after.cluster) {
     query_.client_id = std::move(client_id);
     query_.filter = filter.topics;
     query_.since_ms = filter.since_ms;
@@ -40,6 +41,8 @@ HistoryCursor::Outcome HistoryCursor::take(cluster::HistoryPage& page, Time now)
         case cluster::HistoryCode::Failed:
             return Outcome::Failed;
     }
+    if (!placed_ && query_.after && !page.timelines.knows(cluster_, start_timeline_, *query_.after))
+        return Outcome::Foreign;
     const auto readable = [](const cluster::HistoryMessage& each) {
         return mqtt::decode_message(each.flat).has_value();
     };
@@ -52,6 +55,7 @@ HistoryCursor::Outcome HistoryCursor::take(cluster::HistoryPage& page, Time now)
         query_.since_ms = 0;
     placed_ = true;
     page_ = std::move(page.messages);
+    timelines_ = std::move(page.timelines);
     taken_at_ = now;
     for (const cluster::HistoryMessage& each : page_)
         page_bytes_ += sizeof(each) + each.flat.size();

@@ -36,7 +36,7 @@ class HistoryCursor {
         mqtt::MessageView message;  // with the expiry that remains; valid until pop()
     };
 
-    HistoryCursor(const HistoryFilter& filter, std::string client_id);
+    HistoryCursor(const HistoryFilter& filter, std::string client_id, std::string cluster);
 
     // Both require: !holds_page().
     [[nodiscard]] cluster::HistoryQuery query(uint32_t bytes_max) const;
@@ -55,12 +55,19 @@ class HistoryCursor {
     [[nodiscard]] uint64_t page_bytes() const { return page_bytes_; }
     [[nodiscard]] Time page_taken_at() const { return taken_at_; }
     [[nodiscard]] SessionId session() const { return query_.session; }
+    // HistoryPosition::cluster of a message of the page.
+    [[nodiscard]] std::string timeline_of(uint64_t number) const {
+        return on_timeline(cluster_, timelines_.token_of(number));
+    }
 
   private:
     void clear_page();
 
     cluster::HistoryQuery query_;
     HistoryFilter::Start start_;
+    std::string cluster_;
+    std::string start_timeline_;  // of a position
+    Timelines timelines_;
     bool placed_ = false;
     std::vector<cluster::HistoryMessage> page_;
     std::size_t passed_ = 0;  // of page_

@@ -14,7 +14,7 @@ namespace quorate::broker {
 
 // Has the form of a connector's ${id}. Number 0 stands before the first message.
 struct HistoryPosition {
-    std::string cluster;  // 16 hex digits; a restore draws a new one
+    std::string cluster;  // 16 hex digits; see on_timeline()
     ShardId shard;
     SessionId session;
     uint64_t number = 0;

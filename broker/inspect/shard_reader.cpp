@@ -166,7 +166,9 @@ Status read(const ShardRunner& shard, const GroupListRequest& request,
         if ((queue.role == cluster::GroupRole::Part) != request.parts) continue;
         v1::SharedQueue row;
         if (queue.role == cluster::GroupRole::Home) name_parts(shard, *name, row);
-        if (row.parts() == 0 && queue.messages < request.list.queued_min()) continue;
+        row.set_stranded(shard.shared().stranded(*name));
+        if (row.parts() == 0 && queue.messages + row.stranded() < request.list.queued_min())
+            continue;
         const auto group = shard.state().group(*name);
         if (!group) continue;
         v1::SharedQueue& added = *out.add_groups() = std::move(row);

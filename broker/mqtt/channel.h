@@ -199,6 +199,8 @@ class Channel {
     [[nodiscard]] uint16_t pace(LoopTime now, const mqtt::MessageView* message = nullptr);
     // Sends nothing more of the pending queue and tells the host to end the connection.
     void evict(DropCause cause);
+    // Counts and logs a message that this client will not get.
+    void count_drop(DropCause cause);
     void set_queue_limits(const MemoryQueueLimits& limits);
     [[nodiscard]] MemoryQueueLimits queue_limits() const;
     // What retained messages may fill of the pending queue.

@@ -83,6 +83,7 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
 DeliverResult Channel::withhold(const Delivery& delivery, AckKind why) {
     const uint64_t number = delivery.number.value();
     if (delivery.dup && delivery.message->qos == QoS::ExactlyOnce) {
+        if (why == AckKind::Denied) count_drop(DropCause::Denied);
         fly(number, Slot::AwaitCommit, delivery.shared_ticket, delivery.packet_id);
         host_.acknowledge(delivery.number, AckKind::Pubrec, delivery.shared_ticket);
         return DeliverResult::Sent;
@@ -237,12 +238,17 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
     return true;
 }
 
-OfferResult Channel::drop(DropCause cause, AckKind kind, uint64_t ticket) {
+void Channel::count_drop(DropCause cause) {
     ++context_.counters.dropped[static_cast<std::size_t>(cause)];
     const bool by_limit = cause == DropCause::QueueMessages || cause == DropCause::QueueBytes ||
                           cause == DropCause::Output || cause == DropCause::Budget;
     if (by_limit) ++own_flow().dropped;
-    if (by_limit || cause == DropCause::TooLarge) host_.on_dropped(cause, 1);
+    host_.on_dropped(cause, 1);
+}
+
+OfferResult Channel::drop(DropCause cause, AckKind kind, uint64_t ticket) {
+    // A group offers a denied message to its other members.
+    if (cause != DropCause::Denied || ticket == 0) count_drop(cause);
     if (ticket != 0) host_.acknowledge(MessageNumber(), kind, ticket);
     return OfferResult::Dropped;
 }

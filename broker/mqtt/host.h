@@ -269,7 +269,7 @@ class ChannelHost {
     virtual void on_window_resized() {}
     // Whether the client has taken output lately, or has had none to take.
     [[nodiscard]] virtual bool reads_output() const { return false; }
-    // A limit dropped messages for this client.
+    // Messages for this client were dropped.
     virtual void on_dropped(DropCause /*cause*/, uint64_t /*count*/) {}
     // The pending queue has passed its threshold; `cause` names the limit (G11).
     virtual void on_backlog(DropCause /*cause*/) {}

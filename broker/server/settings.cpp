@@ -334,6 +334,7 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     shard.client_events = config.events.clients;
     shard.online_events = config.events.online;
     shard.pace_delay_max = config.mqtt.max_pace_delay;
+    shard.timeline = system_seed();
     options.queue_disk_bytes = config.limits.queue_disk_bytes.value;
     options.queue_index_bytes = memory_budget(config, config.limits.queue_index_bytes);
     options.group_memory_bytes = memory_budget(config, config.limits.queue_memory_bytes) / 4;

@@ -49,7 +49,8 @@ void write_field(RecordWriter& out, const HistoryReply& reply) {
     out.u8(static_cast<uint8_t>(page.code));
     out.id(page.session);
     out.u64(page.next);
-    write_flag(out, page.complete);
+    out.u8(static_cast<uint8_t>((page.complete ? 1U : 0U) | (page.timelines.empty() ? 0U : 2U)));
+    if (!page.timelines.empty()) page.timelines.write(out);
     out.u64(page.newest);
     out.u32(static_cast<uint32_t>(page.messages.size()));
     for (const HistoryMessage& message : page.messages) {
@@ -67,7 +68,10 @@ void read_field(RecordReader& in, HistoryReply& reply) {
     const uint8_t code = in.u8();
     page.session = in.id<SessionId>();
     page.next = in.u64();
-    page.complete = read_flag(in);
+    const uint8_t flags = in.u8();
+    if (flags > 3) return in.fail();
+    page.complete = (flags & 1U) != 0;
+    if (flags >= 2) page.timelines = Timelines::read(in);
     page.newest = in.u64();
     const uint32_t count = read_count(in, kMessageBytesMin);
     if (code > static_cast<uint8_t>(HistoryCode::Failed) || count > HistoryQuery::kMessagesMax)

@@ -231,6 +231,8 @@ struct SharedDelivery {
     uint64_t number = 0;  // 0: of QoS 0
     uint64_t done = 0;
     std::optional<OutboxSource> source{};
+    // It waits for its member, since a return would reorder it. Needs Feature::OrderedGroups.
+    bool ordered = false;
 };
 
 // How a member settled shared messages, or that it has room for more.
@@ -242,6 +244,7 @@ struct SharedAck {
         UnackedQos2,
         NoRoom,  // not taken: the connection's window is full. Room follows
         Room,    // `connection` has room again; no ticket
+        Denied,  // the member may not read it. Needs Feature::GroupDenials
     };
     ShardId shard;
     uint64_t ticket = 0;
@@ -263,6 +266,8 @@ struct SharedPresence {
     // How many more messages of shared groups its queue takes; with Feature::FlowControl.
     std::optional<uint32_t> room{};
     Term term{};  // with `room`: of the member's shard. What an earlier leader says is ignored
+    // The group's messages in the queue of an absent member. Needs Feature::DelayedHandover.
+    uint32_t stranded = 0;
     // Its room begins at this and grows with each acknowledgement, up to its Receive Maximum.
     static constexpr uint32_t kFirstRoom = 32;
 };
@@ -385,6 +390,9 @@ struct GroupPublish {
     // Its owner has chosen this shard among a group's parts, which takes it up to this load. It is
     // answered as group_parts.h says. Needs Feature::SpreadGroups.
     std::optional<PartLoad> for_part{};
+    // It is no message. The home answers it with one receiver when members have all that came
+    // before it, or with none if that takes too long. Needs Feature::OrderedGroups.
+    bool barrier = false;
 };
 
 // An entry of a shard's outbox on its way to the worker that takes it over.

@@ -142,12 +142,15 @@ void read_field(RecordReader& in, TakenBatch::Taken& taken) {
     taken.code = static_cast<mqtt::ReasonCode>(in.u8());
 }
 
+constexpr uint8_t kGroupBarrier = 6;
+
 void write_field(RecordWriter& out, const GroupPublish& publish) {
     out.id(publish.group.shard);
     out.text(publish.group.group);
     out.u64(publish.ticket);
     out.text(publish.message.text());
     write_optional(out, publish.source);
+    if (publish.barrier) return out.u8(kGroupBarrier);
     const unsigned kind = publish.for_part ? 2 + static_cast<unsigned>(*publish.for_part) : 0;
     out.u8(static_cast<uint8_t>(publish.to_outbox ? 1 : kind));
 }
@@ -159,7 +162,8 @@ void read_field(RecordReader& in, GroupPublish& publish) {
     if (read_flag(in)) publish.source = OutboxSource::read(in);
     const uint8_t kind = in.u8();
     publish.to_outbox = kind == 1;
-    if (kind >= 2) publish.for_part = static_cast<PartLoad>(kind - 2);
+    publish.barrier = kind == kGroupBarrier;
+    if (kind >= 2 && !publish.barrier) publish.for_part = static_cast<PartLoad>(kind - 2);
     if (publish.for_part && (publish.for_part >= PartLoad::Closed || publish.source)) in.fail();
     // An outbox waits for an answer under the source's number.
     if (publish.to_outbox && !publish.source) in.fail();
@@ -201,7 +205,7 @@ void write_field(RecordWriter& out, const SharedAck& ack) {
 void read_field(RecordReader& in, SharedAck& ack) {
     ack.shard = in.id<ShardId>();
     ack.ticket = in.u64();
-    ack.kind = read_enum(in, SharedAck::Kind::Room);
+    ack.kind = read_enum(in, SharedAck::Kind::Denied);
     ack.connection = read_connection(in);
     ack.term = in.id<Term>();
 }
@@ -210,7 +214,9 @@ void write_field(RecordWriter& out, const SharedPresence& presence) {
     out.id(presence.shard);
     out.text(presence.group);
     presence.member.write(out);
-    out.u8(static_cast<uint8_t>((presence.connected ? 1U : 0U) | (presence.room ? 2U : 0U)));
+    out.u8(static_cast<uint8_t>((presence.connected ? 1U : 0U) | (presence.room ? 2U : 0U) |
+                                (presence.stranded != 0 ? 4U : 0U)));
+    if (presence.stranded != 0) out.u32(presence.stranded);
     if (!presence.room) return;
     out.u32(*presence.room);
     out.id(presence.term);
@@ -220,7 +226,8 @@ void read_field(RecordReader& in, SharedPresence& presence) {
     presence.group = in.text();
     presence.member = Destination::read(in);
     const uint8_t flags = in.u8();
-    if (flags > 3) in.fail();
+    if (flags > 3) presence.stranded = in.u32();
+    if (flags > 7 || (flags > 3 && presence.stranded == 0)) in.fail();
     presence.connected = (flags & 1U) != 0;
     if ((flags & 2U) == 0) return;
     presence.room = in.u32();
@@ -342,7 +349,8 @@ void write_field(RecordWriter& out, const SharedDelivery& delivery) {
     write_connection(out, delivery.connection);
     out.u64(delivery.ticket);
     out.id(delivery.shard);
-    out.u8(static_cast<uint8_t>(delivery.qos));
+    out.u8(
+        static_cast<uint8_t>(static_cast<unsigned>(delivery.qos) | (delivery.ordered ? 4U : 0U)));
     out.u64(delivery.group_hash);
     out.text(delivery.message.text());
     out.id(delivery.term);
@@ -354,7 +362,10 @@ void read_field(RecordReader& in, SharedDelivery& delivery) {
     delivery.connection = read_connection(in);
     delivery.ticket = in.u64();
     delivery.shard = in.id<ShardId>();
-    delivery.qos = read_enum(in, mqtt::QoS::ExactlyOnce);
+    const uint8_t flags = in.u8();
+    if ((flags & ~4U) > 2) return in.fail();
+    delivery.qos = static_cast<mqtt::QoS>(flags & 3U);
+    delivery.ordered = (flags & 4U) != 0;
     delivery.group_hash = in.u64();
     delivery.message = read_message(in);
     delivery.term = in.id<Term>();

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proto/base/ids.h"
+#include "proto/base/timelines.h"
 
 namespace quorate::cluster {
 
@@ -75,6 +76,7 @@ struct HistoryPage {
     uint64_t next = 0;
     bool complete = false;  // nothing of the range, as it was recorded then, is left
     uint64_t newest = 0;    // of the history when the read began; 0: it has never had a message
+    Timelines timelines{};
 };
 
 }  // namespace quorate::cluster

@@ -253,9 +253,10 @@ class HistoryScan::Reader {
 };
 
 HistoryScan::HistoryScan(const HistoryLog& log, HistoryQuery query, ClusterTime now,
-                         ClusterTime message_now)
+                         ClusterTime message_now, Timelines timelines)
     : code_(HistoryCode::Ok),
       query_(std::move(query)),
+      timelines_(std::move(timelines)),
       session_(log.session()),
       limits_(log.head().limits),
       now_(now),
@@ -299,6 +300,7 @@ HistoryPage HistoryScan::last_page(uint64_t from) const {
     page.code = code_;
     page.session = session_;
     page.newest = newest_;
+    page.timelines = timelines_;
     if (code_ != HistoryCode::Ok) return page;
     // The part of the range that is left.
     uint64_t to = to_;

@@ -31,8 +31,8 @@ class HistoryScan {
     // Answers NotFound.
     HistoryScan() = default;
     // `now` decides what is too old, and `message_now` what has expired.
-    HistoryScan(const HistoryLog& log, HistoryQuery query, ClusterTime now,
-                ClusterTime message_now);
+    HistoryScan(const HistoryLog& log, HistoryQuery query, ClusterTime now, ClusterTime message_now,
+                Timelines timelines = {});
 
     // Requires: `store` is the shard's view, has every entry that was applied before the plan, and
     // is not dropped during the call. `out_of_time` ends the page early, after some progress.
@@ -58,6 +58,7 @@ class HistoryScan {
 
     HistoryCode code_ = HistoryCode::NotFound;
     HistoryQuery query_;
+    Timelines timelines_;
     SessionId session_;
     HistoryLimits limits_;
     ClusterTime now_;

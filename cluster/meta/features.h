@@ -49,6 +49,9 @@ enum class Feature : uint32_t {
     LayoutBounds = 16,    // no fixed bound on repeat filters, retained bytes or past members
     DelayedHandover = 16,  // a command of shards
     HeldConnectors = 16,   // a connector's record makes it wait for the others of its file
+    Timelines = 16,        // a command and records of shards; their lists in answers, on links
+    GroupDenials = 16,     // a group's message names the members that may not read it
+    OrderedGroups = 16,    // barriers on links, and picks that name their predecessor
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -281,6 +281,17 @@ std::vector<BodyId> Outbox::awaited(AwaitKey key, std::size_t max) const {
     return found;
 }
 
+std::optional<BodyId> Outbox::oldest_pick(std::string_view group) const {
+    std::optional<BodyId> oldest;
+    for (const auto& [name, target] : targets_) {
+        if (name.kind != OutboxTargetKind::Session && name.kind != OutboxTargetKind::Node) continue;
+        for (const auto& [number, entry] : target.entries) {
+            if ((!oldest || entry.body < *oldest) && entry.group == group) oldest = entry.body;
+        }
+    }
+    return oldest;
+}
+
 uint64_t Outbox::digest() const {
     std::string bytes;
     RecordWriter out(bytes);

@@ -46,7 +46,7 @@ struct OutboxEntry {
     ClusterTime expires_at;  // 0: never
     uint8_t qos = 0;     // of the message; what returns to a group when a node goes depends on it
     std::string group;   // of Group targets, and of Session and Node
-    Destination member;  // of Session and Node
+    Destination member;  // of Session and Node; of Group, a member that may not read it
     AwaitKey awaited{};  // not stored: load() derives it from the body
     std::optional<mqtt::QoS> granted{};  // of Node, with Feature::StoredGroups
     // Of Topic, with Feature::ClientEvents: it takes none of the others' room, and nobody awaits
@@ -111,6 +111,8 @@ class Outbox {
 
     // The bodies of unfinished entries with that key, at most `max`.
     [[nodiscard]] std::vector<BodyId> awaited(AwaitKey key, std::size_t max) const;
+    // Of the group's entries that are on their way to members.
+    [[nodiscard]] std::optional<BodyId> oldest_pick(std::string_view group) const;
     [[nodiscard]] bool any_awaited() const { return !awaited_.empty(); }
 
     [[nodiscard]] uint64_t size() const { return all_.entries; }

@@ -76,7 +76,20 @@ void SessionTable::count(const Session& session, int difference) {
     users_->changed(UserCounts::Of::Sessions, hash64(session.identity), difference);
 }
 
-void SessionTable::count_slots(DurableState& durable) {
+void SessionTable::unlist_empty_queues() const {
+    std::erase_if(queues_, [this](SessionId id) {
+        const Session* session = find(id);
+        if (session != nullptr) session->listed = session->durable->queue.messages() > 0;
+        return session == nullptr || !session->listed;
+    });
+}
+
+void SessionTable::count_slots(Session& session) {
+    DurableState& durable = *session.durable;
+    if (durable.queue.messages() > 0 && !std::exchange(session.listed, true)) {
+        if (queues_.size() > 2 * durable_) unlist_empty_queues();
+        queues_.push_back(session.id);
+    }
     const uint64_t span = durable.queue.span();
     queue_slots_ += span - std::exchange(durable.counted_span, static_cast<uint32_t>(span));
 }
@@ -183,7 +196,7 @@ void SessionTable::write(Session& session, storage::StateBatch& batch) {
                        [&](RecordWriter& out) { write_session(out, session); });
     }
     if ((dirty & kCursor) != 0 && session.durable) {
-        count_slots(*session.durable);
+        count_slots(session);
         if (!session.durable->shares.empty()) sharing_.insert(session.id);
         free_queue(session, !session.attached(), batch);
         batch.put_with(session_key(Family::Cursor, session.id).view(),
@@ -377,7 +390,7 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         SessionQueue& queue = session->durable->queue;
         if (!queue.finish_restore())
             return corrupt_record("session", session_key(Family::Cursor, session->id).view());
-        count_slots(*session->durable);
+        count_slots(*session);
         if (!session->durable->shares.empty()) sharing_.insert(session->id);
         if (session->attached()) queue.attach(session->attachment->receive_maximum);
     }

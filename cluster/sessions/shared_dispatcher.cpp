@@ -26,6 +26,7 @@ void SharedDispatcher::set_members(std::span<const GroupMember> members) {
         if (old == nullptr) next_look_ms_ = 0;
         Member next = old == nullptr ? Member{} : std::move(*old);
         next.member = member;
+        if (old == nullptr) next.id = Denials::id_of(member.member);
         kept.push_back(std::move(next));
     }
     members_ = std::move(kept);
@@ -168,13 +169,18 @@ std::size_t SharedDispatcher::preferred(const SharedMessage& message) {
 std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) {
     if (members_.empty()) return std::nullopt;
     const std::size_t first = preferred(message);
-    const Member& wanted = members_[first];
+    Member& wanted = members_[first];
     const bool keeps_together =
         strategy_ == SharedStrategy::HashClientId || strategy_ == SharedStrategy::HashTopic ||
         (strategy_ == SharedStrategy::Sticky && favoured_ == wanted.member.member);
-    const bool waits = keeps_together && bounded_ && wanted.connected && !takes(wanted, message) &&
-                       message.now_ms < wanted.progress_at_ms + kPatience_ms;
-    if (waits) return std::nullopt;
+    if (keeps_together && bounded_ && wanted.connected && message.denials.empty() &&
+        !takes(wanted, message)) {
+        // Another queue may have filled its window, so the last pick here says nothing of it.
+        if (!wanted.awaited_since_ms) wanted.awaited_since_ms = message.now_ms;
+        if (message.now_ms <
+            std::max(*wanted.awaited_since_ms, wanted.progress_at_ms) + kPatience_ms)
+            return std::nullopt;
+    }
     const auto at = from(first, message);
     if (!at) return std::nullopt;
     Member& member = members_[*at];
@@ -187,6 +193,7 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
         if (message.now_ms >= member.progress_at_ms + kBurstPause_ms) member.burst_bytes = 0;
         member.burst_bytes += message.bytes;
         member.progress_at_ms = message.now_ms;
+        member.awaited_since_ms.reset();
     }
     next_ = (*at + 1) % members_.size();
     favoured_ = member.member.member;
@@ -207,6 +214,7 @@ void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
 }
 
 bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) const {
+    if (message.denials.contains(member.id)) return false;
     if (member.window != 0) {
         const bool pauses = message.bytes > 0 && member.burst_bytes >= kBurstBytes &&
                             message.now_ms < member.progress_at_ms + kBurstPause_ms;
@@ -231,9 +239,11 @@ bool SharedDispatcher::hears(const Destination& member, Term term) {
     return true;
 }
 
-void SharedDispatcher::assign_parts(ShardId home, const ShardLayout& layout) {
+GroupParts SharedDispatcher::assign_parts(ShardId home, const ShardLayout& layout) {
+    std::map<ShardId, uint32_t> sizes;
     for (Member& each : members_)
-        each.part = part_of(each.member, home, layout);
+        ++sizes[each.part.emplace(part_of(each.member, home, layout))];
+    return GroupParts(sizes);
 }
 
 SharedDispatcher::PartStatus SharedDispatcher::status_of(ShardId part) const {
@@ -260,8 +270,26 @@ uint64_t SharedDispatcher::idle_room() const {
     return room;
 }
 
-bool SharedDispatcher::any_takes() const {
-    return std::ranges::any_of(members_, [this](const Member& each) { return takes(each, {}); });
+bool SharedDispatcher::any_takes(Denials except) const {
+    const SharedMessage message{.denials = except};
+    return std::ranges::any_of(members_, [&](const Member& each) { return takes(each, message); });
+}
+
+bool SharedDispatcher::all_in(Denials denials, bool only_connected) const {
+    return std::ranges::all_of(members_, [&](const Member& each) {
+        return (only_connected && !each.connected) || denials.contains(each.id);
+    });
+}
+
+void SharedDispatcher::set_stranded(const Destination& member, uint32_t messages) {
+    if (Member* found = find(member)) found->stranded = messages;
+}
+
+uint64_t SharedDispatcher::stranded() const {
+    uint64_t sum = 0;
+    for (const Member& each : members_)
+        sum += each.stranded;
+    return sum;
 }
 
 bool SharedDispatcher::any_connected() const {

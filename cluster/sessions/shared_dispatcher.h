@@ -16,7 +16,9 @@
 #include <span>
 #include <vector>
 
+#include "cluster/sessions/denials.h"
 #include "cluster/topics/destination.h"
+#include "cluster/topics/group_parts.h"
 #include "proto/base/environment.h"
 
 namespace quorate::cluster {
@@ -31,6 +33,7 @@ struct SharedMessage {
     uint64_t now_ms = 0;
     uint64_t bytes = 0;
     std::optional<ShardId> part{};  // of a spread group: its members are preferred
+    Denials denials{};
 };
 
 // What a hash strategy keeps together; nothing for the others.
@@ -78,7 +81,13 @@ class SharedDispatcher {
     [[nodiscard]] bool hears(const Destination& member, Term term);
     [[nodiscard]] bool any_connected() const;
     // Whether pick() could find a member for a message of QoS 1.
-    [[nodiscard]] bool any_takes() const;
+    [[nodiscard]] bool any_takes(Denials except = {}) const;
+    [[nodiscard]] bool all_in(Denials denials, bool only_connected = false) const;
+    // Whether the group keeps the order of one publisher, topic and QoS (G15).
+    [[nodiscard]] bool ordered() const { return members_.size() == 1 || hash_of(strategy_, {}); }
+    // Messages that absent members hold, as their shards last said.
+    void set_stranded(const Destination& member, uint32_t messages);
+    [[nodiscard]] uint64_t stranded() const;
     // How long pick() waits for a preferred member that makes no progress.
     static constexpr uint64_t kPatience_ms = 2'000;
     [[nodiscard]] std::optional<mqtt::QoS> granted(const Destination& member) const;
@@ -94,8 +103,8 @@ class SharedDispatcher {
     [[nodiscard]] SharedStrategy strategy() const { return strategy_; }
 
     // Of a spread group.
-    // After set_members().
-    void assign_parts(ShardId home, const ShardLayout& layout);
+    // After set_members(). Returns the parts that these members make.
+    GroupParts assign_parts(ShardId home, const ShardLayout& layout);
     struct PartStatus {
         bool any = false;
         bool any_connected = false;
@@ -122,6 +131,9 @@ class SharedDispatcher {
         bool busy = false;
         bool recalled = false;
         std::optional<uint64_t> away_since_ms{};
+        std::optional<uint64_t> awaited_since_ms{};  // by a message that prefers it
+        uint64_t id = 0;                             // in Denials
+        uint32_t stranded = 0;
     };
     // How well a member can take a message, best first.
     enum class Rank : uint8_t { Connected, Busy, Keeps, Loses };

@@ -14,7 +14,8 @@ namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 1;
-constexpr uint8_t kSpreadVersion = 2;  // of a spread group's record
+constexpr uint8_t kSpreadVersion = 2;           // of a spread group's record
+constexpr std::size_t kSmallGroupMembers = 32;  // part of the stored format
 
 std::string group_key(std::string_view name) {
     return std::string(StateKey(Family::Group).last_text(name).view());
@@ -149,14 +150,22 @@ MessageNumber SharedGroups::push(SharedGroup& group, const GroupMessage& message
     ++group.next;
     count(group, message, true);
     group.messages.emplace_hint(group.messages.end(), number, message);
-    mark(group);
+    if (counters_ && group.members.size() > kSmallGroupMembers) {
+        group.has_counter = true;
+        batch.put_with(message_key(group.id, {}).view(), [&](RecordWriter& out) {
+            out.u8(kVersion);
+            out.id(group.next);
+        });
+    } else {
+        mark(group);
+    }
     batch.put_new_with(message_key(group.id, number).view(),
                        [&](RecordWriter& out) { write_message(out, message); });
     return number;
 }
 
 std::optional<GroupMessage> SharedGroups::take(SharedGroup& group, MessageNumber number,
-                                               storage::StateBatch& batch) {
+                                               Ending /*why*/, storage::StateBatch& batch) {
     const auto found = group.messages.find(number);
     if (found == group.messages.end()) return std::nullopt;
     const GroupMessage message = found->second;
@@ -169,6 +178,7 @@ std::optional<GroupMessage> SharedGroups::take(SharedGroup& group, MessageNumber
 void SharedGroups::erase(SharedGroup& group, storage::StateBatch& batch) {
     ASSERT(group.messages.empty(), "a group is erased with messages");
     batch.remove(group_key(group.name));
+    if (group.has_counter) batch.remove(message_key(group.id, {}).view());
     by_id_.erase(group.id);
     groups_.erase(group.name);
 }
@@ -244,6 +254,12 @@ Status SharedGroups::load_message(std::string_view key, std::string_view value,
     const MessageNumber number(at.u64());
     RecordReader in(value);
     const uint8_t version = in.u8();
+    if (group != nullptr && number == MessageNumber() && !at.failed() && at.rest().empty()) {
+        group->has_counter = true;
+        group->next = std::max(group->next, in.id<MessageNumber>());
+        return version == kVersion && in.finished() ? Status()
+                                                    : corrupt_record("shared group counter", key);
+    }
     GroupMessage message;
     message.body = in.id<BodyId>();
     message.bytes = in.u32();

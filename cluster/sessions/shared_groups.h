@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/sessions/ending.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/topics/destination.h"
@@ -44,6 +45,7 @@ struct SharedGroup {
     ClusterTime purge_at;
     uint32_t cap = 0;  // above a node's budget it holds no more messages than this; 0: none
     bool dirty = false;
+    bool has_counter = false;  // `next` also has a record of its own
     // Of a home: parts that are made from this serial on are its own. 0: it is not spread.
     RouteSerial spread_serial{};
     GroupParts parts{};    // of a home: what its route is to list
@@ -77,10 +79,12 @@ class SharedGroups {
     // Takes over the caller's reference to the body.
     MessageNumber push(SharedGroup& group, const GroupMessage& message, storage::StateBatch& batch);
     // The caller gets the reference to the body back.
-    std::optional<GroupMessage> take(SharedGroup& group, MessageNumber number,
+    std::optional<GroupMessage> take(SharedGroup& group, MessageNumber number, Ending why,
                                      storage::StateBatch& batch);
     // Removes the group and its record. Requires: no messages.
     void erase(SharedGroup& group, storage::StateBatch& batch);
+    // From now on a message for a large group does not rewrite its members.
+    void use_counters() { counters_ = true; }
     void mark(SharedGroup& group);
     void end_entry(storage::StateBatch& batch);
 
@@ -108,6 +112,7 @@ class SharedGroups {
     std::map<std::string, SharedGroup, std::less<>> groups_;
     std::map<uint64_t, SharedGroup*> by_id_;
     std::vector<std::string> dirty_;
+    bool counters_ = false;
     uint64_t next_id_ = 1;
     uint64_t messages_ = 0;
     uint64_t spread_messages_ = 0;

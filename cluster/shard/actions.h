@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -20,6 +21,7 @@
 #include "cluster/shard/command.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
+#include "proto/base/timelines.h"
 #include "proto/mqtt/trace_mark.h"
 #include "proto/mqtt/types.h"
 
@@ -90,6 +92,8 @@ struct AttachResult {
     uint64_t dropped = 0;  // messages that limits dropped and that the client has not heard of
     // style-exempt(shared_ptr): as a value it would enlarge every Answer, which must be copyable
     std::shared_ptr<GatewayResult> gateway{};  // answers Attach::gateway
+    // style-exempt(shared_ptr): as above
+    std::shared_ptr<const Timelines> timelines{};  // of a connector; null: it has none
 };
 
 struct RequestedSubscription {
@@ -234,7 +238,8 @@ enum class QueueLimit : uint8_t {
     ReplayStall,
     DeadLetters,
     HistoryBudget,
-    RepeatFilter
+    RepeatFilter,
+    Timelines
 };
 
 // What a limit did to a session or a shared group, for the log.
@@ -246,13 +251,21 @@ struct LimitAction {
         Capped,
         Reordered,
         LettersDropped,
-        HistoryTrimmed
+        HistoryTrimmed,
+        Discarded,
+        TimelineKept
     };
     Kind kind = Kind::Dropped;
     QueueLimit limit = QueueLimit::Messages;
     SessionId session;
     std::string name;  // if not empty: of a group, or of a session that may have ended by now
     uint32_t count = 1;
+    std::string_view reason{};  // set by DropCounts
+
+    [[nodiscard]] bool same_cause(const LimitAction& other) const {
+        return kind == other.kind && limit == other.limit && session == other.session &&
+               name == other.name && reason == other.reason;
+    }
 };
 
 // An Enqueue made the long queue of a connected session longer: its answer may need a hold (G11).

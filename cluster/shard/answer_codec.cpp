@@ -16,9 +16,10 @@ constexpr uint8_t kWillUnfinished = 2;
 
 // Writing.
 
-constexpr uint8_t kDroppedFollows = 0x51;  // an optional last part of AttachResult
-constexpr uint8_t kGatewayFollows = 0x52;  // and one behind it
-constexpr uint8_t kNotesFollow = 0x53;     // and one behind that
+constexpr uint8_t kDroppedFollows = 0x51;   // an optional last part of AttachResult
+constexpr uint8_t kGatewayFollows = 0x52;   // and one behind it
+constexpr uint8_t kNotesFollow = 0x53;      // and one behind that
+constexpr uint8_t kTimelinesFollow = 0x54;  // and the last
 
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
@@ -74,6 +75,9 @@ struct Writer {
             out.u64(r.dropped);
         }
         if (r.gateway) write_gateway_result(out, *r.gateway);
+        if (!r.timelines) return;
+        out.u8(kTimelinesFollow);
+        r.timelines->write(out);
     }
     void operator()(const SubscribeResult& r) const {
         out.u32(static_cast<uint32_t>(r.filters.size()));
@@ -206,6 +210,11 @@ AttachResult read(RecordReader& in) {
         if (r.dropped == 0) in.fail();
     }
     r.gateway = read_gateway_result(in);
+    if (in.rest().starts_with(static_cast<char>(kTimelinesFollow))) {
+        (void)in.u8();
+        // style-exempt(shared_ptr): see AttachResult::timelines
+        r.timelines = std::make_shared<const Timelines>(Timelines::read(in));
+    }
     return r;
 }
 

@@ -8,7 +8,6 @@
 namespace quorate::cluster {
 namespace {
 
-constexpr std::string_view kConnectorIdPrefix = "$connector/";
 // The year 2200. A later time counts as this one, so that `sequence` stays below 2^53.
 constexpr uint64_t kEventWallMsMax = 7'258'118'400'000;
 

@@ -51,6 +51,8 @@ enum class Kind : uint8_t {
     TrimHistory = 36,
     Requeue = 37,
     RecallShared = 38,
+    DropDenied = 39,
+    BeginTimeline = 40,
 };
 
 template <typename Enum>
@@ -211,6 +213,7 @@ void write(RecordWriter& out, const OutboxDone& body) {
 
 void write(RecordWriter& out, const OutboxReturn& body) {
     write_entries(out, body.target, body.numbers);
+    if (body.denied) write_flag(out, true);
 }
 
 // The flags of a Route. Optional fields follow its serial, in this order.
@@ -327,7 +330,19 @@ void write(RecordWriter& out, const GroupPick& body) {
     out.text(body.group);
     out.id(body.number);
     body.member.write(out);
-    if (body.retain) write_flag(out, true);
+    const bool follows = body.after != MessageNumber();
+    if (body.retain || follows) write_flag(out, body.retain);
+    if (follows) out.id(body.after);
+}
+
+void write(RecordWriter& out, const DropDenied& body) {
+    out.text(body.group);
+    out.id(body.number);
+    write_flag(out, body.for_room);
+}
+
+void write(RecordWriter& out, const BeginTimeline& body) {
+    out.u64(body.token);
 }
 
 void write(RecordWriter& out, const SpreadGroup& body) {
@@ -626,7 +641,9 @@ GroupPick read_group_pick(RecordReader& in) {
     body.member = Destination::read(in);
     if (in.failed() || in.rest().empty()) return body;
     body.retain = read_flag(in);
-    if (!body.retain) in.fail();
+    if (body.retain && in.rest().empty()) return body;
+    body.after = in.id<MessageNumber>();
+    if (body.after == MessageNumber()) in.fail();
     return body;
 }
 
@@ -757,10 +774,20 @@ CommandBody read_later_body(RecordReader& in, Kind kind) {
         return TrimHistory{in.id<SessionId>(), in.u64(),
                            read_enum<HistoryTrim>(in, static_cast<uint8_t>(HistoryTrim::Budget))};
     }
+    if (kind == Kind::DropDenied)
+        return DropDenied{in.text(), in.id<MessageNumber>(), read_flag(in)};
+    if (kind == Kind::BeginTimeline) return BeginTimeline{in.u64()};
     if (kind == Kind::RecallShared) return RecallShared{in.id<SessionId>(), in.text()};
     if (kind == Kind::Requeue) return Requeue{in.id<SessionId>(), read_messages(in)};
     in.fail();
     return Void{};
+}
+
+OutboxReturn read_outbox_return(RecordReader& in) {
+    auto body = read_entries<OutboxReturn>(in);
+    body.denied = !in.failed() && !in.rest().empty();
+    if (body.denied && !read_flag(in)) in.fail();
+    return body;
 }
 
 CommandBody read_body(RecordReader& in, Kind kind) {
@@ -802,7 +829,7 @@ CommandBody read_body(RecordReader& in, Kind kind) {
         case Kind::GroupPick:
             return read_group_pick(in);
         case Kind::OutboxReturn:
-            return read_entries<OutboxReturn>(in);
+            return read_outbox_return(in);
         case Kind::Replay:
             return read_replay(in);
         case Kind::PurgeQueue:
@@ -877,6 +904,14 @@ Result<Command> decode_command(std::string_view in) {
     return command;
 }
 
+bool is_from_outbox(const CommandBody& body) {
+    const auto has_outbox = [](const auto* command) {
+        return command != nullptr && command->source &&
+               command->source->stream.target.kind != OutboxTargetKind::Publisher;
+    };
+    return has_outbox(std::get_if<Enqueue>(&body)) || has_outbox(std::get_if<EnqueueGroup>(&body));
+}
+
 LaneClass lane_class_of(std::string_view in) {
     constexpr std::size_t kLaneByte = 2;  // behind version and kind
     const unsigned stored = in.size() > kLaneByte ? static_cast<uint8_t>(in[kLaneByte]) & 0x7FU : 0;
@@ -943,7 +978,9 @@ const char* command_name(const CommandBody& body) {
                                              "forward",
                                              "trim-history",
                                              "requeue",
-                                             "recall-shared"};
+                                             "recall-shared",
+                                             "drop-denied",
+                                             "begin-timeline"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -240,6 +240,8 @@ struct OutboxDone {
 struct OutboxReturn {
     OutboxTarget target;
     std::vector<OutboxNumber> numbers;
+    // Their members may not read them, so they go to the home instead. Needs Feature::GroupDenials.
+    bool denied = false;
 };
 
 // At the shard of a filter, at `wildcards`, or (filter "$share/name/filter", destination a Session
@@ -292,6 +294,8 @@ struct GroupPick {
     MessageNumber number;  // in the group's queue
     Destination member;    // Session or Connection
     bool retain = false;   // the message's flag; true needs Feature::SpreadGroups
+    // NotFound while this earlier message is queued. Other than 0 it needs Feature::OrderedGroups.
+    MessageNumber after{};
 };
 
 // A page of retained messages for a session that has subscribed. Taken from the first on, as many
@@ -478,13 +482,25 @@ struct RecallShared {
     std::string_view group;
 };
 
+// By the leader of a group's home: no member may read the message. Needs Feature::GroupDenials.
+struct DropDenied {
+    std::string_view group;
+    MessageNumber number;
+    bool for_room = false;  // an absent member might, but the queue is half full
+};
+
+// By a leader that is its shard's only replica, before anything else. Needs Feature::Timelines.
+struct BeginTimeline {
+    uint64_t token = 0;
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
                  SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue,
-                 RecallShared>;
+                 RecallShared, DropDenied, BeginTimeline>;
 
 struct Command {
     CommandHeader header;
@@ -506,6 +522,9 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 [[nodiscard]] bool is_attach(std::string_view in);
 [[nodiscard]] bool is_enqueue(std::string_view in);
 [[nodiscard]] bool is_enqueue_group(std::string_view in);
+// It brings subscribers a message that was acknowledged before.
+[[nodiscard]] bool is_from_outbox(const CommandBody& body);
+
 struct DeferrableAck {
     SessionId session;
     std::chrono::milliseconds max_delay{0};

@@ -209,6 +209,7 @@ void ShardState::Impl::finish_attach(Session& session, const WaitingAttach& aske
         SessionQueue& queue = session.durable->queue;
         purge_queue(session, queue.span());
         attach_queue(session, asked);
+        join_timeline(session);
         advance_hold(session);
         if (queue.messages() > 0) actions_->new_messages.push_back(session.id);
         if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
@@ -216,6 +217,30 @@ void ShardState::Impl::finish_attach(Session& session, const WaitingAttach& aske
     describe(session, result);
     if (asked.gateway) describe_gateway(session, result);
     answer_attach(asked, AnswerCode::Applied, result);
+}
+
+void ShardState::Impl::join_timeline(const Session& session) {
+    if (!session.durable || !session.client_id.view().starts_with(kConnectorIdPrefix)) return;
+    const SessionQueue& queue = session.durable->queue;
+    TimelineTable::Numbers numbers{queue.next().value(), queue.first_unacked().value()};
+    // A reader may stand just before the oldest message.
+    if (const HistoryLog* log = histories_.find(session.id))
+        numbers = {log->next(), log->head().first - 1};
+    if (timelines_.begin(session.id, timelines_.present(), numbers, *batch_)) return;
+    actions_->limited.push_back(
+        {LimitAction::Kind::TimelineKept, QueueLimit::Timelines, session.id, {}, 1});
+}
+
+void ShardState::Impl::on(const BeginTimeline& body) {
+    timelines_.set_present(body.token, *batch_);
+    const Incarnation self = header_->lane.incarnation;
+    sessions_.for_each([&](const Session& each) {
+        // A holder that still runs names messages by the list that it was given.
+        const Incarnation holder = each.attached() ? each.attachment->connection.incarnation : self;
+        if (!each.attached() || (node_of(holder) == node_of(self) && holder < self))
+            join_timeline(each);
+    });
+    answer(AnswerCode::Applied);
 }
 
 void ShardState::Impl::on(const Detached& body) {
@@ -322,9 +347,11 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         holds_.erase(session.id, *batch_);
         dead_letters_.erase(session.id, bodies_, *batch_);
         histories_.erase(session.id, *batch_);
+        timelines_.erase(session.id, *batch_);
         return_shared(session, 0);
         announce_session_end(session, cause);
-        counters_.session_ended += durable.queue.messages();
+        drop(DropReason::SessionEnded,
+             discarded(session.client_id.view(), durable.queue.messages()));
         queued_messages_ -= durable.queue.messages();
         queued_bytes_ -= durable.queue.bytes();
         durable.queue.for_each(MessageNumber(), [this](MessageNumber, const QueuedMessage& entry) {
@@ -363,9 +390,8 @@ void ShardState::Impl::publish_will(Session& session) {
     bodies_.hold(will.body);
     remove_will(session);
     if (!options_.level9 && outbox_.full(will.bytes)) {
-        ++counters_.wills_dropped;
-        actions_->limited.push_back(
-            {LimitAction::Kind::Dropped, QueueLimit::Outbox, session.id, session.client_id, 1});
+        drop(DropReason::OutboxFull,
+             {LimitAction::Kind::Dropped, QueueLimit::Outbox, session.id, session.client_id, 1});
         bodies_.release(will.body);
         return;
     }
@@ -454,13 +480,13 @@ uint32_t ShardState::Impl::node_down_groups(Incarnation incarnation, uint32_t bu
         while (budget > 0) {
             const auto entries = outbox_.take_node(node, budget, *batch_);
             if (entries.empty()) break;
-            budget -= static_cast<uint32_t>(entries.size());
             for (const OutboxEntry& entry : entries) {
+                --budget;
                 // Handing over may have begun, so QoS 2 ends with its receiver [MQTT-4.8.2-5].
                 if (entry.qos < 2 || entry.granted == mqtt::QoS::AtLeastOnce) {
                     return_to_queue(entry);
                 } else {
-                    ++counters_.session_ended;
+                    drop(DropReason::SessionEnded, discarded(share_filter_of(entry.group)));
                     bodies_.release(entry.body);
                 }
             }

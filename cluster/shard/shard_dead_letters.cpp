@@ -160,7 +160,7 @@ void ShardState::Impl::settle_dead_letters(Session& session) {
     for (auto at = kept->order.lower_bound({queue.first_unacked(), 0}); at != kept->order.end();
          ++at) {
         const bool queued = kept->letters.at(at->second).kind == DeadLetterKind::Queued;
-        if (queued && queue.find(at->first) != nullptr) settle(session, at->first);
+        if (queued && queue.find(at->first) != nullptr) settle(session, at->first, Ending::moved());
     }
     queue.advance();
     tail_.trim(sessions_);

@@ -148,42 +148,36 @@ bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, const Enque
     };
     const auto limit = full();
     if (!limit || body.for_part) return !limit;
+    LimitAction action{LimitAction::Kind::Dropped, *limit, {}, share_filter_of(group.name)};
     uint32_t dropped = 0;
-    for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped)
-        bodies_.release(groups_.take(group, group.messages.begin()->first, *batch_)->body);
-    counters_.queue_full += dropped;
-    actions_->limited.push_back(
-        {dropped > 0 ? LimitAction::Kind::Dropped : LimitAction::Kind::Refused, *limit, SessionId(),
-         "$share/" + group.name, std::max(dropped, 1U)});
-    return dropped > 0;
+    for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped) {
+        const Ending why = drop(DropReason::QueueMessages, action);
+        bodies_.release(groups_.take(group, group.messages.begin()->first, why, *batch_)->body);
+    }
+    if (dropped > 0) return true;
+    action.kind = LimitAction::Kind::Refused;
+    drop(DropReason::Refused, std::move(action));
+    return false;
 }
 
 bool ShardState::Impl::drop_oldest(Session& session, QueueLimit limit, MessageNumber before) {
     SessionQueue& queue = session.durable->queue;
     const auto oldest = queue.oldest_droppable();
     if (!oldest || *oldest >= before) return false;
-    settle(session, *oldest);
+    settle(session, *oldest, count_drop(session, limit, LimitAction::Kind::Dropped));
     holds_.dropped(session.id, *oldest, *batch_);
     queue.advance();
-    count_drop(session, limit, LimitAction::Kind::Dropped);
     return true;
 }
 
-void ShardState::Impl::count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind) {
+Ending ShardState::Impl::count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind) {
     const bool by_budget = limit != QueueLimit::Messages && limit != QueueLimit::Bytes;
-    ++(by_budget ? counters_.over_budget : counters_.queue_full);
     if (options_.flow_control) {
         ++session.durable->flow.dropped;
         sessions_.mark(session, SessionTable::kCursor);
     }
-    std::vector<LimitAction>& limited = actions_->limited;
-    const bool again = !limited.empty() && limited.back().session == session.id &&
-                       limited.back().kind == kind && limited.back().limit == limit;
-    if (again) {
-        ++limited.back().count;
-    } else {
-        limited.push_back({kind, limit, session.id, {}, 1});
-    }
+    return drop(by_budget ? DropReason::QueueBudget : DropReason::QueueMessages,
+                {kind, limit, session.id, {}, 1});
 }
 
 void ShardState::Impl::evict(Session& session, QueueLimit limit) {
@@ -327,9 +321,7 @@ std::optional<QueueStatus> ShardState::queue_status(SessionId id) const {
 }
 
 void ShardState::for_each_queue(const std::function<void(const QueueStatus&)>& visit) const {
-    impl_->sessions_.for_each([&](const Session& each) {
-        if (each.durable && each.durable->queue.messages() > 0) visit(impl_->status_of(each));
-    });
+    impl_->sessions_.for_each_queue([&](const Session& each) { visit(impl_->status_of(each)); });
 }
 
 MessageNumber ShardState::trim_point(SessionId id, uint64_t keep) const {
@@ -357,15 +349,43 @@ std::vector<std::string_view> ShardState::shared_filters(SessionId id) const {
     return filters;
 }
 
+uint32_t ShardState::shared_messages(SessionId id, std::string_view filter) const {
+    const Session* found = impl_->sessions_.find(id);
+    if (found == nullptr || !found->durable) return 0;
+    const DurableState& durable = *found->durable;
+    uint32_t left = durable.queue.shared();
+    if (left == 0 || durable.shares.size() == 1) return left;
+    uint32_t count = 0;
+    durable.queue.for_each({}, [&](MessageNumber, const QueuedMessage& entry) {
+        if (entry.share == 0) return true;
+        const auto share = durable.shares.find(entry.share);
+        if (share != durable.shares.end() && share->second == filter) ++count;
+        return --left > 0;
+    });
+    return count;
+}
+
 ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
     const SharedGroup* found = impl_->groups_.find(name);
     if (found == nullptr) return {0, 0, impl_->limits_of(SharedGroup{}), 0};
-    const MessageNumber last =
-        found->messages.empty() ? MessageNumber() : found->messages.rbegin()->first;
-    const MessageNumber first =
-        found->messages.empty() ? MessageNumber() : found->messages.begin()->first;
-    return {found->messages.size(), found->bytes, impl_->limits_of(*found), found->cap, last, first,
-            Impl::role_of(*found)};
+    return impl_->queue_of(*found);
+}
+
+ShardState::GroupQueue ShardState::Impl::queue_of(const SharedGroup& group) const {
+    GroupQueue queue{group.messages.size(), group.bytes, limits_of(group), group.cap};
+    queue.role = role_of(group);
+    if (group.messages.empty()) return queue;
+    queue.last = group.messages.rbegin()->first;
+    queue.first = group.messages.begin()->first;
+    return queue;
+}
+
+uint64_t ShardState::GroupQueue::beyond_half() const {
+    if (messages == 0) return 0;
+    const uint64_t by_bytes = limits.bytes_max / std::max<uint64_t>(bytes / messages, 1);
+    const auto fit =
+        std::min<uint64_t>({limits.messages_max, by_bytes, cap != 0 ? cap : UINT32_MAX});
+    return messages - std::min(messages, (fit + 1) / 2);
 }
 
 QueueUsage ShardState::usage() const {

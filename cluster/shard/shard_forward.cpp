@@ -36,7 +36,7 @@ bool ShardState::Impl::may_settle(const Session& session, const Forward& body) c
 
 void ShardState::Impl::settle_inputs(Session& session, std::span<const MessageNumber> inputs) {
     for (const MessageNumber number : inputs)
-        settle(session, number);
+        settle(session, number, Ending::delivered());
     session.durable->flow.confirm_report();
     session.attachment->acknowledged += inputs.size();
     actions_->acknowledged += static_cast<uint32_t>(inputs.size());

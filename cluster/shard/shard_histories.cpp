@@ -160,7 +160,8 @@ std::optional<HistoryStatus> ShardState::history(std::string_view client_id,
 HistoryScan ShardState::plan_history_read(const HistoryQuery& query, ClusterTime leader_now) const {
     const HistoryLog* log = impl_->history_of(query.client_id);
     if (log == nullptr) return {};
-    return {*log, query, leader_now, impl_->message_time(leader_now)};
+    return {*log, query, leader_now, impl_->message_time(leader_now),
+            impl_->timelines_.of(log->session())};
 }
 
 uint64_t ShardState::history_excess(std::string_view client_id, const QueueLimits& limits,

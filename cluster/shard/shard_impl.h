@@ -22,6 +22,7 @@
 #include "cluster/sessions/session_table.h"
 #include "cluster/sessions/shared_groups.h"
 #include "cluster/sessions/subscription_index.h"
+#include "cluster/sessions/timeline_table.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/shard/client_events.h"
 #include "cluster/shard/producers.h"
@@ -78,6 +79,7 @@ class ShardState::Impl {
     ReplayHolds holds_;
     DeadLetters dead_letters_;
     Histories histories_;
+    TimelineTable timelines_;
     uint64_t history_messages_cut_ = 0;
     ClientEvents events_;
     MessageClock clock_;
@@ -105,6 +107,7 @@ class ShardState::Impl {
     // In shard_flow.cpp. Requires: a durable session.
     [[nodiscard]] QueueLimits limits_of(const Session& session) const;
     [[nodiscard]] QueueLimits limits_of(const SharedGroup& group) const;
+    [[nodiscard]] GroupQueue queue_of(const SharedGroup& group) const;
     [[nodiscard]] QueueStatus status_of(const Session& session) const;
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
 
@@ -163,6 +166,10 @@ class ShardState::Impl {
 
     // In shard_state.cpp: answering.
     void answer(AnswerCode code, CommandResult result = {});
+    Ending drop(DropReason reason, LimitAction what) {
+        return counters_.dropped.drop(reason, std::move(what), actions_->limited);
+    }
+    void drop_if_refused(const CommandBody& body);
     void answer_attach(const WaitingAttach& asked, AnswerCode code, const AttachResult& result);
     [[nodiscard]] bool refuse_unless_applicable(const CommandHeader& header,
                                                 const CommandBody& body);
@@ -172,7 +179,7 @@ class ShardState::Impl {
     void duplicate_attach(const Attach& body);
     [[nodiscard]] ReplayResult duplicate_replay(const Replay& body) const;
     // The session as its connection has to know it.
-    static void describe(const Session& session, AttachResult& result);
+    void describe(const Session& session, AttachResult& result) const;
     // The first replay behind `filter` that an earlier connection had asked for.
     [[nodiscard]] static std::optional<OwedReplay> owed_after(const Session& session,
                                                               std::string_view filter);
@@ -223,6 +230,8 @@ class ShardState::Impl {
     void on(const TrimHistory& body);
     void on(const Requeue& body);
     void on(const RecallShared& body);
+    void on(const DropDenied& body);
+    void on(const BeginTimeline& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -236,6 +245,7 @@ class ShardState::Impl {
     void finish_attach(Session& session, const WaitingAttach& asked, AttachResult& result,
                        bool earlier_will);
     void detach(Session& session, const Parting& parting);
+    void join_timeline(const Session& session);
     void go_away(Session& session);
     void end_session(Session& session, SessionEndCause cause);
     void set_will(Session& session, const std::optional<Will>& will);
@@ -327,9 +337,9 @@ class ShardState::Impl {
     [[nodiscard]] MessageNumber append(Session& session, const EntryRecord& entry,
                                        const Incoming& incoming, EnqueueResult& result);
     // Takes an entry out of a queue and lets go of its body.
-    void settle(Session& session, MessageNumber number);
+    void settle(Session& session, MessageNumber number, Ending why);
     // The same, handing the body reference to the caller.
-    [[nodiscard]] QueuedMessage take_entry(Session& session, MessageNumber number);
+    [[nodiscard]] QueuedMessage take_entry(Session& session, MessageNumber number, Ending why);
     [[nodiscard]] bool acknowledge(Session& session, const AckItem& item);
     // After its connection has settled entries.
     void advance_window(Session& session);
@@ -338,6 +348,8 @@ class ShardState::Impl {
     // Entries that came by shared subscriptions go back (share 0: all of them), of QoS 2 those that
     // no connection can have been sent.
     void return_shared(Session& session, uint16_t share);
+    // `denied`: the session may not read it.
+    void return_entry(Session& session, MessageNumber number, bool denied);
 
     // In shard_flow.cpp.
     [[nodiscard]] uint64_t span_max(const QueueLimits& limits) const;
@@ -347,7 +359,7 @@ class ShardState::Impl {
     // False when nothing below `before` may be dropped.
     [[nodiscard]] bool drop_oldest(Session& session, QueueLimit limit,
                                    MessageNumber before = MessageNumber(UINT64_MAX));
-    void count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind);
+    Ending count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind);
     void evict(Session& session, QueueLimit limit);
     // Brings the queue of an evicted session down to its limits, `steps` messages at most.
     void trim_evicted(Session& session, uint64_t steps);
@@ -390,6 +402,7 @@ class ShardState::Impl {
     void push_group(SharedGroup& group, const GroupMessage& message);
     // An entry that its member did not take; it was admitted before, so no limit applies.
     void return_to_queue(const OutboxEntry& entry);
+    void drop_from_group(SharedGroup& group, MessageNumber number, DropReason reason);
     void drop_group_messages(SharedGroup& group);
     void purge_group(SharedGroup& group);
 
@@ -402,6 +415,7 @@ class ShardState::Impl {
     void owe_part(const SharedGroup& group, const GroupMember& member);
     void list_parts(SharedGroup& group);
     void end_parts(const SharedGroup& group);
+    void set_parts(SharedGroup& group, GroupParts parts);
     [[nodiscard]] bool is_current(const std::string& filter, const GroupMember& member) const;
     void leave_part(const Session& session, std::string_view filter);
     // Nothing: messages reach the member through the outbox.

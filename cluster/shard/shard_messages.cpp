@@ -36,12 +36,10 @@ bool ShardState::Impl::take_from_outbox(const std::optional<OutboxSource>& sourc
             answer(AnswerCode::Applied, repeat);
             return false;
         case RepeatVerdict::Refused:
-            ++counters_.group_full;
-            actions_->limited.push_back({stream.kind == OutboxTargetKind::Publisher
-                                             ? LimitAction::Kind::Refused
-                                             : LimitAction::Kind::Dropped,
-                                         QueueLimit::RepeatFilter, SessionId(),
-                                         "shard-" + std::to_string(identity_.shard.value()), 1});
+            drop(DropReason::Refused,
+                 {stream.kind == OutboxTargetKind::Publisher ? LimitAction::Kind::Refused
+                                                             : LimitAction::Kind::Dropped,
+                  QueueLimit::RepeatFilter, SessionId(), owner_name(identity_.shard), 1});
             answer(AnswerCode::LimitExceeded);
             return false;
     }
@@ -148,7 +146,7 @@ void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& 
             const bool back = from_group && incoming.view.qos != mqtt::QoS::AtMostOnce &&
                               shared_group_of(only.filter).has_value();
             if (!back) {
-                ++counters_.session_ended;
+                drop(DropReason::SessionEnded, discarded(only.filter));
                 continue;
             }
             OutboxEntry entry;
@@ -317,7 +315,7 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     return number;
 }
 
-QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number) {
+QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number, Ending /*why*/) {
     QueuedMessage entry = session.durable->queue.settle(number);
     --queued_messages_;
     if (entry.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
@@ -334,8 +332,8 @@ QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber numbe
     return entry;
 }
 
-void ShardState::Impl::settle(Session& session, MessageNumber number) {
-    const QueuedMessage entry = take_entry(session, number);
+void ShardState::Impl::settle(Session& session, MessageNumber number, Ending why) {
+    const QueuedMessage entry = take_entry(session, number, why);
     if (entry.body.value() != 0) bodies_.release(entry.body);
 }
 
@@ -372,6 +370,7 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
     if (entry == nullptr || item.number > queue.sent_mark()) return false;
     const bool exactly_once = entry->qos == mqtt::QoS::ExactlyOnce;
     const bool open = entry->state == QueuedState::Open;
+    std::optional<DropReason> lost;
     switch (item.kind) {
         case AckKind::Puback:
             if (exactly_once) return false;
@@ -390,18 +389,25 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
             break;
         case AckKind::TooLarge:
             if (!open) return false;
-            ++counters_.too_large;
+            lost = DropReason::TooLarge;
             break;
         case AckKind::Denied:
             if (!open) return false;
-            ++counters_.denied;
+            lost = DropReason::Denied;
             break;
         case AckKind::Expired:
             if (!open) return false;
-            ++counters_.expired;
+            lost = DropReason::Expired;
             break;
     }
-    settle(session, item.number);
+    if (!lost) {
+        settle(session, item.number, Ending::delivered());
+    } else if (lost == DropReason::Denied && entry->share != 0 &&
+               entry->qos != mqtt::QoS::AtMostOnce && options_.level16) {
+        return_entry(session, item.number, true);
+    } else {
+        settle(session, item.number, drop(*lost, discarded(session.client_id.view())));
+    }
     if (item.kind == AckKind::Puback || item.kind == AckKind::Pubcomp)
         session.durable->flow.confirm_report();
     ++session.attachment->acknowledged;
@@ -413,9 +419,8 @@ void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
     SessionQueue& queue = session.durable->queue;
     const std::vector<MessageNumber> due = queue.expired(message_now(), max);
     for (const MessageNumber number : due) {
-        settle(session, number);
+        settle(session, number, drop(DropReason::Expired, discarded(session.client_id.view())));
         holds_.dropped(session.id, number, *batch_);
-        ++counters_.expired;
     }
     queue.advance();
     // The window may have moved over what is gone.
@@ -439,9 +444,8 @@ void ShardState::Impl::on(const PurgeQueue& body) {
     for (uint32_t dropped = 0; dropped < PurgeQueue::kStep; ++dropped) {
         const auto oldest = queue.oldest_droppable();
         if (!oldest || *oldest >= body.before) break;
-        settle(*session, *oldest);
+        settle(*session, *oldest, drop(DropReason::Purged, discarded(session->client_id.view())));
         holds_.dropped(session->id, *oldest, *batch_);
-        ++counters_.purged;
         queue.advance();
     }
     tail_.trim(sessions_);
@@ -462,24 +466,27 @@ void ShardState::Impl::arm_purge(Session& session, ClusterTime expires_at) {
 void ShardState::Impl::return_shared(Session& session, uint16_t share) {
     DurableState& durable = *session.durable;
     const MessageNumber sent = durable.queue.sent_mark();
-    std::vector<std::pair<MessageNumber, uint16_t>> back;
+    std::vector<MessageNumber> back;
     durable.queue.for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& entry) {
         const bool wanted = entry.share != 0 && (share == 0 || entry.share == share);
         const bool begun = entry.qos == mqtt::QoS::ExactlyOnce && number <= sent;
-        if (wanted && !begun && entry.qos != mqtt::QoS::AtMostOnce)
-            back.emplace_back(number, entry.share);
+        if (wanted && !begun && entry.qos != mqtt::QoS::AtMostOnce) back.push_back(number);
         return true;
     });
-    for (const auto& [number, from] : back) {
-        const QueuedMessage message = take_entry(session, number);
-        OutboxEntry entry;
-        entry.body = message.body;
-        entry.bytes = message.bytes;
-        entry.expires_at = message.expires_at;
-        entry.qos = static_cast<uint8_t>(message.qos);
-        return_to_group(durable.shares.at(from), std::move(entry));
-    }
+    for (const MessageNumber number : back)
+        return_entry(session, number, false);
     durable.queue.advance();
+}
+
+void ShardState::Impl::return_entry(Session& session, MessageNumber number, bool denied) {
+    const QueuedMessage message = take_entry(session, number, Ending::moved());
+    OutboxEntry entry;
+    entry.body = message.body;
+    entry.bytes = message.bytes;
+    entry.expires_at = message.expires_at;
+    entry.qos = static_cast<uint8_t>(message.qos);
+    if (denied) entry.member = Destination::to_session(identity_.shard, session.id);
+    return_to_group(session.durable->shares.at(message.share), std::move(entry));
 }
 
 void ShardState::Impl::on(const RecallShared& body) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/mutants.h"
+#include "cluster/sessions/denials.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
 #include "proto/mqtt/event_format.h"
@@ -176,7 +177,9 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     EnqueueGroupResult result;
     SharedGroup* group = groups_.find(body.group);
     // What a member gave back was admitted before: it waits whoever is left, and needs no room.
-    const bool returned = body.source && body.source->stream.target.kind == OutboxTargetKind::Group;
+    const bool denied = !Denials(*view).empty();
+    const bool returned =
+        denied || (body.source && body.source->stream.target.kind == OutboxTargetKind::Group);
     // The same message may be for sessions and other groups of this shard too.
     const RepeatFilters::Place place = RepeatFilters::place_of(body.group);
     // Not counted as taken from the outbox: the leader forwards it.
@@ -192,20 +195,21 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
     const bool needs_room = !returned && !(body.source && repeats_.taken(*body.source, place));
     if (needs_room && !make_room(*group, bytes, body)) {
-        if (!body.for_part) ++counters_.group_full;
         answer(AnswerCode::LimitExceeded, result);
         return;
     }
     if (!take_from_outbox(body.source, repeat, place)) return;
     if (group == nullptr) {
-        ++counters_.session_ended;
+        drop(DropReason::SessionEnded, discarded(share_filter_of(body.group)));
         answer(AnswerCode::Applied, repeat);
         return;
     }
     result.queued = true;
     const GroupMessage message{bodies_.add(body.message, *batch_), static_cast<uint32_t>(bytes),
                                expiry_of(view->message_expiry_s), static_cast<uint8_t>(view->qos)};
-    const bool picked = body.member && group->find(*body.member) != nullptr;
+    // An earlier pick may have found no room (G15).
+    const bool overtakes = options_.level16 && !group->messages.empty();
+    const bool picked = body.member && !overtakes && group->find(*body.member) != nullptr;
     const auto local = picked ? local_member(*group, *body.member) : std::nullopt;
     if (local && has_window(*local->session) && group->messages.empty()) {
         result.delivered = true;
@@ -216,6 +220,8 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
         result.number = group->next;
         push_group(*group, message);
     }
+    // Parts would go on filling the home, where only owners meet its limits.
+    if (denied && queue_of(*group).beyond_half() > 0) set_parts(*group, {});
     answer(AnswerCode::Applied, result);
 }
 
@@ -225,6 +231,7 @@ void ShardState::Impl::push_group(SharedGroup& group, const GroupMessage& messag
     const ClusterTime at = deadline_of(message.expires_at);
     if (at.value() != 0 && (group.purge_at.value() == 0 || at < group.purge_at)) {
         timers_.set(group.purge_at, at, TimerKind::GroupPurge, group.id);
+        groups_.mark(group);
     }
 }
 
@@ -241,10 +248,8 @@ void ShardState::Impl::purge_group(SharedGroup& group) {
             earliest = at;
         }
     }
-    for (const MessageNumber number : gone) {
-        bodies_.release(groups_.take(group, number, *batch_)->body);
-        ++counters_.expired;
-    }
+    for (const MessageNumber number : gone)
+        drop_from_group(group, number, DropReason::Expired);
     if (earliest.value() != 0) {
         earliest = std::max(earliest, ClusterTime(now_.value() + kPurgePeriodMs));
     }
@@ -252,25 +257,42 @@ void ShardState::Impl::purge_group(SharedGroup& group) {
     groups_.mark(group);
 }
 
+void ShardState::Impl::drop_from_group(SharedGroup& group, MessageNumber number,
+                                       DropReason reason) {
+    LimitAction what = discarded(share_filter_of(group.name));
+    if (reason == DropReason::QueueMessages) what.kind = LimitAction::Kind::Dropped;
+    const Ending why = drop(reason, std::move(what));
+    bodies_.release(groups_.take(group, number, why, *batch_)->body);
+}
+
+void ShardState::Impl::on(const DropDenied& body) {
+    SharedGroup* group = groups_.find(body.group);
+    if (group == nullptr || !group->messages.contains(body.number))
+        return answer(AnswerCode::NotFound);
+    drop_from_group(*group, body.number,
+                    body.for_room ? DropReason::QueueMessages : DropReason::Denied);
+    answer(AnswerCode::Applied);
+}
+
 void ShardState::Impl::drop_group_messages(SharedGroup& group) {
-    while (!group.messages.empty()) {
-        bodies_.release(groups_.take(group, group.messages.begin()->first, *batch_)->body);
-        ++counters_.session_ended;
-    }
+    while (!group.messages.empty())
+        drop_from_group(group, group.messages.begin()->first, DropReason::SessionEnded);
     timers_.set(group.purge_at, ClusterTime(), TimerKind::GroupPurge, group.id);
 }
 
 void ShardState::Impl::on(const GroupPick& body) {
     SharedGroup* group = groups_.find(body.group);
     const bool there = group != nullptr && group->find(body.member) != nullptr &&
-                       group->messages.contains(body.number);
+                       group->messages.contains(body.number) &&
+                       !group->messages.contains(body.after);
     if (!there) {
         answer(AnswerCode::NotFound);
         return;
     }
     if (const auto local = local_member(*group, body.member)) {
         if (!has_window(*local->session)) return answer(AnswerCode::NotFound);
-        queue_picked(*local, *groups_.take(*group, body.number, *batch_), body.retain);
+        queue_picked(*local, *groups_.take(*group, body.number, Ending::moved(), *batch_),
+                     body.retain);
         EnqueueGroupResult result;
         result.delivered = true;
         return answer(AnswerCode::Applied, result);
@@ -279,7 +301,7 @@ void ShardState::Impl::on(const GroupPick& body) {
         answer(AnswerCode::LimitExceeded);
         return;
     }
-    put_picked(*group, *groups_.take(*group, body.number, *batch_), body.member);
+    put_picked(*group, *groups_.take(*group, body.number, Ending::moved(), *batch_), body.member);
     answer(AnswerCode::Applied);
 }
 
@@ -308,8 +330,14 @@ void ShardState::Impl::on(const OutboxReturn& body) {
         return;
     }
     for (const OutboxNumber number : body.numbers) {
-        const auto entry = outbox_.done(body.target, number, *batch_);
-        if (entry) return_to_queue(*entry);
+        auto entry = outbox_.done(body.target, number, *batch_);
+        if (!entry) continue;
+        if (body.denied) {
+            entry->granted.reset();
+            return_to_group(share_filter_of(entry->group), *entry);
+        } else {
+            return_to_queue(*entry);
+        }
     }
     if (!body.numbers.empty()) note_outbox_moved(body.target);
     answer(AnswerCode::Applied);
@@ -326,7 +354,7 @@ void ShardState::Impl::return_to_queue(const OutboxEntry& entry) {
         return return_to_group(share_filter_of(entry.group), std::move(back));
     }
     if (group == nullptr) {
-        ++counters_.session_ended;
+        drop(DropReason::SessionEnded, discarded(share_filter_of(entry.group)));
         bodies_.release(entry.body);
         return;
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/mutants.h"
+#include "cluster/sessions/denials.h"
 #include "cluster/shard/shard_impl.h"
 #include "proto/mqtt/origin.h"
 #include "proto/mqtt/topic.h"
@@ -45,8 +46,14 @@ void ShardState::Impl::list_parts(SharedGroup& group) {
     std::map<ShardId, uint32_t> members;
     for (const GroupMember& member : group.members)
         ++members[part_of(member, identity_.shard, identity_.layout)];
-    std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
-    GroupParts parts(members);
+    const std::size_t unmade =
+        std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
+    // With some of the first parts, a hash would choose other members for a while (G15).
+    if (unmade > 0 && group.parts.empty() && options_.level16) return;
+    set_parts(group, GroupParts(members));
+}
+
+void ShardState::Impl::set_parts(SharedGroup& group, GroupParts parts) {
     if (parts == group.parts) return;
     group.parts = std::move(parts);
     groups_.mark(group);
@@ -132,7 +139,8 @@ void ShardState::Impl::on(const ReturnBacklog& body) {
     if (part == nullptr || !part->is_part()) return answer(AnswerCode::NotFound);
     const std::string filter = share_filter_of(body.group);
     for (uint32_t left = body.messages; left > 0 && !part->messages.empty(); --left) {
-        const GroupMessage message = *groups_.take(*part, part->messages.begin()->first, *batch_);
+        const GroupMessage message =
+            *groups_.take(*part, part->messages.begin()->first, Ending::moved(), *batch_);
         OutboxEntry entry;
         entry.body = message.body;
         entry.bytes = message.bytes;
@@ -150,6 +158,10 @@ std::optional<ShardState::Impl::LocalMember> ShardState::Impl::local_member(
         member.shard != identity_.shard) {
         return std::nullopt;
     }
+    // It would overtake what the home picked before it was spread (G15).
+    if (options_.level16 && !group.is_part() &&
+        outbox_.size({OutboxTargetKind::Session, identity_.shard, Incarnation()}) > 0)
+        return std::nullopt;
     Session* session = sessions_.find(member.session);
     if (session == nullptr || !session->durable) return std::nullopt;
     const auto& subscriptions = session->durable->subscriptions;
@@ -194,13 +206,19 @@ bool ShardState::Impl::wait_in_part(const Session& session, std::string_view fil
     }
     actions_->home_picks.push_back(session.id);
     const bool fits = part->messages.empty() && has_window(session);
-    if (fits || incoming.view.qos == mqtt::QoS::AtMostOnce ||
+    // Only the home knows all members that may still read a denied message.
+    if (fits || incoming.view.qos == mqtt::QoS::AtMostOnce || !Denials(incoming.view).empty() ||
         mutated(RuleMutant::HomePickBeyondWindow)) {
         return false;
     }
     push_group(*part, {bodies_.add(incoming.flat, *batch_), mqtt::counted_size(incoming.flat),
                        incoming.expires_at, static_cast<uint8_t>(incoming.view.qos)});
     return true;
+}
+
+std::pair<BodyId, BodyId> ShardState::picked_bodies(std::string_view group) const {
+    return {impl_->outbox_.oldest_pick(group).value_or(impl_->bodies_.next()),
+            impl_->bodies_.next()};
 }
 
 }  // namespace quorate::cluster

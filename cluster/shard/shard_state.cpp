@@ -71,12 +71,21 @@ Status ShardState::Impl::apply(ClusterTime now, std::string_view command,
     actions_ = &actions;
     header_ = &decoded->header;
     if (!refuse_unless_applicable(decoded->header, decoded->body)) {
+        const uint64_t dropped = counters_.dropped.total();
         std::visit([this](const auto& body) { on(body); }, decoded->body);
+        const bool refused =
+            !actions.answers.empty() && actions.answers.back().code != AnswerCode::Applied;
+        if (refused && counters_.dropped.total() == dropped) drop_if_refused(decoded->body);
     }
     batch_ = nullptr;
     actions_ = nullptr;
     header_ = nullptr;
     return {};
+}
+
+// An outbox ends its entry at any answer, so every refusal of one is a drop.
+void ShardState::Impl::drop_if_refused(const CommandBody& body) {
+    if (is_from_outbox(body)) drop(DropReason::Refused, discarded(owner_name(identity_.shard)));
 }
 
 bool ShardState::Impl::refuse_unless_applicable(const CommandHeader& header,
@@ -247,7 +256,7 @@ void ShardState::Impl::duplicate_attach(const Attach& body) {
     answer(AnswerCode::Duplicate, result);
 }
 
-void ShardState::Impl::describe(const Session& session, AttachResult& result) {
+void ShardState::Impl::describe(const Session& session, AttachResult& result) const {
     result.session = session.id;
     result.epoch = session.epoch;
     result.durable = session.durable != nullptr;
@@ -257,6 +266,10 @@ void ShardState::Impl::describe(const Session& session, AttachResult& result) {
     result.next = durable.queue.next();
     result.mark = durable.queue.mark();
     result.dropped = durable.flow.reported;
+    if (const Timelines& list = timelines_.of(session.id); !list.empty()) {
+        // style-exempt(shared_ptr): see AttachResult::timelines
+        result.timelines = std::make_shared<const Timelines>(list);
+    }
     std::size_t bytes = 0;
     for (const auto& [filter, subscription] : durable.subscriptions) {
         bytes += filter.size();
@@ -357,6 +370,7 @@ void ShardState::Impl::obey(const ShardLimits& limits) {
     if (limits.level12) subscriptions_.use_selectors();
     retained_.set_topics_max(limits.retained_max);
     if (limits.level16) retained_.set_bytes_max(UINT64_MAX);
+    if (limits.level16) groups_.use_counters();
     repeats_.set_capped(!limits.level16);
 }
 
@@ -474,6 +488,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = holds_.load(store, bodies_);
     if (status.ok()) status = dead_letters_.load(store, bodies_);
     if (status.ok()) status = load_histories(store);
+    if (status.ok()) status = timelines_.load(store);
     if (status.ok()) status = repeats_.load(store);
     if (status.ok()) status = groups_.load(store, bodies_, timers_);
     if (status.ok()) status = load_routes(store, routes_);
@@ -502,6 +517,7 @@ uint64_t ShardState::Impl::digest() const {
     if (!holds_.empty()) out.u64(holds_.digest());
     if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
     if (!histories_.all().empty()) out.u64(histories_.digest());
+    timelines_.digest(out);
     if (clock_.term != Term()) clock_.write(out);
     events_.write(out);
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {

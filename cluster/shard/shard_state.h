@@ -23,9 +23,11 @@
 #include <vector>
 
 #include "cluster/history/history_scan.h"
+#include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/shard/actions.h"
 #include "cluster/shard/command.h"
+#include "cluster/shard/drop_counts.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/route_table.h"
 #include "cluster/topics/user_counts.h"
@@ -68,19 +70,14 @@ struct ShardOptions : ShardLimits {
     uint64_t first_number = 1;
     uint64_t tail_cache_bytes = 4ULL << 20U;          // memory only, may differ between replicas
     std::chrono::milliseconds pace_delay_max{5'000};  // the leader's; may differ
+    uint64_t timeline = 0;        // random for each start of the node; 0: it begins none
     UserCounts* users = nullptr;  // is told, for limits a user; null: nobody asks; may differ
 };
 
 // Counted acts of the state machine since the start of this process; for metrics.
 struct ShardCounters {
-    uint64_t queue_full = 0;  // dropped or refused because a queue was full
-    uint64_t expired = 0;     // messages
+    DropCounts dropped;
     uint64_t offline_qos0 = 0;
-    uint64_t too_large = 0;
-    uint64_t denied = 0;
-    uint64_t session_ended = 0;       // messages that died with their session
-    uint64_t purged = 0;              // messages, by administrators
-    uint64_t over_budget = 0;         // messages, by a node's budget
     uint64_t dead_letters_taken = 0;  // redriven or purged
     uint64_t evictions = 0;
     uint64_t sessions_created = 0;
@@ -90,8 +87,6 @@ struct ShardCounters {
     uint64_t taken_remote = 0;  // and of another
     uint64_t wills_published = 0;
     uint64_t wills_cancelled = 0;
-    uint64_t wills_dropped = 0;  // outbox full
-    uint64_t group_full = 0;
     uint64_t outbox_repeats = 0;  // hand-overs taken before
     uint64_t commands_duplicate = 0;
     uint64_t commands_gap = 0;
@@ -283,7 +278,7 @@ struct OutboxEntryView {
     OutboxSource source;                 // high and unfinished as of now
     mqtt::MessageView message;           // remaining expiry already subtracted
     std::string_view group;              // of Group targets, and of Session and Node: "name/filter"
-    Destination member;                  // of Session and Node targets
+    Destination member;                  // as in OutboxEntry
     bool expired = false;                // report it done without handing it over
     std::optional<mqtt::QoS> granted{};  // of Node targets, if it was stored
 };
@@ -524,6 +519,9 @@ class ShardState {
         MessageNumber last{};   // the newest that is queued; 0: none
         MessageNumber first{};  // the oldest
         GroupRole role = GroupRole::Whole;
+
+        // About how many of its messages exceed half of a limit or of the cap.
+        [[nodiscard]] uint64_t beyond_half() const;
     };
     [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
@@ -531,6 +529,10 @@ class ShardState {
     [[nodiscard]] std::vector<std::string> groups() const;
     // At a group's home: whether that shard's part belongs to this group, and to no earlier one.
     [[nodiscard]] bool has_part(std::string_view group, ShardId shard) const;
+    // From the oldest body that is on its way to a member, up to the next new one.
+    [[nodiscard]] std::pair<BodyId, BodyId> picked_bodies(std::string_view group) const;
+    // The messages in a session's queue that came by this "$share/..." filter.
+    [[nodiscard]] uint32_t shared_messages(SessionId session, std::string_view filter) const;
     // Whether the group's queue has had it, also when nothing of the group is left.
     [[nodiscard]] bool group_had(std::string_view group, const OutboxSource& source) const;
     // As queue_page_before().

@@ -43,6 +43,7 @@ class GroupParts {
 
     [[nodiscard]] bool empty() const { return bytes_.empty(); }
     [[nodiscard]] std::size_t size() const { return bytes_.size() / kPartBytes; }
+    [[nodiscard]] bool has_one_member() const { return size() == 1 && at(0).members == 1; }
     // In ascending order of shard.
     [[nodiscard]] Part at(std::size_t index) const;
     // The index of the part for a hash, each as likely as it has members. Requires: !empty().

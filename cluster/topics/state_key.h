@@ -36,12 +36,13 @@ enum class Family : uint8_t {
     OutboxTarget = 24,    // target -> next, high
     Repeats = 25,         // stream -> high, seen
     Group = 26,           // "name/filter"
-    GroupEntry = 27,      // group number, number
+    GroupEntry = 27,      // group number, number; with number 0 -> the next one
     Route = 32,           // filter, destination
     Retained = 33,        // topic
     HistorySegment = 34,  // session, first number; with number 0 -> the history's head
     HistoryMessage = 35,  // session, number
     HistoryIndex = 36,    // session, segment, topic, 0, number -> wall time
+    Timeline = 37,        // session -> its Timelines; with session 0 -> the present one
     Meta = 40,            // -> the cluster; 1, node; 2, group; 3, user
 };
 

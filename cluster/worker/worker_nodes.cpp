@@ -27,7 +27,7 @@ WorkerNodes::WorkerNodes(WorkerServices& services, const RunnerTable& runners,
       others_(others),
       rounds_(*this, runners, replayer_),
       streams_(*this),
-      copies_(*this, services.layout().shards),
+      copies_(*this, services.layout().shards, services.exchange().fan_out()),
       relay_(outbound_, owner_, others, services.layout()),
       drain_(outbound_, others),
       parts_((uint64_t{others.self.value()} << 16U) | services.id().value()),
@@ -199,6 +199,10 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
     Unanswered& sum = of_groups_[to.shard];
     --sum.publishes;
     sum.bytes -= sent.publish.message.size();
+    if (sent.publish.barrier) {
+        spread_gate_.on_barrier(to.group, taken.receivers > 0, now());
+        return true;
+    }
     if (std::exchange(sent.publish.for_part, std::nullopt)) {
         parts_.answered(to.group, to.shard, load_of(taken.code), now());
         of_owner.code = mqtt::ReasonCode::Success;
@@ -302,7 +306,19 @@ void WorkerNodes::to_group(const GroupRoute& group, Ticket ticket, const SharedB
                            const OutboxSource* source) {
     GroupPublish publish{local_port(outbound_.self()), group, ticket, flat, std::nullopt};
     if (source != nullptr) publish.source = *source;
-    send_to_group(std::move(publish), 0);
+    const bool ordered = keeps_order(group.parts);
+    // Nothing tells when QoS 0 has arrived, so it keeps to one path.
+    if (ordered && ticket == 0) publish.group.parts = {};
+    const bool gated = ticket != 0 && source == nullptr && (ordered || !spread_gate_.idle());
+    if (gated && !spread_gate_.admit(publish, ordered, now())) return;
+    // A witness can be asked for only while the item is distributed.
+    if (const auto shard = send_to_group(std::move(publish), 0)) sent_to_leader(*shard);
+}
+
+bool WorkerNodes::keeps_order(const GroupParts& parts) const {
+    const auto strategy = services_.context().part_strategy;
+    return !parts.empty() && strategy && (parts.has_one_member() || hash_of(*strategy, {})) &&
+           has(Feature::OrderedGroups) && !mutated(RuleMutant::HashSpreadsWithBacklog);
 }
 
 // The next owner may choose another part, so only the home recognizes what comes again.
@@ -314,7 +330,8 @@ bool WorkerNodes::choose_part(GroupPublish& publish) {
     const bool once = publish.source || message->qos == mqtt::QoS::ExactlyOnce;
     if (once && !mutated(RuleMutant::ExactlyOnceInParts)) return true;
     const uint64_t topic = *strategy == SharedStrategy::HashTopic ? hash64(message->topic) : 0;
-    const auto hash = hash_of(*strategy, {message->publisher, topic});
+    auto hash = hash_of(*strategy, {message->publisher, topic});
+    if (!hash && keeps_order(publish.group.parts)) hash = 0;
     const auto choice = parts_.choose(publish.group, hash, now());
     if (!choice || choice->shard.value() >= services_.layout().shards) return true;
     // By way of the home it would overtake those of its hash that wait.
@@ -325,17 +342,21 @@ bool WorkerNodes::choose_part(GroupPublish& publish) {
     return true;
 }
 
-void WorkerNodes::send_to_group(GroupPublish publish, uint32_t refusals) {
-    if (!publish.group.parts.empty() && refusals < kPartRefusalsMax && !choose_part(publish))
-        return owner_.on_taken({publish.ticket, 0, mqtt::ReasonCode::QuotaExceeded});
-    if (publish.ticket == 0) return relay_.to_group(publish);
+std::optional<ShardId> WorkerNodes::send_to_group(GroupPublish publish, uint32_t refusals) {
+    if (!publish.group.parts.empty() && refusals < kPartRefusalsMax && !choose_part(publish)) {
+        owner_.on_taken({publish.ticket, 0, mqtt::ReasonCode::QuotaExceeded});
+        return std::nullopt;
+    }
+    if (publish.ticket == 0) {
+        relay_.to_group(publish);
+        return std::nullopt;
+    }
     const GroupPublish& sent = keep(publish, refusals);
     Unanswered& sum = of_groups_[publish.group.shard];
     ++sum.publishes;
     sum.bytes += publish.message.size();
     outbound_.leader(group_of(publish.group.shard)).groups.push_back(sent);
-    // A witness is asked for while the item is distributed, and not when a part has refused it.
-    if (refusals == 0) sent_to_leader(publish.group.shard);
+    return publish.group.shard;
 }
 
 // Until it is answered, under a ticket of this worker.
@@ -464,10 +485,13 @@ void WorkerNodes::follow_leaders() {
         services_.lanes().moved(group, others_.leaders.at(group));
         for (const auto& [id, runner] : runners_.all)
             runner->moved(group);
+        std::vector<uint64_t> tickets;
         for (const auto& [ticket, sent] : groups_) {
-            if (group_of(sent.publish.group.shard) != group) continue;
-            outbound_.leader(group).groups.push_back(sent.publish);
+            if (group_of(sent.publish.group.shard) == group) tickets.push_back(ticket);
         }
+        std::ranges::sort(tickets);
+        for (const uint64_t ticket : tickets)
+            outbound_.leader(group).groups.push_back(groups_.at(ticket).publish);
     }
 }
 
@@ -524,6 +548,7 @@ void WorkerNodes::send_route(GroupId holder, const NodeRoutes::Change& change) {
 void WorkerNodes::announce() {
     next_announcement_ = now() + kAnnounceEvery;
     parts_.forget_unused(now());
+    spread_gate_.forget_unused(now());
     if (led_.empty()) return;
     const std::string item = encode_announcement({led_.begin(), led_.end()});
     for (const auto& [node, peer] : peers_) {

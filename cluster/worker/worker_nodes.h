@@ -23,6 +23,7 @@
 #include "cluster/worker/publish/live_relay.h"
 #include "cluster/worker/publish/node_routes.h"
 #include "cluster/worker/publish/part_chooser.h"
+#include "cluster/worker/publish/spread_gate.h"
 #include "cluster/worker/publish/stream_desk.h"
 #include "cluster/worker/publish/transfer_drain.h"
 #include "cluster/worker/survey_responder.h"
@@ -154,7 +155,9 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     [[nodiscard]] bool table_holds() const;
     const GroupPublish& keep(const GroupPublish& publish, uint32_t refusals = 0);
     // To the group's home, or to one of its parts.
-    void send_to_group(GroupPublish publish, uint32_t refusals);
+    // Returns the shard that will answer, if any.
+    std::optional<ShardId> send_to_group(GroupPublish publish, uint32_t refusals);
+    [[nodiscard]] bool keeps_order(const GroupParts& parts) const;
     // False: the message is to be refused.
     [[nodiscard]] bool choose_part(GroupPublish& publish);
     void follow_leaders();
@@ -171,6 +174,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     NodeRoutes routes_;
     HandOverOrder hand_over_order_;
     PartChooser parts_;
+    SpreadGate spread_gate_{[this](GroupPublish held) { send_to_group(std::move(held), 0); }};
     std::vector<HandOver> held_;  // bounded by the windows of the outboxes
     std::map<GroupId, Term> led_;
     uint64_t leader_changes_ = 0;         // as of the last look,

@@ -4,6 +4,6 @@ target_sources(proto_core PRIVATE
     wake_batch.cpp)
 target_sources(proto_formats PRIVATE
     json_string.cpp json_text.cpp limit_log.cpp log.cpp log_names.cpp password_input.cpp
-    text_file.cpp user_line.cpp)
+    text_file.cpp timelines.cpp user_line.cpp)
 set_source_files_properties(version.cpp TARGET_DIRECTORY proto_core PROPERTIES
                             COMPILE_DEFINITIONS "QUORATE_VERSION=\"${QUORATE_VERSION}\"")

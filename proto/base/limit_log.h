@@ -24,7 +24,13 @@ struct LimitEvent {
     std::string_view option;  // the option that decided, such as "mqtt.max_queued_messages"
     uint64_t count = 1;
     std::string_view detail{};  // of this event; logged only if it begins an episode
+    bool routine = false;       // see discard_event()
 };
+
+// Messages ended for a `reason` that is no limit, such as expiry. That is routine, so it is logged
+// at level info, and all clients share an episode.
+[[nodiscard]] LimitEvent discard_event(std::string_view client, std::string_view reason,
+                                       uint64_t count);
 
 class LimitLog {
   public:
@@ -44,6 +50,7 @@ class LimitLog {
         std::string client;
         std::string option;
         std::chrono::milliseconds began;
+        bool routine = false;
         uint64_t unreported = 0;
     };
 

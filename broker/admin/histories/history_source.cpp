@@ -60,8 +60,7 @@ grpc::Status HistorySource::open(const std::string& name) {
     return grpc::Status::OK;
 }
 
-grpc::Status HistorySource::select(const v1::HistoryRange& range,
-                                   cluster::HistoryQuery& query) const {
+grpc::Status HistorySource::select(const v1::HistoryRange& range, cluster::HistoryQuery& query) {
     if (!range.topic().empty() && !mqtt::valid_topic_filter(range.topic()))
         return {grpc::StatusCode::INVALID_ARGUMENT, "expected a valid topic filter"};
     query.client_id = client_id_;
@@ -77,32 +76,40 @@ grpc::Status HistorySource::select(const v1::HistoryRange& range,
 }
 
 grpc::Status HistorySource::locate(const std::string& text, cluster::HistoryQuery& query,
-                                   uint64_t& number) const {
+                                   uint64_t& number) {
     const std::optional<HistoryPosition> at = parse_position(text);
     if (!at) {
         return {grpc::StatusCode::INVALID_ARGUMENT,
                 fmt::format("invalid position \"{:.80}\": expected one that a read has returned",
                             text)};
     }
-    if (at->cluster != cluster_ || at->shard != shard_ || at->session == SessionId() ||
+    if (at->shard != shard_ || at->session == SessionId() ||
         (query.session != SessionId() && query.session != at->session))
         return foreign_position();
     query.session = at->session;
     number = at->number;
+    unchecked_.push_back(*at);
     return grpc::Status::OK;
 }
 
 grpc::Status HistorySource::foreign_position() const {
-    return {grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("the position does not belong to history {}; positions from before a "
-                        "restore or a removal are not valid",
-                        name_)};
+    return {
+        grpc::StatusCode::FAILED_PRECONDITION,
+        fmt::format(
+            "the position does not belong to history {}; positions from before a "
+            "restore or a removal are not valid, nor those that a return to a snapshot has undone",
+            name_)};
 }
 
-grpc::Status HistorySource::read(const cluster::HistoryQuery& query,
-                                 cluster::HistoryPage& page) const {
+grpc::Status HistorySource::read(const cluster::HistoryQuery& query, cluster::HistoryPage& page) {
     using enum grpc::StatusCode;
     page = target_.read_history(query, kHistoryPageWithin);
+    if (page.code == cluster::HistoryCode::Ok || page.code == cluster::HistoryCode::Future) {
+        timelines_ = page.timelines;
+        for (const HistoryPosition& each : std::exchange(unchecked_, {})) {
+            if (!timelines_.knows(cluster_, each.cluster, each.number)) return foreign_position();
+        }
+    }
     switch (page.code) {
         case cluster::HistoryCode::Ok:
             return grpc::Status::OK;
@@ -137,7 +144,8 @@ grpc::Status HistorySource::read(const cluster::HistoryQuery& query,
 }
 
 std::string HistorySource::position(SessionId session, uint64_t number) const {
-    return format_position({cluster_, shard_, session, number});
+    return format_position(
+        {on_timeline(cluster_, timelines_.token_of(number)), shard_, session, number});
 }
 
 }  // namespace quorate::broker

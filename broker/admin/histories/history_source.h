@@ -9,6 +9,7 @@
 #include <string>
 
 #include "broker/admin/admin_server.h"
+#include "broker/history/history_position.h"
 #include "cluster/history/history_query.h"
 
 namespace quorate::v1 {
@@ -30,17 +31,15 @@ class HistorySource {
 
     // Before any other method.
     [[nodiscard]] grpc::Status open(const std::string& name);
-    [[nodiscard]] grpc::Status select(const v1::HistoryRange& range,
-                                      cluster::HistoryQuery& query) const;
-    [[nodiscard]] grpc::Status read(const cluster::HistoryQuery& query,
-                                    cluster::HistoryPage& page) const;
+    [[nodiscard]] grpc::Status select(const v1::HistoryRange& range, cluster::HistoryQuery& query);
+    [[nodiscard]] grpc::Status read(const cluster::HistoryQuery& query, cluster::HistoryPage& page);
     [[nodiscard]] std::string position(SessionId session, uint64_t number) const;
     [[nodiscard]] const std::string& client_id() const { return client_id_; }
 
   private:
     // Also sets the query's session.
     [[nodiscard]] grpc::Status locate(const std::string& text, cluster::HistoryQuery& query,
-                                      uint64_t& number) const;
+                                      uint64_t& number);
     [[nodiscard]] grpc::Status foreign_position() const;
 
     const AdminTarget& target_;
@@ -48,6 +47,8 @@ class HistorySource {
     std::string client_id_;
     std::string cluster_;
     ShardId shard_;
+    std::vector<HistoryPosition> unchecked_;  // the first page tells their timelines
+    Timelines timelines_;                     // of the last page
 };
 
 }  // namespace quorate::broker

@@ -152,7 +152,7 @@ class HistoryService final : public v1::Histories::Service {
 
     // Names the last message that was recorded before the time by its successor's number.
     [[nodiscard]] static grpc::Status find_cut(const grpc::ServerContext& context,
-                                               const HistorySource& source, const std::string& time,
+                                               HistorySource& source, const std::string& time,
                                                v1::HistoryPurgeQuestion& cut) {
         const ChangeWait wait(context);
         v1::HistoryRange range;

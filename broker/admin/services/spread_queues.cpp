@@ -38,7 +38,9 @@ void SpreadQueues::complete(v1::SharedQueueListReply& page, uint64_t queued_min)
             add_part_queue(shard, found != parts->end() ? found->second : v1::SharedQueue(), group);
         }
     }
-    const auto is_short = [&](const v1::SharedQueue& each) { return each.queued() < queued_min; };
+    const auto is_short = [&](const v1::SharedQueue& each) {
+        return each.queued() + each.stranded() < queued_min;
+    };
     groups.erase(std::remove_if(groups.begin(), groups.end(), is_short), groups.end());
 }
 

@@ -31,7 +31,7 @@ Original original_of(const Message& message, std::string_view cause) {
 
 std::string message_id(std::string_view stream, const Message& message) {
     if (message.number == 0) return {};
-    return std::string(stream) + "-" + std::to_string(message.number);
+    return on_timeline(stream, message.timeline) + "-" + std::to_string(message.number);
 }
 
 std::string printable(std::string_view text, std::size_t bytes_max) {

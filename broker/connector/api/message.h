@@ -30,6 +30,7 @@ struct Message {
     uint64_t ordinal = 0;
     bool outbound = false;      // the session delivered it; otherwise it came from the far side
     bool brief_origin = false;  // see mqtt::Origin::brief
+    uint64_t timeline = 0;      // of `number`, see Timelines; at QoS 0 that of the message before
 
     [[nodiscard]] std::size_t records() const { return documents.empty() ? 1 : documents.size(); }
     // What templates see as the payload. A dead letter has the original.

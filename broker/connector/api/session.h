@@ -12,19 +12,21 @@
 #include <vector>
 
 #include "broker/connector/api/message.h"
+#include "proto/base/timelines.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::broker::connector {
 
 struct SessionInfo {
     std::string cluster;  // 16 hex digits; a restore draws a new one
-    // "CLUSTER-SHARD-SESSION". With Message::number it names a message for ever.
+    // "CLUSTER-SHARD-SESSION". With its timeline and number it names a message for ever.
     std::string stream;
     uint64_t epoch = 0;            // rises with each attachment of this stream
     uint32_t max_packet_size = 0;  // of what publish() takes
     uint64_t publisher = 0;        // of its own messages, see mqtt::publisher_of()
     bool is_new = false;           // it had no subscription before this attachment
     bool marked = false;           // see Session::mark()
+    std::vector<Timelines::Span> timelines{Timelines::Span()};  // of its messages, oldest first
 };
 
 enum class Ack : uint8_t {

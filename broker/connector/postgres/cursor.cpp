@@ -11,13 +11,20 @@ constexpr uint64_t kAnyEpoch = INT64_MAX;
 
 }  // namespace
 
-Cursor::Cursor(const SessionInfo& session) : stream_(session.stream), epoch_(session.epoch) {
+Cursor::Cursor(const SessionInfo& session, Timelines::Span timeline)
+    : stream_(on_timeline(session.stream, timeline.token)),
+      epoch_(session.epoch),
+      timeline_last_(timeline.last) {
     if (mutated(SinkMutant::CursorByShard)) stream_.erase(0, session.cluster.size());
     if (mutated(SinkMutant::CursorByCluster)) stream_ = session.cluster;
 }
 
 CursorClaim Cursor::claim() const {
-    const uint64_t epoch_max = mutated(SinkMutant::ClaimAnyEpoch) ? kAnyEpoch : epoch_;
+    // After a return to a snapshot, the row of an ended timeline has epochs that were undone. The
+    // row
+    // of the present one keeps earlier holders out.
+    const uint64_t epoch_max =
+        timeline_last_ != UINT64_MAX || mutated(SinkMutant::ClaimAnyEpoch) ? kAnyEpoch : epoch_;
     // Its own epoch too: a batch that timed out may still be running.
     return {mutated(SinkMutant::NoTermination) ? 0 : epoch_,
             {stream_, 0, epoch_max, std::nullopt, epoch_, std::nullopt}};
@@ -26,7 +33,7 @@ CursorClaim Cursor::claim() const {
 Result<uint64_t> Cursor::on_claimed(std::optional<uint64_t> last) {
     if (!last) return Error{ErrorCode::Stale, "a later holder has claimed the cursor"};
     last_ = *last;
-    return last_;
+    return std::min(last_, timeline_last_);
 }
 
 CursorUpdate Cursor::advance(std::span<const Message> batch) {

@@ -1,8 +1,8 @@
 // The cursor protocol, which makes a transactional database take each message exactly once.
 //
-// The database keeps one row per stream: the epoch of its holder, and the last number stored. A
-// holder claims the row after every connect. A batch is one transaction that first moves the
-// cursor, and so holds the row's lock until its rows are committed.
+// The database keeps one row per stream and timeline: the epoch of its holder, and the last number
+// stored. A holder claims the row after every connect. A batch is one transaction that first moves
+// the cursor, and so holds the row's lock until its rows are committed.
 //
 // Pure. Thread: the connector's.
 #pragma once
@@ -40,7 +40,7 @@ struct CursorClaim {
 
 class Cursor {
   public:
-    explicit Cursor(const SessionInfo& session);
+    explicit Cursor(const SessionInfo& session, Timelines::Span timeline = {});
 
     [[nodiscard]] CursorClaim claim() const;
     // `last`: of the row that the claim changed, if any. Returns what Sink::connect() returns.
@@ -59,6 +59,7 @@ class Cursor {
   private:
     std::string stream_;
     uint64_t epoch_;
+    uint64_t timeline_last_;
     uint64_t last_ = 0;     // as committed
     uint64_t pending_ = 0;  // as the open batch sets it
 };

@@ -32,8 +32,10 @@ PostgresSink::PostgresSink(const PostgresSettings& settings, const RunContext& c
       context_(context),
       upsert_sql_(settings.tables.upsert_key.empty() ? "" : upsert_sql(settings.tables)),
       connection_(context.interrupt, settings.timeout),
-      cursor_(context.session.info()),
-      partition_wait_(settings.partition_wait) {}
+      partition_wait_(settings.partition_wait) {
+    for (const Timelines::Span& each : context.session.info().timelines)
+        cursors_.try_emplace(each.token, context.session.info(), each);
+}
 
 Result<uint64_t> PostgresSink::connect() {
     connection_.close();
@@ -60,8 +62,20 @@ Status PostgresSink::prepare() {
     return raced.ok() && *raced ? Status() : created.error();
 }
 
+// The present timeline comes first, since only its row refuses a superseded holder.
 Result<uint64_t> PostgresSink::claim() {
-    const CursorClaim wanted = cursor_.claim();
+    const std::vector<Timelines::Span>& timelines = context_.session.info().timelines;
+    uint64_t stored = 0;
+    for (std::size_t left = timelines.size(); left > 0; --left) {
+        const Result<uint64_t> last = claim(cursors_.at(timelines[left - 1].token));
+        if (!last.ok()) return last.error();
+        stored = std::max(stored, *last);
+    }
+    return stored;
+}
+
+Result<uint64_t> PostgresSink::claim(Cursor& cursor) {
+    const CursorClaim wanted = cursor.claim();
     // Without the right to terminate, the claim still succeeds when the other batch ends.
     const Result<Rows> ended = connection_.query(terminate_sql(wanted), 1);
     if (!ended.ok() && connection_.failure().sqlstate.empty()) return ended.error();
@@ -71,10 +85,10 @@ Result<uint64_t> PostgresSink::claim() {
         if (!ended.ok()) cause += "; cannot end an earlier batch: " + ended.error().message;
         return Error{ErrorCode::Unavailable, std::move(cause)};
     }
-    if (rows->empty()) return cursor_.on_claimed(std::nullopt);
+    if (rows->empty()) return cursor.on_claimed(std::nullopt);
     const auto last = parse_number<uint64_t>(rows->front().front());
     if (!last) return Error{ErrorCode::Unavailable, "the cursor is not a message number"};
-    return cursor_.on_claimed(last);
+    return cursor.on_claimed(last);
 }
 
 WriteResult PostgresSink::write(std::span<const Message> batch) {
@@ -125,19 +139,22 @@ Status PostgresSink::finish_rows(std::string_view data, std::span<const std::str
 }
 
 WriteResult PostgresSink::commit(std::span<const Message> batch) {
+    Cursor& cursor = cursors_.at(batch.front().timeline);
     const std::vector<std::string> closing = commit_sql();
     const Result<Rows> moved =
-        begin_rows(begin_batch_sql(settings_.tables, cursor_.advance(batch)), closing);
+        begin_rows(begin_batch_sql(settings_.tables, cursor.advance(batch)), closing);
     if (auto refused =
-            cursor_.on_advanced(moved.ok() ? Result<std::size_t>(moved->size()) : moved.error()))
+            cursor.on_advanced(moved.ok() ? Result<std::size_t>(moved->size()) : moved.error()))
         return std::move(*refused);
     const Status finished = finish_rows(rows_.data(), closing);
-    return cursor_.on_finished(finished, connection_.failure());
+    return cursor.on_finished(finished, connection_.failure());
 }
 
 WriteResult PostgresSink::try_rows(std::string_view data) {
     const std::vector<std::string> closing = end_trial_sql();
-    const Result<Rows> begun = begin_rows(begin_trial_sql(cursor_.claim().update), closing);
+    const Result<Rows> begun = begin_rows(
+        begin_trial_sql(cursors_.at(context_.session.info().timelines.back().token).claim().update),
+        closing);
     if (!begun.ok()) return {Outcome::Retry, begun.error().message};
     const Status finished = finish_rows(data, closing);
     if (finished.ok()) return {};

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -39,6 +40,7 @@ class PostgresSink final : public Sink {
   private:
     [[nodiscard]] Status prepare();
     [[nodiscard]] Result<uint64_t> claim();
+    [[nodiscard]] Result<uint64_t> claim(Cursor& cursor);
     [[nodiscard]] WriteResult render(std::span<const Message> batch);
     [[nodiscard]] WriteResult finish(WriteResult result);
 
@@ -65,7 +67,7 @@ class PostgresSink final : public Sink {
     const RunContext& context_;
     const std::string upsert_sql_;  // empty: the rows are copied
     Connection connection_;
-    Cursor cursor_;
+    std::map<uint64_t, Cursor> cursors_;  // by timeline
     PartitionWait partition_wait_;
     TableDescription table_;
     std::vector<std::string> proven_types_;  // TableDescription::declared at the last commit

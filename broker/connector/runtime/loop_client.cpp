@@ -165,11 +165,14 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
     subscription_answers_ = opening_.size();
     if (opening_.empty()) pipe_->on_subscribed();
     connected_ = true;
+    if (result.timelines) timelines_ = *result.timelines;
+    timeline_ = timelines_.token_of(result.first_unacked.value());
     pipe_->on_attached(
         {plan_.cluster,
          fmt::format("{}-{}-{}", plan_.cluster, shard.value(), result.session.value()),
          result.epoch.value(), front_end_.channel_context().limits.max_packet_size,
-         mqtt::publisher_of(plan_.client_id, plan_.user), result.subscriptions.empty(), marked});
+         mqtt::publisher_of(plan_.client_id, plan_.user), result.subscriptions.empty(), marked,
+         timelines_.spans_from(result.first_unacked.value())});
     wake();
 }
 
@@ -182,6 +185,8 @@ void LoopClient::on_message(const DirectMessage& direct) {
         return end("a packet ID was used again before its acknowledgement");
     Message message;
     message.number = direct.number.value();
+    if (message.number != 0) timeline_ = timelines_.token_of(message.number);
+    message.timeline = timeline_;
     message.packet_id = direct.packet_id.value();
     message.dup = direct.dup;
     message.outbound = true;

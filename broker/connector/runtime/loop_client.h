@@ -96,6 +96,8 @@ class LoopClient final : public InternalClient {
     FrontEnd& front_end_;
     const AttachPlan plan_;
     const std::shared_ptr<SessionPipe> pipe_;
+    Timelines timelines_;
+    uint64_t timeline_ = 0;  // of the last queued message
     std::string output_;
     std::string input_;                // one packet, until the channel has taken it
     std::deque<std::string> opening_;  // SUBSCRIBE and UNSUBSCRIBE

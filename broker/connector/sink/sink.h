@@ -26,8 +26,8 @@ class Sink {
     // while a connection is open. Returns the highest number that the far side has stored of this
     // stream, or 0 if it keeps no cursor. Stale: the far side knows a later epoch.
     [[nodiscard]] virtual Result<uint64_t> connect() = 0;
-    // Not empty. Numbers rise within a batch, but for the 0 of QoS 0. It returns at the first
-    // failure: the pump splits and repeats.
+    // Not empty, and of one timeline. Numbers rise within a batch, but for the 0 of QoS 0. It
+    // returns at the first failure: the pump splits and repeats.
     [[nodiscard]] virtual WriteResult write(std::span<const Message> batch) = 0;
 
     // To learn whether a refusal is a message's fault, the pump tries one from further back in the

@@ -168,7 +168,8 @@ SinkPump::Step SinkPump::next_batch(Time now) {
     while (!queue_.empty() && batch_.size() < limit_.messages()) {
         if (now < make_at_ || maker_.sql_time() >= sql_until) break;
         if (!batch_.empty() &&
-            (histories_.back().ends_batch || inquiry_.is_witnessed(batch_.back().ordinal)))
+            (histories_.back().ends_batch || queue_.message(0).timeline != batch_.back().timeline ||
+             inquiry_.is_witnessed(batch_.back().ordinal)))
             break;
         Entry entry = queue_.take(0);
         if (lacks_records(entry.message) && !on_made(now, entry, maker_.make(entry.message)))

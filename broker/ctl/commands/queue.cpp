@@ -32,7 +32,8 @@ Answer<ExitCode> list_queues(AdminClient& client, const Request& request) {
             "Shards.SharedQueueList",
             {"group", "members", "queued", "queued_bytes", "queue_messages_max", "queue_bytes_max",
              "queue_policy"}};
-        if (request.output == OutputForm::Table) groups.columns.emplace_back("parts");
+        if (request.output == OutputForm::Table)
+            groups.columns.insert(groups.columns.end(), {"stranded", "parts"});
         return list_pages(client, request, asked, groups);
     }
     PagedList<v1::SessionListReply> list{"Shards.SessionList",

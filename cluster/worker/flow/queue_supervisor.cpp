@@ -32,6 +32,11 @@ LogMessage text_of(LimitAction::Kind kind) {
             return {"dead_letters_dropped", "oldest dead letters dropped: a limit was reached"};
         case LimitAction::Kind::HistoryTrimmed:
             return {"history_trimmed", "oldest messages of a history deleted: disk space is short"};
+        case LimitAction::Kind::TimelineKept:
+            return {"timeline_limit",
+                    "a return to a snapshot would go unnoticed: the connector holds messages of "
+                    "too many starts"};
+        case LimitAction::Kind::Discarded:  // see note()
         case LimitAction::Kind::Capped:
             break;
     }
@@ -64,6 +69,8 @@ std::string_view option_of(QueueLimit limit) {
             return "limits.queue_disk_bytes or storage.disk_high_water";
         case QueueLimit::RepeatFilter:
             return "65,536 sources of QoS 2 messages and wills per shard, below feature level 16";
+        case QueueLimit::Timelines:
+            return "1,024 timelines (not configurable)";
         case QueueLimit::Qos0:
             break;
     }
@@ -167,6 +174,8 @@ void QueueSupervisor::pace_publisher(uint64_t publisher, uint16_t hold_ms, Clust
 // A full queue drops with every message, so only the first event between two ticks costs a lookup.
 void QueueSupervisor::note(const ShardState& state, const LimitAction& action, ClusterTime time) {
     now_ = millis_of(time);
+    if (action.kind == LimitAction::Kind::Discarded)
+        return log_.note(now_, discard_event(action.name, action.reason, action.count));
     const auto [entry, first] =
         unlogged_.try_emplace({action.session, action.name, action.kind, action.limit});
     entry->second.count += action.count;

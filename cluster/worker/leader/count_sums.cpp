@@ -30,14 +30,8 @@ void add(ShardCounts& sum, const ShardCounts& part) {
 }
 
 void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& since) {
-    sum.queue_full += part.queue_full - since.queue_full;
-    sum.expired += part.expired - since.expired;
+    sum.dropped.add(part.dropped, since.dropped);
     sum.offline_qos0 += part.offline_qos0 - since.offline_qos0;
-    sum.too_large += part.too_large - since.too_large;
-    sum.denied += part.denied - since.denied;
-    sum.session_ended += part.session_ended - since.session_ended;
-    sum.purged += part.purged - since.purged;
-    sum.over_budget += part.over_budget - since.over_budget;
     sum.evictions += part.evictions - since.evictions;
     sum.sessions_created += part.sessions_created - since.sessions_created;
     sum.sessions_expired += part.sessions_expired - since.sessions_expired;
@@ -46,8 +40,6 @@ void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& sin
     sum.taken_remote += part.taken_remote - since.taken_remote;
     sum.wills_published += part.wills_published - since.wills_published;
     sum.wills_cancelled += part.wills_cancelled - since.wills_cancelled;
-    sum.wills_dropped += part.wills_dropped - since.wills_dropped;
-    sum.group_full += part.group_full - since.group_full;
     sum.outbox_repeats += part.outbox_repeats - since.outbox_repeats;
     sum.commands_duplicate += part.commands_duplicate - since.commands_duplicate;
     sum.commands_gap += part.commands_gap - since.commands_gap;

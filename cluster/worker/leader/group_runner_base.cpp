@@ -87,7 +87,10 @@ bool GroupRunnerBase::try_propose(std::string_view command) {
     if (too_large) {
         log_.error({"command_too_large", "command rejected: it is too large to replicate"},
                    {{"group", group_id_.value()}, {"bytes", command.size()}});
-        return !decoded.ok() || propose_refusal(decoded->header);
+        if (!decoded.ok()) return true;
+        if (!propose_refusal(decoded->header)) return false;
+        on_too_large(*decoded);
+        return true;
     }
     if (!decoded.ok() || !may_refuse(*decoded)) {
         if (decoded.ok() && waits_for_space(*group_, *decoded, command.size())) return false;

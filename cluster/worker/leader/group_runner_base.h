@@ -105,6 +105,8 @@ class GroupRunnerBase : public StateMachine {
     virtual void end_leading() {}
     // Whether the client behind a command may be told that there is no room.
     [[nodiscard]] virtual bool may_refuse(const Command& /*command*/) const { return false; }
+    // The command was replaced by its refusal, because no link takes it.
+    virtual void on_too_large(const Command& /*command*/) {}
     // True when the runner keeps the command, to give it to propose_now() later.
     [[nodiscard]] virtual bool defers(std::string_view /*command*/) { return false; }
     void propose_now(std::string_view command);

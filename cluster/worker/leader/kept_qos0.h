@@ -51,8 +51,6 @@ class KeptQos0 {
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
     // Since the start; what had expired when it was taken is its taker's to count.
     [[nodiscard]] uint64_t dropped() const { return dropped_; }
-    [[nodiscard]] uint64_t expired() const { return expired_; }
-    void count_expired() { ++expired_; }
 
   private:
     using Queue = std::deque<Message>;
@@ -65,7 +63,6 @@ class KeptQos0 {
     uint64_t messages_ = 0;
     uint64_t bytes_ = 0;
     uint64_t dropped_ = 0;
-    uint64_t expired_ = 0;
 };
 
 }  // namespace quorate::cluster

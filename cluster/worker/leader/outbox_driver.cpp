@@ -35,6 +35,7 @@ void OutboxDriver::stop() {
     paused_.clear();
     done_.clear();
     returned_.clear();
+    denied_.clear();
     session_hand_overs_.clear();
 }
 
@@ -85,11 +86,14 @@ Status OutboxDriver::drive_shard(const OutboxTarget& target, Position& position,
                                  const ShardState& state, ClusterTime now) {
     bool waits = false;  // and all behind it, since they leave in order
     const auto take = [&](const OutboxEntryView& entry) {
-        const auto allowed = waits ? std::nullopt : services_.may_publish(entry.message);
+        if (waits) return;
+        const auto allowed =
+            target.kind == OutboxTargetKind::Topic ? services_.may_publish(entry.message) : true;
         waits = !allowed;
         if (!allowed) return;
         position.read = entry.source.number;
-        if (!*allowed) return finished(target, entry.source.number, HandedOver::Taken);
+        // The WillJudge has counted and logged it.
+        if (!*allowed) return end(target, entry.source.number, Ending::moved());
         if (entry.expired) return expire(target, entry);
         send(target, entry, position);
     };
@@ -103,7 +107,7 @@ Status OutboxDriver::drive_node(const OutboxTarget& target, Position& position,
     if (paused_.contains(target)) return {};
     uint64_t bytes = 0;
     const auto flatten = [&](const OutboxEntryView& entry) {
-        SharedBytes flat(as_bytes(encode(entry.message)));
+        SharedBytes flat(as_bytes(encode(target, entry)));
         bytes += flat.size();
         return flat;
     };
@@ -141,16 +145,20 @@ Status OutboxDriver::drive_node(const OutboxTarget& target, Position& position,
 }
 
 void OutboxDriver::expire(const OutboxTarget& target, const OutboxEntryView& entry) {
-    ++expired_;
     if (target.kind == OutboxTargetKind::Session || target.kind == OutboxTargetKind::Node)
         shared_.handed_over(entry.group, entry.member);
-    finished(target, entry.source.number, HandedOver::Taken);
+    end(target, entry.source.number,
+        shared_.drops().drop(DropReason::Expired, discarded(owner_name(shard_))));
 }
 
-std::string OutboxDriver::encode(mqtt::MessageView message) const {
+std::string OutboxDriver::encode(const OutboxTarget& target, const OutboxEntryView& entry) const {
+    if (target.kind == OutboxTargetKind::Group && entry.member.kind != DestinationKind::Shard)
+        return Denials::add(entry.message, entry.member);
+    mqtt::MessageView message = entry.message;
+    const bool will = target.kind == OutboxTargetKind::Topic && !message.author.empty();
     std::string origin;
     std::optional<std::string> payload;
-    if (!message.author.empty() && clock_ != nullptr) {
+    if (will && clock_ != nullptr) {
         if (!message.origin.empty()) {
             origin = origin_as_of(message.origin, clock_->wall());
             message.origin = origin;
@@ -160,8 +168,8 @@ std::string OutboxDriver::encode(mqtt::MessageView message) const {
     }
     if (payload) message.payload = *payload;
     const WillTracer* const trace = services_.context().trace_will;
-    if (!message.author.empty() && trace != nullptr) message.stamp = (*trace)(message);
-    message.author = {};
+    if (will && trace != nullptr) message.stamp = (*trace)(message);
+    if (will) message.author = {};
     std::string flat;
     mqtt::encode_message(flat, message);
     return flat;
@@ -169,7 +177,7 @@ std::string OutboxDriver::encode(mqtt::MessageView message) const {
 
 void OutboxDriver::send(const OutboxTarget& target, const OutboxEntryView& entry,
                         Position& position) {
-    const std::string flat = encode(entry.message);
+    const std::string flat = encode(target, entry);
     const GroupId to = group_of(target.shard);
     if (target.kind == OutboxTargetKind::Topic) {
         const OutboxNumber previous = std::exchange(position.sent, entry.source.number);
@@ -201,7 +209,7 @@ void OutboxDriver::send(const OutboxTarget& target, const OutboxEntryView& entry
 void OutboxDriver::session_answered(uint32_t token) {
     const auto found = session_hand_overs_.extract(token);
     if (!found) return;
-    finished(found.mapped().target, found.mapped().number, HandedOver::Taken);
+    end(found.mapped().target, found.mapped().number, Ending::moved());
     shared_.handed_over(found.mapped().group, found.mapped().member);
 }
 

@@ -46,21 +46,25 @@ class OutboxDriver {
     [[nodiscard]] bool paused() const { return !paused_.empty(); }
     void resume();
 
+    void end(const OutboxTarget& target, OutboxNumber number, Ending /*why*/) {
+        done_[target].push_back(number);
+    }
+    // A member has answered for an entry of a Node target.
     void finished(const OutboxTarget& target, OutboxNumber number, HandedOver how) {
-        (how == HandedOver::Taken ? done_ : returned_)[target].push_back(number);
+        if (how == HandedOver::Taken) return end(target, number, Ending::delivered());
+        (how == HandedOver::Denied ? denied_ : returned_)[target].push_back(number);
     }
     // The shard of a durable member has answered the command with this token.
     void session_answered(uint32_t token);
     // For OutboxDone and OutboxReturn.
     [[nodiscard]] Numbers take_done() { return std::exchange(done_, {}); }
     [[nodiscard]] Numbers take_returned() { return std::exchange(returned_, {}); }
+    [[nodiscard]] Numbers take_denied() { return std::exchange(denied_, {}); }
 
     [[nodiscard]] bool has_work() const {
-        return all_touched_ || !done_.empty() || !returned_.empty();
+        return all_touched_ || !done_.empty() || !returned_.empty() || !denied_.empty();
     }
     [[nodiscard]] std::size_t positions() const { return positions_.size(); }
-    // Entries that expired before their turn, since the start of the process.
-    [[nodiscard]] uint64_t expired() const { return expired_; }
 
   private:
     struct Position {
@@ -85,7 +89,8 @@ class OutboxDriver {
                                     const ShardState& state, ClusterTime now);
     void expire(const OutboxTarget& target, const OutboxEntryView& entry);
     void send(const OutboxTarget& target, const OutboxEntryView& entry, Position& position);
-    [[nodiscard]] std::string encode(mqtt::MessageView message) const;
+    [[nodiscard]] std::string encode(const OutboxTarget& target,
+                                     const OutboxEntryView& entry) const;
 
     ShardId shard_;
     WorkerServices& services_;
@@ -99,9 +104,9 @@ class OutboxDriver {
     uint32_t attempts_ = 0;
     Numbers done_;
     Numbers returned_;
+    Numbers denied_;
     uint32_t next_token_ = 0;
     std::map<uint32_t, SessionHandOver> session_hand_overs_;
-    uint64_t expired_ = 0;
 };
 
 }  // namespace quorate::cluster

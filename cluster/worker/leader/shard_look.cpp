@@ -26,7 +26,8 @@ Error undecided() {
 }
 
 uint64_t taken_by_orders(const ShardRunner& shard) {
-    return shard.state().counters().purged + shard.state().counters().dead_letters_taken;
+    return shard.state().counters().dropped[DropReason::Purged] +
+           shard.state().counters().dead_letters_taken;
 }
 
 bool is_true_by(const std::shared_future<bool>& answer,

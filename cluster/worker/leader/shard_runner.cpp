@@ -301,7 +301,7 @@ void ShardRunner::send_kept(const Want& want) {
     for (const KeptQos0::Message& kept : kept_qos0_.take(want.session)) {
         const uint64_t expires_at = kept.expires_at.value();
         if (expires_at != 0 && expires_at <= now) {
-            kept_qos0_.count_expired();
+            shared_.drops().drop(DropReason::Expired, discarded(session->client_id));
             continue;
         }
         const auto message = mqtt::decode_message(kept.flat.text());
@@ -394,15 +394,14 @@ ShardCounters ShardRunner::counted() const {
     ShardCounters sum = counted_;
     if (before_term_) add(sum, state_->counters(), *before_term_);
     sum.offline_qos0 += kept_qos0_.dropped();
-    sum.expired += kept_qos0_.expired() + shared_.expired() + outbox_.expired();
-    sum.group_full += shared_.refused();
-    sum.session_ended += shared_.dropped();
+    sum.dropped.add(shared_.drops().counts, {});
     return sum;
 }
 
 void ShardRunner::begin_leading() {
     limits_ = state_->limits();
     propose_limits();
+    begin_timeline();
     set_clock();
     presence_dirty_ = state_->limits().flow_control;  // groups wait to hear of their members' room
     stop_counting(counted_, before_term_, state_.get());
@@ -505,6 +504,8 @@ void ShardRunner::report_done() {
     }
     for (auto& [target, numbers] : outbox_.take_returned())
         propose_own(OutboxReturn{target, std::move(numbers)});
+    for (auto& [target, numbers] : outbox_.take_denied())
+        propose_own(OutboxReturn{target, std::move(numbers), true});
 }
 
 bool ShardRunner::has_work() const {
@@ -515,6 +516,7 @@ bool ShardRunner::has_work() const {
 void ShardRunner::work() {
     if (limits_unsettled() && wanted_limits() != limits_) {
         propose_limits();
+        begin_timeline();
         set_clock();
         presence_dirty_ = true;
     }
@@ -522,15 +524,28 @@ void ShardRunner::work() {
     schedule_flow();
     if (!held_) deal_with_others();
     if (announcer_.has_work(*state_)) announce_clients();
-    if (shared_.idle() && feed_.idle()) return;
+    if (shared_.idle() && feed_.idle()) return log_drops();
     const ClusterTime now = group_->time();
     if (announced_ && !held_) {
         if (const Status worked = shared_.work(*state_, now); !worked.ok()) damaged(worked.error());
     }
     if (const Status sent = feed_.send(*state_, now, expired_); !sent.ok()) damaged(sent.error());
     settle_expired();
+    log_drops();
     schedule_flow();
     if (feed_.waits()) schedule_feed();
+}
+
+void ShardRunner::log_drops() {
+    if (shared_.drops().unlogged.empty()) return;
+    for (const LimitAction& each : std::exchange(shared_.drops().unlogged, {}))
+        supervisor_.note(*state_, each, group_->time());
+    schedule_flow();
+}
+
+void ShardRunner::on_too_large(const Command& command) {
+    if (is_from_outbox(command.body))
+        shared_.drops().drop(DropReason::Refused, discarded(owner_name(shard_)));
 }
 
 void ShardRunner::announce_clients() {
@@ -740,6 +755,8 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
                                 connected,
                                 room,
                                 term()};
+        if (!connected && state_->limits().level16)
+            presence.stranded = state_->shared_messages(id, filter);
         const ShardState::GroupQueue here = state_->group_queue(group);
         // At once, since its picks have just arrived and count only in the new room.
         if (here.role != GroupRole::Whole) shared_.presence(presence, *state_);
@@ -858,6 +875,12 @@ void ShardRunner::propose_limits() {
     if (std::exchange(limits_, wanted) != wanted) propose_own(SetLimits{wanted});
 }
 
+// With other replicas, a node that returns to a snapshot learns from them what it has lost.
+void ShardRunner::begin_timeline() {
+    if (!limits_.level16 || options_.timeline == 0) return;
+    if (group_->configuration().voters.size() == 1) propose_own(BeginTimeline{options_.timeline});
+}
+
 void ShardRunner::set_clock() {
     if (!limits_.level9 || worker_ == nullptr) return;
     const uint64_t wall_ms = wall_ms_of(worker_->clock());
@@ -876,7 +899,8 @@ void ShardRunner::set_clock() {
 }
 
 void ShardRunner::report_usage(const QueueUsage& now) {
-    if (state_) set_purged(state_->counters().purged + state_->history_messages_cut());
+    if (state_)
+        set_purged(state_->counters().dropped[DropReason::Purged] + state_->history_messages_cut());
     if (state_) set_trimmed_bytes(state_->history_bytes_deleted());
     set_stored_bytes(now.disk + now.retained);
     if (services_.budgets() == nullptr || now == usage_) return;
@@ -1003,7 +1027,7 @@ void ShardRunner::hand_over_answered(uint32_t token) {
 void ShardRunner::hand_over_done(const HandOverDone& done) {
     schedule_work();
     if (!leading()) return;
-    outbox_.finished(done.target, done.number, HandedOver::Taken);
+    outbox_.end(done.target, done.number, Ending::moved());
     if (done.hold_ms == 0 || done.target.kind != OutboxTargetKind::Topic) return;
     // The outbox is shared by all clients of the shard and is never held; the publisher is (G11).
     const ClusterTime now = group_->time();

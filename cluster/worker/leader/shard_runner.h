@@ -132,6 +132,9 @@ class ShardRunner final : public GroupRunnerBase {
     bool has_work() const override;
     bool may_refuse(const Command& command) const override;
     bool defers(std::string_view command) override;
+    void on_too_large(const Command& command) override;
+    void log_drops();
+    void begin_timeline();
     // True when the command is an Ack that may wait, and was proposed so.
     [[nodiscard]] bool defer_ack(std::string_view command);
     // This node's limits, as far as the cluster's feature level allows them.

@@ -42,7 +42,8 @@ LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy, S
 void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
         while (const auto message = take_waiting(*group)) {
-            if (!services_.mode().pass_to_leader({shard_, name}, message->message)) ++dropped_;
+            if (!services_.mode().pass_to_leader({shard_, name}, message->message))
+                drop(DropReason::SessionEnded, name);
         }
     }
     flights_.clear();
@@ -50,6 +51,7 @@ void SharedLeader::end() {
     proposed_.clear();
     ahead_.clear();
     picks_.clear();
+    dropping_.clear();
     touched_.clear();
     no_room_.clear();
     groups_.clear();
@@ -103,10 +105,16 @@ void SharedLeader::presence(const SharedPresence& presence, const ShardState& st
     }
     if (presence.room && !found->second->dispatcher.hears(presence.member, presence.term)) return;
     found->second->dispatcher.set_connected(presence.member, presence.connected);
+    found->second->dispatcher.set_stranded(presence.member, presence.stranded);
     if (presence.room) {
         found->second->dispatcher.set_room(presence.member, *presence.room, clock_().value());
     }
     look_at(*found->second);
+}
+
+uint64_t SharedLeader::stranded(std::string_view name) const {
+    const auto found = groups_.find(name);
+    return found == groups_.end() ? 0 : found->second->dispatcher.stranded();
 }
 
 void SharedLeader::look_at(Group& group) {
@@ -137,7 +145,10 @@ void SharedLeader::load(Group& group, const ShardState& state) {
         supervisor_->note_spread(shard_, group.name, members.size());
     }
     // A group that has lost its last member and got a new one numbers its messages from 1 again.
-    if (view && std::exchange(group.queue_id, view->id) != view->id) group.picked = {};
+    if (view && std::exchange(group.queue_id, view->id) != view->id) {
+        group.picked = {};
+        group.denied.clear();
+    }
     // Connections of an earlier start of this node: their NodeDown is on its way.
     std::erase_if(members, [this](const GroupMember& member) {
         return !member.durable() &&
@@ -169,10 +180,26 @@ bool SharedLeader::stores(const Group& group, const ShardState& state) const {
 }
 
 // Once some are in the queue, later ones follow them there, or they would never get a turn.
-bool SharedLeader::spills(const Group& group, const ShardState& state) const {
+bool SharedLeader::spills(Group& group, const ShardState& state) const {
     if (!group.any_acknowledges || !state.limits().level9) return false;
-    return (services_.budgets() != nullptr && services_.budgets()->group_memory_full()) ||
-           (group.queued && state.group_queue(group.name).last > group.picked);
+    // With an order to keep, they follow until members have all that went there (G15).
+    const auto would_overtake = [&] {
+        if (!proposed_.empty() || !asked_.empty() || state.group_queue(group.name).messages > 0)
+            return true;
+        const auto [oldest, next] = state.picked_bodies(group.name);
+        return oldest < next;
+    };
+    group.spilling = (services_.budgets() != nullptr && services_.budgets()->group_memory_full()) ||
+                     !group.denied.empty() ||
+                     (group.queued && state.group_queue(group.name).last > group.picked) ||
+                     (group.spilling && keeps_order(group) && would_overtake());
+    return group.spilling;
+}
+
+bool SharedLeader::keeps_order(const Group& group) const {
+    return group.dispatcher.ordered() &&
+           (group.spread.role() != GroupRole::Part || group.only_choice) &&
+           services_.mode().has(Feature::OrderedGroups);
 }
 
 void SharedLeader::report_memory() {
@@ -189,6 +216,7 @@ std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::M
     SharedMessage shared{message.publisher, topic, message.qos, now.value(),
                          message.payload.size()};
     shared.part = group.spread.part_for(shared, for_part);
+    shared.denials = Denials(message);
     auto member = group.dispatcher.pick(shared);
     // A member has credit, so only time is missing.
     if (!member && group.dispatcher.any_takes()) waits_ = group.waits = true;
@@ -204,6 +232,7 @@ bool SharedLeader::admit_to_part(Group& group, const GroupPublish& publish,
                                  const ShardState& state) {
     const PartLoad load = group.spread.observe(status_of(group, state));
     if (publish.ticket != 0) {
+        group.only_choice = *publish.for_part == PartLoad::Stalled;
         if (load <= *publish.for_part) return true;
         services_.mode().give(
             std::pair(publish.from, TakenBatch::Taken{publish.ticket, 0, code_of(load)}));
@@ -232,6 +261,10 @@ TakenBatch::Taken SharedLeader::taken_of(const GroupPublish& publish, uint32_t r
 void SharedLeader::publish(const GroupPublish& publish, const ShardState& state) {
     Group& to = group(publish.group.group);
     if (!to.loaded) load(to, state);
+    if (publish.barrier) {
+        to.barriers.add(publish, next_pick_, clock_().value());
+        return look_at(to);
+    }
     if (publish.for_part && !admit_to_part(to, publish, state)) return;
     const mqtt::MessageView message = view_of(publish.message);
     if (!publish.source && message.qos != mqtt::QoS::ExactlyOnce &&
@@ -247,7 +280,8 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     const bool returned = is_returned(publish);
     const bool may_come_again =
         once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
-    if (returned || may_come_again ||
+    const bool denied = !Denials(message).empty() && to.dispatcher.members() > 0;
+    if (returned || denied || may_come_again ||
         (message.qos != mqtt::QoS::AtMostOnce && (stores(to, state) || spills(to, state)))) {
         commit(to, publish, state);
     } else {
@@ -361,6 +395,10 @@ void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardS
 }
 
 void SharedLeader::on_own_answer(const Answer& answer, const ShardState& state) {
+    if (const auto dropped = dropping_.extract(answer.token)) {
+        --dropped.mapped()->dropping;
+        return look_at(*dropped.mapped());
+    }
     const auto asked = proposed_.extract(answer.token);
     const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
     const bool delivered = result != nullptr && result->delivered;
@@ -401,7 +439,8 @@ void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
         return;
     }
     if (publish.ticket == 0) {
-        if (result == nullptr) ++refused_;  // the state counts its own refusals
+        // The state counts its own refusals.
+        if (result == nullptr) drop(DropReason::Refused, publish.group.group);
         return;
     }
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
@@ -429,6 +468,7 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     const bool anyone = group.dispatcher.members() > 0;
     if (!anyone) {
+        if (answered && publish.ticket == 0) drop(DropReason::SessionEnded, group.name);
         if (!publish.for_part) report(publish, std::nullopt);
         answer(publish, 0, mqtt::ReasonCode::Success);
         return;
@@ -442,13 +482,8 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     if (!sent && answered) {
         if (group.waiting.size() >= options_.waiting_max ||
             group.waiting_bytes >= options_.waiting_bytes_max) {
-            if (supervisor_ != nullptr) {
-                supervisor_->note(state,
-                                  {LimitAction::Kind::Refused, QueueLimit::Messages, SessionId(),
-                                   "$share/" + group.name, 1},
-                                  clock_());
-            }
-            ++refused_;
+            drops_.drop(DropReason::Refused, {LimitAction::Kind::Refused, QueueLimit::Messages,
+                                              SessionId(), "$share/" + group.name, 1});
             report(publish, mqtt::Fate::QueueFull);
             answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
             return;
@@ -514,7 +549,7 @@ void SharedLeader::age_waiting(Group& group) {
             first.message = SharedBytes(as_bytes(flat));
             return;
         }
-        ++expired_;
+        drop(DropReason::Expired, group.name);
         pop_waiting(group);
     }
 }
@@ -555,6 +590,7 @@ void SharedLeader::send(uint64_t ticket, const SharedFlight& flight, SharedBytes
     delivery.qos = flight.qos;
     delivery.group_hash = flight.group->hash;
     delivery.message = std::move(message);
+    delivery.ordered = keeps_order(*flight.group);
     if (services_.mode().policy.repeats) {
         delivery.term = term_;
         delivery.number = flight.number;
@@ -655,12 +691,18 @@ void SharedLeader::ack(const SharedAck& ack) {
         flight.group->dispatcher.unpick(flight.member, flight.payload_bytes);
         room(flight.member.connection);
     }
-    if (ack.kind == SharedAck::Kind::UnackedQos2) ++dropped_;  // [MQTT-4.8.2-5]
+    if (ack.kind == SharedAck::Kind::UnackedQos2)
+        drop(DropReason::SessionEnded, flight.group->name);  // [MQTT-4.8.2-5]
     const bool again =
         no_room || ack.kind == SharedAck::Kind::Unsent || ack.kind == SharedAck::Kind::UnackedQos1;
+    const bool denied = ack.kind == SharedAck::Kind::Denied;
     if (flight.source) {
+        const HandedOver how = again ? HandedOver::Returned : HandedOver::Taken;
         done_(flight.source->stream.target, flight.source->number,
-              again ? HandedOver::Returned : HandedOver::Taken);
+              denied ? HandedOver::Denied : how);
+    } else if (denied) {
+        const std::string flat = Denials::add(view_of(flight.message), flight.member);
+        wait_first(*flight.group, {SharedBytes(as_bytes(flat)), flight.expires_at});
     } else if (again) {
         wait_first(*flight.group, {flight.message, flight.expires_at});
     }
@@ -698,7 +740,8 @@ void SharedLeader::member_ended(uint64_t ticket) {
     if (!flight.source && flight.qos == mqtt::QoS::AtLeastOnce) {
         wait_first(*flight.group, {std::move(flight.message), flight.expires_at});
     } else if (!flight.source) {
-        ++dropped_;  // it may have been delivered [MQTT-4.8.2-5]
+        // It may have been delivered [MQTT-4.8.2-5].
+        drop(DropReason::SessionEnded, flight.group->name);
     }
     flight.group->loaded = false;
     look_at(*flight.group);
@@ -710,15 +753,18 @@ std::optional<WaitingShared> SharedLeader::take_waiting(Group& group) {
     return pop_waiting(group);
 }
 
+void SharedLeader::commit_own(Group& group, const SharedBytes& message, const ShardState& state) {
+    commit(
+        group,
+        {local_port(services_.outbound().self()), {shard_, group.name}, 0, message, std::nullopt},
+        state);
+}
+
 void SharedLeader::commit_waiting(Group& group, const ShardState& state) {
     for (uint32_t i = 0; i < kPickPage; ++i) {
         const auto message = take_waiting(group);
         if (!message) return;
-        GroupPublish publish;
-        publish.from = local_port(services_.outbound().self());
-        publish.group = {shard_, group.name};
-        publish.message = message->message;
-        commit(group, publish, state);
+        commit_own(group, message->message, state);
     }
     if (!group.waiting.empty()) look_at(group);
 }
@@ -729,7 +775,8 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
         return;
     }
     if (group.dispatcher.members() == 0) {
-        dropped_ += group.waiting.size();
+        if (!group.waiting.empty())
+            drop(DropReason::SessionEnded, group.name, group.waiting.size());
         group.waiting.clear();
         waiting_bytes_ -= std::exchange(group.waiting_bytes, 0);
         return;
@@ -738,7 +785,11 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
         age_waiting(group);
         if (group.waiting.empty()) return;
         const WaitingShared& first = group.waiting.front();
-        if (!dispatch(group, first, view_of(first.message))) return;
+        const mqtt::MessageView message = view_of(first.message);
+        if (!dispatch(group, first, message)) {
+            if (Denials(message).empty()) return;
+            commit_own(group, first.message, state);  // where it can wait aside
+        }
         pop_waiting(group);
     }
 }
@@ -769,27 +820,101 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         drain(*to, state);
         if (to->dispatcher.watches_absences()) recall_from_absent(*to, leader_now);
         if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
-        const bool watched = to->spread.work(status_of(*to, state));
+        if (!to->barriers.empty()) answer_barriers(*to, state);
+        const bool watched = to->spread.work(status_of(*to, state)) || !to->barriers.empty();
         if (watched) waits_ = to->waits = true;
-        any_returning_ = any_returning_ || to->spread.returning();
+        any_returning_ = any_returning_ || to->spread.returning() || !to->barriers.empty();
         const bool over = !watched && to->dispatcher.members() == 0 && to->waiting.empty() &&
-                          to->picking.empty() && to->early_picks == 0 && !to->touched;
+                          to->picking.empty() && to->early_picks == 0 && to->dropping == 0 &&
+                          !to->touched;
         if (over && !flights_.any(*to)) groups_.erase(groups_.find(to->name));
     }
     report_memory();
     return result;
 }
 
+void SharedLeader::answer_barriers(Group& group, const ShardState& state) {
+    HomeBarriers::Progress now{next_pick_, {}, state.picked_bodies(group.name)};
+    for (const auto& [token, each] : proposed_) {
+        if (token < now.oldest_commit && each.publish.group.group == group.name)
+            now.oldest_commit = token;
+    }
+    const auto is_own = [&](const auto& each) {
+        return each.second.publish.group.group == group.name;
+    };
+    if (std::ranges::any_of(asked_, is_own)) now.oldest_commit = 0;
+    now.queue = {group.picked.next(), state.group_queue(group.name).last.next()};
+    if (!group.picking.empty()) now.queue.first = std::min(now.queue.first, *group.picking.begin());
+    group.barriers.advance(
+        now, clock_().value(), [this](PortRef owner, Ticket ticket, bool passed) {
+            services_.mode().give(std::pair(
+                owner, TakenBatch::Taken{ticket, passed ? 1U : 0U, mqtt::ReasonCode::Success}));
+        });
+}
+
+Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterTime leader_now) {
+    const ShardState::GroupQueue queue = state.group_queue(group.name);
+    if (queue.messages == 0) group.denied.clear();
+    uint32_t steps = 0;
+    for (auto& [bytes, numbers] : group.denied) {
+        const Denials denials(bytes);
+        const bool nobody = denials.full() || group.dispatcher.all_in(denials);
+        // As in the queue of an offline session, and before publishers are paced for it.
+        const bool yields = group.drops_oldest && group.dispatcher.any_connected() &&
+                            group.dispatcher.all_in(denials, true);
+        const auto ends = [&] {
+            return nobody || (yields && queue.beyond_half() > group.dropping);
+        };
+        numbers.erase(numbers.begin(), numbers.lower_bound(queue.first));
+        while (!numbers.empty() && steps < kPickPage &&
+               (ends() || group.dispatcher.any_takes(denials))) {
+            const MessageNumber next = *numbers.begin();
+            bool waits = false;
+            const auto offer = [&](MessageNumber number, const mqtt::MessageView& message) {
+                if (number != next) return false;
+                const auto member = pick_member(group, message, leader_now);
+                waits = !member;
+                if (member) propose_pick(group, number, *member, message.retain);
+                return false;
+            };
+            if (ends()) {
+                ++group.dropping;
+                dropping_[next_pick_] = &group;
+                propose_(DropDenied{group.name, next, !nobody}, next_pick_++);
+            } else if (Status read = state.read_group(group.name, next, 1, leader_now, offer);
+                       !read.ok()) {
+                return read;
+            }
+            if (waits) break;
+            numbers.erase(next);
+            ++steps;
+        }
+    }
+    std::erase_if(group.denied, [](const auto& each) { return each.second.empty(); });
+    if (steps == kPickPage) look_at(group);
+    return {};
+}
+
 // Whoever the members are: what was queued for a durable one outlives it.
 Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime leader_now) {
     group.more = false;
     if (group.outbox_full || group.dispatcher.members() == 0) return {};
+    if (!group.denied.empty()) {
+        if (Status picked = pick_denied(group, state, leader_now); !picked.ok()) return picked;
+    }
     if (group.dispatcher.bounded() && !group.dispatcher.any_takes()) return {};
+    if (!group.waiting.empty() && group.spilling && keeps_order(group))
+        return {};  // those are older
+    bool any_denied = false;
     uint32_t read = 0;
     const Status status = state.read_group(
         group.name, group.picked.next(), kPickPage, leader_now,
         [&](MessageNumber number, const mqtt::MessageView& message) {
-            if (!group.picking.contains(number)) {
+            const bool picking = group.picking.contains(number);
+            if (const Denials denials(message); !picking && !denials.empty()) {
+                group.denied[std::string(denials.bytes())].insert(number);
+                any_denied = true;
+            } else if (!picking) {
                 group.more = group.picking.size() >= kPicksMax;
                 if (group.more) return false;
                 const auto member = pick_member(group, message, leader_now);
@@ -801,7 +926,7 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
             return true;
         });
     if (status.ok() && read == kPickPage) look_at(group);
-    return status;
+    return status.ok() && any_denied ? pick_denied(group, state, leader_now) : status;
 }
 
 void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member,
@@ -810,8 +935,12 @@ void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupM
     ++group.consumed;
     const uint64_t token = next_pick_++;
     picks_[token] = {&group, number, member.member};
-    group.picking.insert(number);
-    propose_(GroupPick{group.name, number, member.member, retain}, token);
+    const auto at = group.picking.insert(number).first;
+    // If the pick before it finds no room, this one must not overtake it (G15).
+    const bool follows = at != group.picking.begin() && keeps_order(group);
+    propose_(GroupPick{group.name, number, member.member, retain,
+                       follows ? *std::prev(at) : MessageNumber()},
+             token);
 }
 
 void SharedLeader::on_pick(uint64_t token, AnswerCode code, bool delivered) {

@@ -39,6 +39,7 @@
 #include "cluster/sessions/outbox.h"
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/shard/shard_state.h"
+#include "cluster/worker/leader/home_barriers.h"
 #include "cluster/worker/leader/shared_flights.h"
 #include "cluster/worker/leader/spread_leader.h"
 #include "cluster/worker/services/worker_services.h"
@@ -47,8 +48,8 @@ namespace quorate::cluster {
 
 class QueueSupervisor;
 
-// What became of an outbox entry: gone, or to be back in its group's queue.
-enum class HandedOver : uint8_t { Taken, Returned };
+// What became of an outbox entry: gone, or to be back in its group's queue, perhaps for others.
+enum class HandedOver : uint8_t { Taken, Returned, Denied };
 
 struct SharedLeaderOptions {
     SharedStrategy strategy = SharedStrategy::RoundRobin;
@@ -97,6 +98,12 @@ struct LedSharedGroup {
     bool more = false;                // picking goes on when one of them is through
     uint64_t consumed = 0;            // messages given to members
     bool outbox_full = false;         // picking goes on when the outbox moves
+    // Queued messages by their Denials. They wait aside, so that they hold up no others.
+    std::map<std::string, std::set<MessageNumber>> denied;
+    HomeBarriers barriers;
+    uint32_t dropping = 0;     // DropDenied on their way through the log
+    bool spilling = false;     // see SharedLeader::spills()
+    bool only_choice = false;  // of a part: owners would send here even if it stalled
 };
 
 class SharedLeader {
@@ -156,11 +163,11 @@ class SharedLeader {
     [[nodiscard]] bool idle() const { return touched_.empty(); }
     // Groups that are held here.
     [[nodiscard]] std::size_t groups() const { return groups_.size(); }
-    // Acknowledged messages that no member will get, since the start: because their group or their
-    // receiver ended, because they expired, or because the disk refused them.
-    [[nodiscard]] uint64_t dropped() const { return dropped_; }
-    [[nodiscard]] uint64_t expired() const { return expired_; }
-    [[nodiscard]] uint64_t refused() const { return refused_; }
+    // Since the start of the process. The shard's other drivers count here too.
+    [[nodiscard]] LeaderDrops& drops() { return drops_; }
+    [[nodiscard]] const LeaderDrops& drops() const { return drops_; }
+    // The group's messages that absent members hold. Known at its home.
+    [[nodiscard]] uint64_t stranded(std::string_view group) const;
     // Links to these nodes broke, or starts of nodes ended.
     void peers_changed(const std::vector<NodeId>& linked);
     // Once a turn: members as they are now, picks from replicated queues.
@@ -188,7 +195,7 @@ class SharedLeader {
     void load(Group& group, const ShardState& state);
     // Whether the group's QoS 1 and 2 belong in the log, or go there for lack of memory.
     [[nodiscard]] bool stores(const Group& group, const ShardState& state) const;
-    [[nodiscard]] bool spills(const Group& group, const ShardState& state) const;
+    [[nodiscard]] bool spills(Group& group, const ShardState& state) const;
     void report_memory();
     void recall_from_absent(Group& group, ClusterTime now);
     [[nodiscard]] std::optional<GroupMember> pick_member(Group& group,
@@ -231,9 +238,16 @@ class SharedLeader {
     [[nodiscard]] std::optional<WaitingShared> take_waiting(Group& group);
     void drain(Group& group, const ShardState& state);
     [[nodiscard]] Status pick(Group& group, const ShardState& state, ClusterTime leader_now);
+    [[nodiscard]] Status pick_denied(Group& group, const ShardState& state, ClusterTime leader_now);
+    void answer_barriers(Group& group, const ShardState& state);
+    [[nodiscard]] bool keeps_order(const Group& group) const;
+    void drop(DropReason reason, std::string_view group, uint64_t count = 1) {
+        drops_.drop(reason, discarded(share_filter_of(group), count));
+    }
     void propose_pick(Group& group, MessageNumber number, const GroupMember& member, bool retain);
     // What waits in memory for a member goes to the replicated queue, now that there is one.
     void commit_waiting(Group& group, const ShardState& state);
+    void commit_own(Group& group, const SharedBytes& message, const ShardState& state);
     // Messages a member has from the group, or that are on their way to it.
     [[nodiscard]] uint32_t under_way(const Group& group, const Destination& member) const;
     // Gives back the credits of a connection that had no room.
@@ -261,11 +275,10 @@ class SharedLeader {
     std::unordered_map<uint64_t, Ahead> ahead_;                  // by publisher
     uint32_t next_asked_ = 0;
     std::unordered_map<uint64_t, Pick> picks_;
+    std::unordered_map<uint64_t, Group*> dropping_;
     bool any_outbox_full_ = false;
     bool any_returning_ = false;
-    uint64_t dropped_ = 0;
-    uint64_t expired_ = 0;
-    uint64_t refused_ = 0;
+    LeaderDrops drops_;
     uint64_t waiting_bytes_ = 0;   // of all groups
     uint64_t reported_bytes_ = 0;  // to the node's budget
     uint64_t next_pick_ = 1;       // of this process, so that no answer is taken for a later one's

@@ -11,7 +11,12 @@ namespace quorate::cluster {
 void SpreadLeader::load(const ShardState::GroupView* view) {
     role_ = view != nullptr ? view->role : GroupRole::Whole;
     parts_ = view != nullptr ? view->parts : GroupParts();
-    if (role_ != GroupRole::Whole) dispatcher_.assign_parts(home(), services_.layout());
+    // A hash chooses the member that it will have when the group is spread (G15).
+    const bool may_spread_by_hash =
+        services_.mode().policy.repeats && hash_of(dispatcher_.strategy(), {});
+    if (role_ == GroupRole::Whole && !may_spread_by_hash) return;
+    GroupParts wanted = dispatcher_.assign_parts(home(), services_.layout());
+    if (parts_.empty()) parts_ = std::move(wanted);
 }
 
 // The home finds the part for a hash as owners do, so that QoS 2 meets the same member.
@@ -103,7 +108,7 @@ bool SpreadLeader::report(const Status& status) {
 }
 
 void SpreadLeader::balance(const Status& status) {
-    const bool together = hash_of(dispatcher_.strategy(), {}).has_value();
+    const bool together = dispatcher_.ordered();
     const PartLoad busy = together ? PartLoad::Stalled : PartLoad::Lagging;
     dispatcher_.set_busy([&](ShardId part) { return balancer_.load(part, status.now_ms) >= busy; });
     const PartBalancer::Home home{has_backlog(status), dispatcher_.any_takes(),

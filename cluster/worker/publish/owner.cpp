@@ -469,7 +469,7 @@ void Owner::finish(Operation& operation) {
                          {loop->ticket, operation.receivers, operation.code, operation.hold_ms});
         }
     } else {
-        // An outbox entry is done also when a limit dropped it: the drop was counted.
+        // A destination that refuses an outbox entry has dropped it: see DropCounts.
         HandOverDone done = std::get<HandOverDone>(operation.asker);
         done.hold_ms = operation.hold_ms;
         host_.answer(done);

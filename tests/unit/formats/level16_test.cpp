@@ -1,6 +1,9 @@
 // What feature level 16 adds to commands and records, and to how they are applied.
 #include "broker/connector/runtime/record.h"
+#include "cluster/exchange/traffic_fields.h"
+#include "cluster/sessions/denials.h"
 #include "cluster/sessions/repeat_filter.h"
+#include "cluster/shard/answer_codec.h"
 #include "tests/unit/formats/recorded_shard.h"
 
 namespace quorate::cluster::formats {
@@ -25,6 +28,55 @@ TEST_CASE("Commands and records of level 16 keep their bytes", "[formats]") {
     check_golden("level16/connector_records.txt", {{"held", encode_record(held)}});
     CHECK(broker::connector::decode_record(golden_bytes("level16/connector_records.txt", "held")) ==
           held);
+}
+
+template <typename Item>
+std::string level16_link_bytes(const Item& item) {
+    std::string bytes;
+    std::string again;
+    RecordWriter out(bytes);
+    write_field(out, item);
+    RecordReader in(bytes);
+    Item read;
+    read_field(in, read);
+    CHECK(in.finished());
+    RecordWriter rewrite(again);
+    write_field(rewrite, read);
+    CHECK(again == bytes);
+    return bytes;
+}
+
+TEST_CASE("Timelines, denials and barriers of level 16 keep their bytes", "[formats]") {
+    RecordedShard shard;
+    shard.add("SetLimits", limits_of_level16());
+    shard.add("BeginTimeline", BeginTimeline{0x1122334455667788});
+    shard.attach("Attach", "$connector/c/0", {});
+    std::string attached;
+    encode_answer(attached, shard.actions.answers.at(0));
+    HistoryReply page;
+    page.page.timelines = *std::get<AttachResult>(decode_answer(attached).value().result).timelines;
+    const Destination member = Destination::to_session(ShardId(0), SessionId(1));
+    shard.add("GroupPick", GroupPick{"g/t", MessageNumber(2), member, false, MessageNumber(1)});
+    shard.add("OutboxReturn",
+              OutboxReturn{{OutboxTargetKind::Node, {}, Incarnation(1)}, {OutboxNumber(1)}, true});
+    shard.add("DropDenied", DropDenied{"g/t", MessageNumber(1)});
+    check_golden("level16/timeline_commands.txt", shard.lines);
+    check_golden("level16/timeline_records.txt", dump_records(shard.store));
+
+    mqtt::MessageView message;
+    message.topic = "t";
+    SharedDelivery delivery;
+    delivery.message = SharedBytes(as_bytes(Denials::add(message, member)));
+    delivery.ordered = true;
+    const GroupPublish barrier{{}, {ShardId(0), "g/t"}, 1, delivery.message, {}, false, {}, true};
+    const SharedPresence presence{ShardId(0), "g/t", member, false, 0, Term(1), 9};
+    check_golden("level16/link_items.txt",
+                 {{"AttachResult", attached},
+                  {"HistoryReply", level16_link_bytes(page)},
+                  {"SharedDelivery", level16_link_bytes(delivery)},
+                  {"barrier", level16_link_bytes(barrier)},
+                  {"SharedPresence", level16_link_bytes(presence)},
+                  {"SharedAck", level16_link_bytes(SharedAck{{}, 1, SharedAck::Kind::Denied})}});
 }
 
 TEST_CASE("Level 16 lifts the caps on a shard's streams and retained bytes", "[formats][R-5]") {
@@ -54,7 +106,7 @@ TEST_CASE("Level 16 lifts the caps on a shard's streams and retained bytes", "[f
     while (pair < RepeatFilters::kStreamsMax)
         REQUIRE(enqueue(pair++) == AnswerCode::Applied);
     CHECK(enqueue(pair) == AnswerCode::LimitExceeded);
-    CHECK(state.counters().group_full == 1);
+    CHECK(state.counters().dropped[DropReason::Refused] == 1);
     CHECK(apply(Retain{flat}) == AnswerCode::LimitExceeded);
 
     SetLimits limits = limits_of_level16();

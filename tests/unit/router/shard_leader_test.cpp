@@ -367,12 +367,12 @@ TEST_CASE("A drop is counted by the leader of its entry's term, also after it ha
     };
     shard.runner().on_follower(shard.runner().term());
     drop_one();
-    CHECK(shard.runner().counted().session_ended == 1);
+    CHECK(shard.runner().counted().dropped[DropReason::SessionEnded] == 1);
 
     shard.runner().on_follower(Term());  // so the next entries are of a later leader
     drop_one();
-    REQUIRE(shard.state().counters().session_ended == 2);
-    CHECK(shard.runner().counted().session_ended == 1);
+    REQUIRE(shard.state().counters().dropped[DropReason::SessionEnded] == 2);
+    CHECK(shard.runner().counted().dropped[DropReason::SessionEnded] == 1);
 }
 
 }  // namespace

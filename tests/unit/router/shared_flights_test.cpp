@@ -175,7 +175,7 @@ TEST_CASE("When a node ends, QoS 1 that its connections had goes to others, and 
     setup.leader.peers_changed({});
     setup.work();
     CHECK(setup.sent() == Texts{"9:one"});
-    CHECK(setup.leader.dropped() == 1);
+    CHECK(setup.leader.drops().counts[DropReason::SessionEnded] == 1);
 }
 
 TEST_CASE("Room that a broken link may have told is asked for again", "[R-9]") {

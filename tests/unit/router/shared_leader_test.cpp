@@ -138,10 +138,10 @@ TEST_CASE("A group is forgotten with its last member, and what waited is dropped
     const Numbers tickets = setup.tickets;
     setup.connection(1, true);
     CHECK(setup.leader.groups() == 1);  // its member may still acknowledge
-    CHECK(setup.leader.dropped() == 2);
+    CHECK(setup.leader.drops().counts[DropReason::SessionEnded] == 2);
     setup.settle(tickets[0], SharedAck::Kind::UnackedQos1);
     CHECK(setup.leader.groups() == 0);
-    CHECK(setup.leader.dropped() == 3);
+    CHECK(setup.leader.drops().counts[DropReason::SessionEnded] == 3);
     setup.connection(2);
     CHECK(setup.sent().empty());
 }
@@ -435,7 +435,7 @@ TEST_CASE("What waits for a member's room expires, or says what time it has left
     setup.settle(setup.tickets[0]);
     CHECK(setup.sent() == Texts{"1:long"});
     CHECK(setup.expiries == std::vector<std::optional<uint32_t>>{40});
-    CHECK(setup.leader.expired() == 1);
+    CHECK(setup.leader.drops().counts[DropReason::Expired] == 1);
 }
 
 }  // namespace

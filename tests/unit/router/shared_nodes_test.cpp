@@ -76,7 +76,7 @@ TEST_CASE("What waits for members goes to the next leader, again until that has 
     setup.node.shard.now = ClusterTime(setup.node.shard.now.value() + 60'000);
     setup.leader.end();
     CHECK(setup.leader.groups() == 0);
-    CHECK(setup.leader.expired() == 1);
+    CHECK(setup.leader.drops().counts[DropReason::Expired] == 1);
     CHECK(passed(others, setup.node).empty());  // nobody is known to lead
 
     others.leaders.learn(group_of(ShardId(0)), Term(2), kOther);

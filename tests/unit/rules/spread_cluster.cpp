@@ -16,6 +16,10 @@ std::string client_of(const SpreadMember& member) {
     return "member-" + std::to_string(member.connection.slot);
 }
 
+bool may_read(const SpreadMember& member, const mqtt::MessageView& message) {
+    return (member.denied >> (message.publisher % 64) & 1U) == 0;
+}
+
 WorkerOptions without_thread() {
     WorkerOptions options;
     options.awake = [] {};
@@ -61,7 +65,8 @@ SpreadCluster::SpreadCluster(const SpreadOptions& options) {
     });
     ShardOptions limits;
     limits.flow_control = true;
-    limits.queue_full = options.messages_max ? QueuePolicy::Reject : QueuePolicy::Pace;
+    limits.queue_full =
+        options.messages_max && !options.paces ? QueuePolicy::Reject : QueuePolicy::Pace;
     if (options.messages_max)
         limits.queue_messages_max = limits.group_messages_max = *options.messages_max;
     SharedLeaderOptions shared;
@@ -256,14 +261,19 @@ void SpreadCluster::acknowledge(SpreadMember& member, uint32_t messages) {
     if (!member.durable) {
         for (; messages > 0 && !member.deliveries.empty(); --messages) {
             const SharedDelivery& delivery = member.deliveries.front();
-            member.received.push_back(payload_of(delivery.message.text()));
-            settle_delivery(delivery, SharedAck::Kind::Settled);
+            const bool reads = may_read(member, *mqtt::decode_message(delivery.message.text()));
+            if (reads) member.received.push_back(payload_of(delivery.message.text()));
+            settle_delivery(delivery, reads ? SharedAck::Kind::Settled : SharedAck::Kind::Denied);
             member.deliveries.pop_front();
         }
         return settle();
     }
     Ack ack{member.session.session, member.session.epoch, {}};
     const auto take = [&](const QueueEntryView& entry) {
+        if (!may_read(member, entry.message)) {
+            ack.items.push_back({entry.number, AckKind::Denied});
+            return true;
+        }
         member.received.emplace_back(entry.message.payload);
         if (entry.message.retain) ++member.retained;
         const bool once = entry.message.qos == mqtt::QoS::ExactlyOnce;
@@ -288,6 +298,7 @@ void SpreadCluster::publish(uint32_t count, const SpreadMessage& like) {
         view.payload = payload;
         view.qos = like.qos;
         view.retain = like.retain;
+        view.publisher = like.publisher;
         view.message_expiry_s = like.expiry_s;
         const bool answered = like.qos != mqtt::QoS::AtMostOnce;
         if (answered) unanswered_[published_] = !like.expiry_s;
@@ -351,6 +362,13 @@ void SpreadCluster::run(std::chrono::milliseconds time, const std::function<void
 
 const ShardState& SpreadCluster::state(ShardId shard) const {
     return sites_[shard.value()]->runner->state();
+}
+
+uint64_t SpreadCluster::dropped(DropReason reason) const {
+    uint64_t sum = 0;
+    for (const auto& site : sites_)
+        sum += site->runner->counted().dropped[reason];
+    return sum;
 }
 
 uint64_t SpreadCluster::held_by(const SpreadMember& member) const {

@@ -25,6 +25,7 @@ struct SpreadOptions {
     SharedStrategy strategy = SharedStrategy::RoundRobin;
     uint32_t spread_rate = 0;                // in periods of 100 ms; 0: only by spread()
     std::optional<uint32_t> messages_max{};  // of each queue, which then rejects
+    bool paces = false;                      // instead
 };
 
 struct SpreadMember {
@@ -33,6 +34,7 @@ struct SpreadMember {
     uint32_t pace = UINT32_MAX;  // messages that it acknowledges in a step
     bool durable = true;
     mqtt::QoS qos = mqtt::QoS::ExactlyOnce;
+    uint64_t denied = 0;  // a bit for each publisher whose messages it may not read
 
     std::vector<std::string> received{};  // and acknowledged
     uint32_t retained = 0;                // of those
@@ -46,6 +48,7 @@ struct SpreadMessage {
     mqtt::QoS qos = mqtt::QoS::AtLeastOnce;
     bool retain = false;
     std::optional<uint32_t> expiry_s{};  // with one it is not owed
+    uint64_t publisher = 0;
 };
 
 class SpreadCluster : private RemoteOffice, private TableLeases {
@@ -91,6 +94,7 @@ class SpreadCluster : private RemoteOffice, private TableLeases {
         return state(shard).group_queue(group_);
     }
     [[nodiscard]] uint64_t held_by(const SpreadMember& member) const;
+    [[nodiscard]] uint64_t dropped(DropReason reason) const;
     [[nodiscard]] std::size_t unanswered() const { return unanswered_.size(); }
     [[nodiscard]] std::size_t owed() const { return owed_.size(); }
     // Reports of members and parts that the home has been sent.

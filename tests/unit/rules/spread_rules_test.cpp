@@ -179,7 +179,8 @@ Violation group_ends_and_is_made_again() {
     cluster.publish(1);
     cluster.publish(1, kQos2);
     if (Violation lost = cluster.delivered(); !lost.empty()) return lost;
-    if (cluster.state(cluster.a).counters().session_ended != 20) return "drops are not counted";
+    if (cluster.state(cluster.a).counters().dropped[DropReason::SessionEnded] != 20)
+        return "drops are not counted";
     return exactly(member.received, {"31", "32"});
 }
 
@@ -227,8 +228,8 @@ Violation parts_are_full() {
     cluster.trickle(100);
     // Each part holds the limit of its member, and the home that of both.
     if (cluster.owed() != 80) return std::to_string(cluster.owed()) + " are acknowledged";
-    if (cluster.state(cluster.home).counters().group_full != 20 ||
-        cluster.state(cluster.a).counters().group_full != 0) {
+    if (cluster.state(cluster.home).counters().dropped[DropReason::Refused] != 20 ||
+        cluster.state(cluster.a).counters().dropped[DropReason::Refused] != 0) {
         return "refusals are not counted once";
     }
     cluster.connect(cluster.in_b);
@@ -244,6 +245,7 @@ Violation home_has_messages_too(bool before_spreading) {
     SpreadCluster cluster;
     SpreadMember& member = cluster.join({.shard = cluster.a, .pace = 4});
     const auto flow = [&] { cluster.publish(5); };
+    cluster.disconnect(cluster.join({cluster.a}));  // with one member it would keep its order
     if (before_spreading) cluster.publish(60);
     cluster.spread();
     cluster.publish(20);

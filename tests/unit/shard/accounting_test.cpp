@@ -195,7 +195,7 @@ TEST_CASE("A dead member takes a QoS 2 message along only if it was delivered at
     scene.run(EnqueueGroup{"g/t", flat("t", "m", mqtt::QoS::ExactlyOnce), {}, false, member});
     scene.run(NodeDown{node});
     const uint64_t lost = granted == mqtt::QoS::ExactlyOnce ? 1 : 0;
-    CHECK(scene.harness.state().counters().session_ended == lost);
+    CHECK(scene.harness.state().counters().dropped[DropReason::SessionEnded] == lost);
     CHECK(scene.harness.state().group_queue("g/t").messages == 1 - lost);
 }
 
@@ -222,7 +222,7 @@ TEST_CASE("Downtime ages earlier messages, and neither later ones nor sessions",
     scene.run(Enqueue{flat("t", "after", mqtt::QoS::AtLeastOnce, false, 6), {}, {}});
     CHECK(scene.queued() == Payloads{"after"});
     scene.pass(5'000);
-    CHECK(scene.harness.state().counters().expired == 1);
+    CHECK(scene.harness.state().counters().dropped[DropReason::Expired] == 1);
     CHECK(scene.queued() == Payloads{"after"});
 }
 

@@ -16,13 +16,18 @@ CommandHeader header() {
     return header;
 }
 
-std::vector<CommandBody> examples() {
-    const ConnectionRef connection{make_incarnation(NodeId(1), 2), LoopId(3), 4, 5};
+OutboxSource example_source() {
     OutboxSource source;
     source.stream = {ShardId(1), Generation(2), {OutboxTargetKind::Group, ShardId(3), {}}};
     source.number = OutboxNumber(5);
     source.high = OutboxNumber(4);
     source.unfinished = {OutboxNumber(2), OutboxNumber(3)};
+    return source;
+}
+
+std::vector<CommandBody> examples() {
+    const ConnectionRef connection{make_incarnation(NodeId(1), 2), LoopId(3), 4, 5};
+    const OutboxSource source = example_source();
     OutboxSource publisher;
     publisher.stream.target = {OutboxTargetKind::Publisher, ShardId(3),
                                make_incarnation(NodeId(4), 5), LoopId(6)};
@@ -84,7 +89,9 @@ std::vector<CommandBody> examples() {
             Forward{SessionId(1), Epoch(2), {MessageNumber(3), MessageNumber(5)}, {"one", "two"}},
             TrimHistory{SessionId(1), 7, HistoryTrim::Budget},
             Requeue{SessionId(1), {"one", "two"}},
-            RecallShared{SessionId(1), "g/t"}};
+            RecallShared{SessionId(1), "g/t"},
+            DropDenied{"g/t", MessageNumber(3)},
+            BeginTimeline{7}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

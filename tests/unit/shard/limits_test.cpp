@@ -27,7 +27,7 @@ TEST_CASE("Limits are answered with Quota exceeded and nothing else changes", "[
     CHECK(run_line(harness, "release c1 2") == "  ok unknown\n");
     // Larger than the whole queue may be.
     CHECK(run_line(harness, "enqueue a " + std::string(200, 'x')) == "  ok queued=0 dropped=1\n");
-    CHECK(harness.state().counters().queue_full == 1);
+    CHECK(harness.state().counters().dropped[DropReason::QueueMessages] == 1);
 }
 
 TEST_CASE("A purge leaves what may be on its way, QoS 2 up to the mark, and what is newer",
@@ -52,7 +52,7 @@ TEST_CASE("A purge leaves what may be on its way, QoS 2 up to the mark, and what
     run_line(harness, "purge c1 7");
     CHECK(queued() == 1);
     CHECK(harness.state().session("c1")->first_unacked == MessageNumber(2));
-    CHECK(harness.state().counters().purged == 5);
+    CHECK(harness.state().counters().dropped[DropReason::Purged] == 5);
     run_line(harness, "purge nobody 7");
     CHECK(harness.actions.answers.at(0).code == AnswerCode::NotFound);
 }
@@ -68,11 +68,11 @@ TEST_CASE(
     CHECK(run_line(harness, "enqueue-group g/t b").starts_with("  limit"));
     CHECK(run_line(harness, "enqueue-group g/t c source=0,group,0,1,0")
               .starts_with("  ok queued n=2"));
-    CHECK(harness.state().counters().group_full == 1);
+    CHECK(harness.state().counters().dropped[DropReason::Refused] == 1);
     run_line(harness, "route $share/g/t session,0,1 serial=2 remove");
-    CHECK(harness.state().counters().session_ended == 2);
+    CHECK(harness.state().counters().dropped[DropReason::SessionEnded] == 2);
     CHECK(run_line(harness, "enqueue-group g/t d source=0,group,0,2,1") == "  ok repeat\n");
-    CHECK(harness.state().counters().session_ended == 3);
+    CHECK(harness.state().counters().dropped[DropReason::SessionEnded] == 3);
 }
 
 TEST_CASE("What a connection has to go on with is told in parts that links take", "[R-4][R-9]") {

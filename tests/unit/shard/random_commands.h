@@ -305,6 +305,10 @@ class RandomCommands {
             body = Requeue{session(), copies(message())};
         } else if (choice == 3) {
             body = RecallShared{session(), group()};
+        } else if (choice == 4) {
+            body = DropDenied{group(), MessageNumber(1 + below_(4))};
+        } else if (choice == 5) {
+            body = BeginTimeline{below_(4)};
         } else if (choice == 2) {
             body = Forward{session(), epoch(), {MessageNumber(1 + below_(4))}, copies(message())};
         }

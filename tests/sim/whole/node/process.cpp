@@ -28,6 +28,19 @@ constexpr cluster::FanOutLimits kTightFanOut{.shared_from = 1,
                                              .body_cache_bytes = 2'048,
                                              .link_window_bytes = 64};
 
+cluster::FanOutLimits fan_out_of(const Plan& plan) {
+    cluster::FanOutLimits limits = plan.paced ? kTightFanOut : cluster::FanOutLimits();
+    if (plan.bounds.copies != 0) limits.copies_max = plan.bounds.copies;
+    return limits;
+}
+
+cluster::LoopCredit credit_of(const SmallBounds& bounds) {
+    cluster::LoopCredit credit;
+    if (bounds.loop_publishes != 0) credit.publishes_max = bounds.loop_publishes;
+    if (bounds.lane_commands != 0) credit.lane.commands_max = bounds.lane_commands;
+    return credit;
+}
+
 uint32_t index_of(NodeId node) {
     return node.value() - 1;
 }
@@ -84,7 +97,7 @@ Process::Process(World world)
     meta_.answer_when_made([this](LogIndex index) { meta_lease_.shown(index); },
                            [this] { rights_.wake(); });
     meta_lease_.on_made = [this](LogIndex index) { meta_.made(index); };
-    if (world_.stage.plan.paced) exchange_.set_fan_out(kTightFanOut);
+    exchange_.set_fan_out(fan_out_of(world_.stage.plan));
     make_threads();
     make_machines();
     if (!world_.origin.admission) form();
@@ -172,6 +185,9 @@ void Process::make_machines() {
     options.outbox_window = limits.outbox_window;
     options.outbox_entries_max = limits.outbox_entries;
     options.shared_handover_on_disconnect = limits.handover_on_disconnect;
+    const SmallBounds& bounds = world_.stage.plan.bounds;
+    if (bounds.step_limit != 0) options.step_limit = bounds.step_limit;
+    if (bounds.tail_cache_bytes != 0) options.tail_cache_bytes = bounds.tail_cache_bytes;
     cluster::SharedLeaderOptions shared;
     shared.strategy = limits.strategy;
     shared.handover_delay_ms = static_cast<uint32_t>(world_.stage.plan.seed % 7) * 300;
@@ -242,7 +258,8 @@ void Process::started(Incarnation incarnation) {
             return std::make_unique<cluster::NodeLoopPort>(
                 cluster::NodeLoopPort::Context{exchange_, directory_, layout_, loop, incarnation_,
                                                static_cast<uint32_t>(workers_.size()),
-                                               cluster::LoopCredit{}, retained_in_, &others_},
+                                               credit_of(world_.stage.plan.bounds), retained_in_,
+                                               &others_},
                 sink);
         });
     rights_.begin(*loops_, worker_of(kMetaGroup));
@@ -365,7 +382,8 @@ void Process::stop_loops() {
 
 DropCounters Process::drops() const {
     const auto of = [](const cluster::ShardCounters& counters) {
-        return Drops{counters.expired, counters.too_large, counters.session_ended};
+        return Drops{counters.dropped[DropReason::Expired], counters.dropped[DropReason::TooLarge],
+                     counters.dropped[DropReason::SessionEnded]};
     };
     DropCounters sum;
     if (loops_ != nullptr) sum.reported = loops_->drops();

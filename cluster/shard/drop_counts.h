@@ -1,0 +1,73 @@
+// The one way in which a shard or its leader drops an acknowledged message: for a reason that the
+// metrics list, counted and logged.
+//
+// Pure. Thread: any; a value. Errors: none. Spec: G1, M14.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "cluster/sessions/ending.h"
+#include "cluster/shard/actions.h"
+#include "proto/base/metrics.h"
+
+namespace quorate::cluster {
+
+class DropCounts {
+  public:
+    static constexpr std::size_t kReasons = LabelInfo<DropReason>::values.size();
+
+    // `log` is for the QueueSupervisor.
+    Ending drop(DropReason reason, LimitAction what, std::vector<LimitAction>& log) {
+        if (what.count == 0) return Ending();
+        counts_[static_cast<std::size_t>(reason)] += what.count;
+        total_ += what.count;
+        what.reason = LabelInfo<DropReason>::values[static_cast<std::size_t>(reason)];
+        if (!log.empty() && log.back().same_cause(what)) {
+            log.back().count += what.count;
+        } else {
+            log.push_back(std::move(what));
+        }
+        return Ending();
+    }
+
+    [[nodiscard]] uint64_t operator[](DropReason reason) const {
+        return counts_[static_cast<std::size_t>(reason)];
+    }
+    [[nodiscard]] uint64_t total() const { return total_; }
+
+    void add(const DropCounts& part, const DropCounts& since) {
+        for (std::size_t at = 0; at < kReasons; ++at)
+            counts_[at] += part.counts_[at] - since.counts_[at];
+        total_ += part.total_ - since.total_;
+    }
+
+  private:
+    std::array<uint64_t, kReasons> counts_{};
+    uint64_t total_ = 0;
+};
+
+// A drop that no limit has caused. `owner`: the client ID, group or shard that held the messages.
+[[nodiscard]] inline LimitAction discarded(std::string_view owner, uint64_t count = 1) {
+    return {LimitAction::Kind::Discarded, {}, {}, std::string(owner), static_cast<uint32_t>(count)};
+}
+
+[[nodiscard]] inline std::string owner_name(ShardId shard) {
+    return "shard-" + std::to_string(shard.value());
+}
+
+// What a leader has dropped outside the state machine.
+struct LeaderDrops {
+    DropCounts counts;
+    std::vector<LimitAction> unlogged;
+
+    Ending drop(DropReason reason, LimitAction what) {
+        return counts.drop(reason, std::move(what), unlogged);
+    }
+};
+
+}  // namespace quorate::cluster
