@@ -176,11 +176,15 @@ std::optional<ForeignSeed> Bootstrap::foreign_seed() const {
     ForeignSeed found;
     for (const std::string& address : seed_addresses()) {
         const auto peer = peers_.find(address);
-        if (peer == peers_.end() || !peer->second.standing) continue;
+        if (peer == peers_.end() || !peer->second.standing) {
+            found.disk_is_wrong = false;
+            continue;
+        }
         const Standing& seed = *peer->second.standing;
         if (seed.cluster_id == 0 || given_up(seed) || seed.self.id == durable_.candidate) continue;
         if (seed.cluster_id == durable_.cluster_id) {
             found.own = address;
+            found.disk_is_wrong = false;
         } else {
             found.what = describe_foreign_seed(durable_.cluster_id, address, seed.cluster_id);
         }

@@ -92,6 +92,8 @@ struct BootstrapActions {
 struct ForeignSeed {
     std::string what;  // for the operator
     std::string own;   // the address of a seed that is of the disk's cluster; empty: none was heard
+    // All seeds have answered, and none is. Otherwise a name may be wrong, and the node goes on.
+    bool disk_is_wrong = true;
 };
 
 [[nodiscard]] std::string describe_foreign_seed(uint64_t own_cluster, const std::string& seed,

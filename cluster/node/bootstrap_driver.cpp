@@ -49,9 +49,11 @@ Result<Arrival> BootstrapDriver::run() {
         bootstrap_.tick(now(), pending_);
         if (Status done = carry_out(lock); !done.ok()) return done.error();
         std::optional<Arrival> arrived = arrival();
-        if (!options_.sole && bootstrap_.in_cluster() && arrived) {
+        if (!options_.sole && bootstrap_.in_cluster() && (arrived || settled())) {
             const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
-            if (foreign) {
+            if (foreign && foreign->disk_is_wrong && !options_.member_seed)
+                return Error{ErrorCode::Corrupt, foreign->what};
+            if (foreign && arrived) {
                 log_.warn({"seed_ignored", "ignoring a seed that belongs to another cluster"},
                           {{"why", foreign->what}});
                 links_.count_refusal(LinkRefusal::Cluster);

@@ -58,6 +58,8 @@ class BootstrapDriver {
         std::chrono::milliseconds settle{1000};
         uint32_t feature_level = kFeatureLevel;  // that this node offers
         bool sole = false;                       // then SeedWatch judges foreign seeds
+        // A seed has the address of a member. If it is foreign, that is not this node's fault.
+        bool member_seed = false;
     };
 
     BootstrapDriver(Options options, NodeFile file, std::optional<NodeRecord> record,

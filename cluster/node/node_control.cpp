@@ -66,6 +66,7 @@ Result<Identity> NodeControl::enter() {
     options.has_meta = on_disk(kMetaGroup);
     if (options_.rejoins) options.settle = {};
     options.sole = options_.sole;
+    options.member_seed = options_.member_seed;
     options.seed = options_.seed;
     options.feature_level = options_.feature_level;
     {

@@ -53,9 +53,10 @@ struct NodeControlOptions {
     uint64_t seed = 0;
     uint32_t feature_level = kFeatureLevel;
     std::optional<link::LinkTlsFiles> tls;  // of the links
-    bool rejoins = false;  // this process has been in the cluster, so its seeds were checked
-    std::string zone;      // empty: the recorded one stays
-    bool sole = false;     // the data directory knows of no other member
+    bool rejoins = false;      // this process has been in the cluster, so its seeds were checked
+    std::string zone;          // empty: the recorded one stays
+    bool sole = false;         // the data directory knows of no other member
+    bool member_seed = false;  // a seed has the address of a member
 };
 
 // Which start of a node counts; also of this one.

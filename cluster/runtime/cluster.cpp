@@ -105,8 +105,8 @@ Status Cluster::Impl::open() {
     auto disk = survey_data_directory(options);
     if (!disk.ok()) return disk.error();
     if (options.node.clustered) {
-        auto clustered = std::make_unique<ClusterNodes>(options, log, disk->stake,
-                                                        [this] { return shards_hold_data(); });
+        auto clustered = std::make_unique<ClusterNodes>(
+            options, log, disk->stake, disk->member_seed, [this] { return shards_hold_data(); });
         options.host.messages = &clustered->messages();
         nodes = std::move(clustered);
     } else {

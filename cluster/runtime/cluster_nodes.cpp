@@ -84,10 +84,11 @@ class Companion {
 }  // namespace
 
 ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake stake,
-                           std::function<bool()> shards_hold_data)
+                           bool member_seed, std::function<bool()> shards_hold_data)
     : options_(options),
       log_(log.as("node")),
       stake_at_start_(stake),
+      member_seed_(member_seed),
       shards_hold_data_(std::move(shards_hold_data)),
       group_post_(node_of),
       meta_(log.as("meta")),
@@ -177,6 +178,7 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     control.zone = options_.node.zone;
     control.rejoins = options_.node.rejoins;
     control.sole = stake_at_start_ != Stake::Settled && !host.cluster_id().empty();
+    control.member_seed = member_seed_;
     NodeControlHooks hooks;
     hooks.may_enter = [this](const BootstrapRecord& self) { return check_seeds(self); };
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };

@@ -34,7 +34,7 @@ class ClusterNodes final : public Membership, private TableLeases {
   public:
     // `options` outlive it. `stake` is that of the data directory; `shards_hold_data` is asked
     // later, on any thread.
-    ClusterNodes(const ClusterOptions& options, const Log& log, Stake stake,
+    ClusterNodes(const ClusterOptions& options, const Log& log, Stake stake, bool member_seed,
                  std::function<bool()> shards_hold_data);
     ~ClusterNodes() override;
 
@@ -121,6 +121,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     const ClusterOptions& options_;
     Log log_;
     const Stake stake_at_start_;
+    const bool member_seed_;  // see SurveyedDisk
     const std::function<bool()> shards_hold_data_;
     std::string seed_to_join_;
     const SystemClock clock_{};

@@ -58,6 +58,8 @@ class StartSurvey {
     // `member`: as the node file has it; 0: there is none.
     Status judge(NodeId member);
     Stake stake(NodeId member);
+    // After judge().
+    [[nodiscard]] bool member_seed() const { return member_seed_; }
 
   private:
     // Calls `visit` with the state after the whole log, unless that cannot be read.
@@ -72,6 +74,7 @@ class StartSurvey {
     const ClusterOptions& options_;
     storage::ReadOnlyEngine& engine_;
     const ShardLayout layout_;
+    bool member_seed_ = false;
 };
 
 // The start would begin an empty replica, and delete this state as left over.
@@ -144,6 +147,9 @@ Status StartSurvey::check_meta(const storage::GroupLog& log, NodeId member) {
     replay_tail({engine_.log(), kMetaGroup, *applied, end}, machine, state)
         .stopped.ignore_because("the entries before it hold all the same");
     const MetaState& meta = machine.meta();
+    member_seed_ = std::ranges::any_of(meta.nodes(), [this](const auto& each) {
+        return std::ranges::count(options_.node.seeds, each.second.address) > 0;
+    });
     if (member == NodeId() && meta.nodes().size() > 1) return lost_node_file();
     if (const MetaNode* self = meta.node(member); self != nullptr && self->state == NodeState::Gone)
         return node_was_removed(member);
@@ -251,7 +257,7 @@ Result<SurveyedDisk> survey_data_directory(const ClusterOptions& options) {
     auto groups = groups_on_disk(engine.log());
     if (!groups.ok()) return groups.error();
     return SurveyedDisk{FoundDisk{engine.take_lock(), engine.cluster_id(), std::move(*groups)},
-                        survey.stake(member)};
+                        survey.stake(member), survey.member_seed()};
 }
 
 }  // namespace quorate::cluster

@@ -18,6 +18,7 @@ namespace quorate::cluster {
 struct SurveyedDisk {
     std::optional<FoundDisk> found;  // nothing: the directory belongs to no cluster yet
     Stake stake = Stake::Settled;
+    bool member_seed = false;  // a seed has the address of one of its members
 };
 
 [[nodiscard]] Result<SurveyedDisk> survey_data_directory(const ClusterOptions& options);

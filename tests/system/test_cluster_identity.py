@@ -93,6 +93,23 @@ class FewNodes(unittest.TestCase):
                          "data directory belongs to cluster .*, but seed .* belongs to cluster")
         self.assertEqual(len(first.listed()), 1)
 
+    def test_members_restart_when_their_only_seed_has_become_another_cluster(self):
+        nodes = self.nodes(3)
+        for node in nodes:
+            node.options = {**node.options, "cluster.bootstrap_expect": 3}
+        nodes.start()
+        seed, *members = nodes
+        for node in nodes:
+            node.kill()
+        stranger, = self.nodes(1)
+        stranger.link_port, stranger.seeds = seed.link_port, []
+        nodes.await_ready([stranger.launch()])
+        for node in members:
+            node.seeds = [f"127.0.0.1:{seed.link_port}"]
+            node.launch()
+        nodes.await_ready(members)
+        self.assertEqual(len(members[0].listed()), 3)
+
     def test_wrong_seeds_and_strangers_are_logged_and_counted_and_change_nothing(self):
         nodes = self.nodes(2)
         for node in nodes:
@@ -117,10 +134,6 @@ class FewNodes(unittest.TestCase):
                 (foreign, "event=link_handshake_incomplete", "reset", "refused")):
             wait_until(lambda: line in seen_by.output() and
                        seen_by.metric(f"quorate_link_{metric}_total", reason=reason), line)
-        self.assertEqual(node.terminate(), 0)
-        del node.seeds[1:]
-        node.launch()
-        nodes.await_ready()
         self.assertEqual([len(each.listed()) for each in nodes], [1, 2, 2])
 
 

@@ -210,8 +210,10 @@ TEST_CASE("A member among the seeds is joined, and the next start goes on in tha
           "the data directory belongs to cluster 0000000000000032, but seed a belongs to cluster "
           "0000000000000033");
     // As when all nodes start again, one after the other.
+    CHECK_FALSE(start.node->foreign_seed()->disk_is_wrong);
     CHECK(start.node->foreign_seed()->own.empty());
     start.hear(other("b", 9, 50));
+    CHECK_FALSE(start.node->foreign_seed()->disk_is_wrong);
     CHECK(start.node->foreign_seed()->own == "b");
 }
 

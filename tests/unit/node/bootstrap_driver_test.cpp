@@ -231,7 +231,7 @@ TEST_CASE("a newcomer keeps asking until it is admitted, and comes back as the s
     member.admits = nullptr;
 }
 
-TEST_CASE("a member goes on when its only seed belongs to another cluster", "[node]") {
+TEST_CASE("a node whose seed belongs to another cluster is refused with the reason", "[node]") {
     Scene scene;
     Starter& one = scene.add("n1");
     one.start({}, 1);
@@ -240,7 +240,11 @@ TEST_CASE("a member goes on when its only seed belongs to another cluster", "[no
     other.start({}, 1);
     REQUIRE(other.arrival().ok());
     other.start({one.address()}, 1);
-    CHECK(other.arrival().ok());
+    const auto refused = other.arrival();
+    REQUIRE_FALSE(refused.ok());
+    CHECK(refused.error().code == ErrorCode::Corrupt);
+    CHECK(refused.error().message.find("the data directory belongs to cluster") !=
+          std::string::npos);
 }
 
 TEST_CASE("a member goes on when one seed is of another cluster and one of its own", "[node]") {
