@@ -667,6 +667,9 @@ void SubscriptionDesk::answer(uint64_t id) {
             client->channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
                                          "the broker is too busy to process an UNSUBSCRIBE");
         } else {
+            // UNSUBACK has no code for a quota [MQTT-3.11.3-2].
+            std::ranges::replace(request.codes, mqtt::ReasonCode::QuotaExceeded,
+                                 mqtt::ReasonCode::ImplementationSpecificError);
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
         tell_sys_desk(*client, request);

@@ -102,9 +102,14 @@ bool Account::has_healthy_reader() const {
 }
 
 std::size_t Account::stuck_slots() const {
+    // Under a hash, a clean member keeps the windows of both its part and the home.
+    const auto& limits = stage_.plan.limits;
+    const bool two_queues = limits.spread_period_ms != 0 && cluster::hash_of(limits.strategy, {});
     std::size_t sum = 0;
-    for (const Reader* reader : readers_)
-        sum += slots_held(*reader);
+    for (const Reader* reader : readers_) {
+        const bool twice = two_queues && reader->pace() == Pace::Hung && !reader->options().durable;
+        sum += slots_held(*reader) * (twice ? 2 : 1);
+    }
     return sum;
 }
 
