@@ -1,5 +1,6 @@
 """A backup from the disk of a stopped node, and what a cluster that begins with it has."""
 
+import collections
 import concurrent.futures
 import datetime
 import os
@@ -130,6 +131,7 @@ class ThreeNodes(SalvageCase):
         new[0].kill()  # the others have all of it by now
         new.await_ready(new.others(new[0]))
         self.assert_filled(new[1])
+        answered = {message.number for message in list(load.publishers[1].acknowledged)}
         load.site.nodes = [new[2]]  # they resume their sessions, and go on
         load.await_progress(21)
         load.settle()
@@ -140,7 +142,11 @@ class ThreeNodes(SalvageCase):
             packet = keeper.message()
             owed.discard(message := load.history.identify(packet.topic, packet.payload))
             found[message.source].append(message.number)
-        self.assertEqual(found["p2"], sorted(set(found["p2"])), "QoS 2 repeated, or out of order")
+        # A restore frees packet IDs, so the window that had no PUBREC may come twice (G2).
+        times = collections.Counter(found["p2"])
+        self.assertEqual(list(times), sorted(times), "QoS 2 out of order")
+        self.assertEqual({times[number] for number in answered}, {1})
+        self.assertLessEqual(times.total() - len(times), 10)
 
     def test_a_disk_that_fell_behind_gives_what_it_had_and_another_disk_the_rest(self):
         old = self.nodes(3, {"cluster.shards": 4}).start()
