@@ -91,7 +91,8 @@ class Suites:
     def style(self) -> Iterator[Job]:
         yield script("style/rules", "tests/style/check.py")
         yield script("style/rules_test", "tests/style/check_test.py")
-        yield Job("style/limits_test", (PYTHON, "tests/style/limits_test.py"))
+        yield Job("style/limits_test", (PYTHON, "tests/style/limits_test.py"), Kind.BATCH,
+                  from_exit_code)
         yield Job("style/runner_test", (PYTHON, "tests/runner/runner_test.py"))
 
     def lint(self) -> Iterator[Job]:
