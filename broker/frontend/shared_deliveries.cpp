@@ -47,13 +47,6 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
         return shared_settled(*found, shared_ticket(delivery), AckKind::Denied);
     }
     if (member->window != found->channel().window()) subscriptions_.tell_window(*found);
-    if (answered && !found->session.durable && !has_room(*found, delivery.ordered)) {
-        // Its window is full: another member shall have it.
-        loop_.port->shared_ack(
-            {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
-        no_room_.push_back({found->key(), delivery.shard});
-        return;
-    }
     const uint64_t ticket = shared_ticket(delivery);
     Offer offer;
     offer.message = &*message;
@@ -63,6 +56,17 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     offer.shared_ticket = answered ? ticket : 0;
     const uint32_t subscription_id = member->subscription_id;
     if (subscription_id != 0) offer.subscription_ids = {&subscription_id, 1};
+    // It waits for its order only if it fits, or a drop policy would discard it.
+    const bool keeps =
+        delivery.ordered && found->channel().queued_bytes() + PendingQueue::cost(offer) <=
+                                found->channel().queue_limits().bytes_max;
+    if (answered && !found->session.durable && !has_room(*found, keeps)) {
+        // Its window is full: another member shall have it.
+        loop_.port->shared_ack(
+            {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
+        no_room_.push_back({found->key(), delivery.shard});
+        return;
+    }
     const OfferResult result = found->channel().offer(loop_.now, offer);
     const bool dropped = result == OfferResult::Dropped || result == OfferResult::Rejected;
     if (answered && dropped) shared_settled(*found, ticket, AckKind::Dropped);

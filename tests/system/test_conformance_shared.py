@@ -272,6 +272,22 @@ class Strategies(SharedCase):
                 self.check(broker, strategy)
                 broker.stop()
 
+    def test_a_message_that_does_not_fit_its_only_member_stays_in_the_group(self):
+        broker = make_broker({"mqtt.queue_full": "drop_newest", "mqtt.max_queued_bytes": 100_000,
+                              "cluster.shards": 4})
+        self.addCleanup(broker.stop)
+        broker.start()
+        member, writer = (self.enterContext(broker.client()) for _ in range(2))
+        member.connect("member", props={"receive_maximum": 1})
+        member.subscribe("plain", qos=1)
+        member.subscribe("$share/g/jobs", qos=1)
+        writer.connect("writer")
+        for topic, size in (("plain", 1), ("plain", 80_000), ("jobs", 40_000), ("plain", 1)):
+            writer.publish(topic, b"x" * size, qos=1)
+        while (packet := member.message()).topic != "jobs":
+            pass
+        self.assertEqual(len(packet.payload), 40_000)
+
     def check(self, broker, strategy):
         clients = [broker.client() for _ in range(3)]
         for number, client in enumerate(clients):

@@ -21,8 +21,7 @@ Cursor::Cursor(const SessionInfo& session, Timelines::Span timeline)
 
 CursorClaim Cursor::claim() const {
     // After a return to a snapshot, the row of an ended timeline has epochs that were undone. The
-    // row
-    // of the present one keeps earlier holders out.
+    // row of the present one keeps earlier holders out.
     const uint64_t epoch_max =
         timeline_last_ != UINT64_MAX || mutated(SinkMutant::ClaimAnyEpoch) ? kAnyEpoch : epoch_;
     // Its own epoch too: a batch that timed out may still be running.
