@@ -123,7 +123,7 @@ enum class RuleMutant : uint8_t {
     HistoryAgeByWallTime,    // G13: segments are deleted by the wall clock
     HistorySkipsDeleted,     // G13: a read passes over a deleted range in silence
     HistoryCutNotLoaded,     // G13: a snapshot loses what a purge has hidden
-    HistoryAfterQueues,      // G13: a disk budget trims queues before histories
+    SmallHolderPays,         // G17: a budget trims every holder
 };
 
 inline RuleMutant rule_mutant = RuleMutant::None;

@@ -90,6 +90,11 @@ bool AccessRules::names_addresses() const {
                                [](const AccessRule& rule) { return !rule.addresses.empty(); });
 }
 
+bool AccessRules::names_shares() const {
+    return std::ranges::any_of(rules_,
+                               [](const AccessRule& rule) { return !rule.share_names.empty(); });
+}
+
 AccessRules AccessRules::joined(std::span<const AccessRules* const> lists) {
     std::vector<AccessRule> rules;
     Subscribing subscribing = Subscribing::Whole;
@@ -164,6 +169,8 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
     bool yielded = false;      // no rule may allow it any more, but a token may
     each(who, topic, kinds, [&](const AccessRule& rule) {
         if ((rule.kinds & open) == 0 || rule.subscribe_only || (rule.allow && yielded)) return true;
+        // The message may have come through another group.
+        if (!rule.allow && !rule.share_names.empty()) return true;
         const bool there = std::ranges::any_of(rule.topics, [&](const TopicPattern& pattern) {
             return pattern.matches(topic, names, !rule.allow);
         });
@@ -180,13 +187,14 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
 }
 
 AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string_view filter,
-                                               AccessKinds kind) const {
+                                               AccessKinds kind,
+                                               std::string_view share_name) const {
     if (!listeners_.empty()) {
         return ask_listener(who, Tie::AllAllow, [&](const AccessRules& own) {
-            return own.decide_subscription(who, filter, kind);
+            return own.decide_subscription(who, filter, kind, share_name);
         });
     }
-    const AccessVerdict verdict = judge_subscription(who, filter, kind);
+    const AccessVerdict verdict = judge_subscription(who, filter, kind, share_name);
     // Of a shared subscription a message that its member may not read would reach nobody.
     const bool shared = (kind & kShared) != 0;
     if (verdict.allowed || shared || subscribing_ == Subscribing::Whole) return verdict;
@@ -196,7 +204,7 @@ AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string
 // A topic is denied when a rule that denies is the first to match it. So what such a rule has in
 // common with the filter must be allowed by earlier ones, and the whole filter by all of them.
 AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_view filter,
-                                              AccessKinds kind) const {
+                                              AccessKinds kind, std::string_view share_name) const {
     const bool exclusive = who.access != nullptr && who.access->exclusive;
     if (exclusive && !covered(filter, token_filters(who, kind))) return {};
     const OwnNames names(who);
@@ -208,6 +216,11 @@ AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_
     bool partly = false;
     each(who, filter, kind, [&](const AccessRule& rule) {
         if (!fits(rule, who, names) || (rule.allow && yielded != nullptr)) return true;
+        const auto is_named = [&](const TopicPattern& name) {
+            return name.matches(share_name, names, !rule.allow);
+        };
+        if (!rule.share_names.empty() && std::ranges::none_of(rule.share_names, is_named))
+            return true;
         for (const TopicPattern& pattern : rule.topics) {
             const auto own = pattern.filter_for(names, !rule.allow);
             if (!own) continue;

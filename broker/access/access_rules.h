@@ -60,7 +60,8 @@ struct AccessRule {
     bool subscribe_only = false;  // it allows a subscription, but none of its messages
     uint32_t line = 0;            // in its file or list
     std::string file{};
-    std::string text{};  // as it is told to people
+    std::string text{};                       // as it is told to people
+    std::vector<TopicPattern> share_names{};  // of shared subscriptions
 };
 
 struct AccessVerdict {
@@ -110,7 +111,8 @@ class AccessRules {
     // To subscribe: allowed when each topic that the filter can match is. `filter` without
     // "$share/{name}/"; one bit of `kind`.
     [[nodiscard]] AccessVerdict decide_subscription(const Principal& who, std::string_view filter,
-                                                    AccessKinds kind) const;
+                                                    AccessKinds kind,
+                                                    std::string_view share_name = {}) const;
 
     // Empty: these rules are the same for all listeners.
     [[nodiscard]] const std::vector<Listener>& listeners() const { return listeners_; }
@@ -125,6 +127,7 @@ class AccessRules {
     [[nodiscard]] std::size_t size() const { return rules_.size(); }
     // Whether a verdict may depend on the client's address. Without those of listeners().
     [[nodiscard]] bool names_addresses() const;
+    [[nodiscard]] bool names_shares() const;
     // Rules that never match or are likely misread, each as "FILE:LINE: cause; remedy".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
@@ -141,7 +144,8 @@ class AccessRules {
     template <typename Visit>
     void each(const Principal& who, std::string_view topic, AccessKinds kinds, Visit visit) const;
     [[nodiscard]] AccessVerdict judge_subscription(const Principal& who, std::string_view filter,
-                                                   AccessKinds kind) const;
+                                                   AccessKinds kind,
+                                                   std::string_view share_name) const;
     // ask(rules) with the rules of the listener that `who` names.
     template <typename Ask>
     [[nodiscard]] AccessVerdict ask_listener(const Principal& who, Tie tie, Ask ask) const;

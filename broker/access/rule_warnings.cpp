@@ -58,7 +58,7 @@ bool includes_clients(const AccessRule& wide, const AccessRule& narrow) {
            includes_all(wide.groups, narrow.groups, std::equal_to()) &&
            includes_all(wide.client_ids, narrow.client_ids, std::equal_to()) &&
            includes_all(wide.listeners, narrow.listeners, std::equal_to()) &&
-           includes_all(wide.addresses, narrow.addresses, within);
+           wide.share_names.empty() && includes_all(wide.addresses, narrow.addresses, within);
 }
 
 // For a client whose names no rule mentions.

@@ -40,6 +40,7 @@ class AccessReader final : public RuleReader {
         rule_.file = from_.file;
         conditions_ = {};
         topics_.clear();
+        shares_.clear();
     }
 
     void take(const std::string& key, const YAML::Node& name, const YAML::Node& value) override {
@@ -66,11 +67,14 @@ class AccessReader final : public RuleReader {
             conditions_.retain = flag(key, value);
         } else if (key == "shared") {
             conditions_.shared = flag(key, value);
+        } else if (key == "share_name") {
+            take_share_names(value);
         } else {
             fail(name,
-                 fmt::format("unknown key \"{:.40}\"; expected allow or deny, topic, user, group, "
-                             "client_id, anonymous, address, listener, qos, retain, shared",
-                             key));
+                 fmt::format(
+                     "unknown key \"{:.40}\"; expected allow or deny, topic, user, group, "
+                     "client_id, anonymous, address, listener, qos, retain, shared, share_name",
+                     key));
         }
     }
 
@@ -95,7 +99,9 @@ class AccessReader final : public RuleReader {
     void take_topics(const YAML::Node& node) {
         for (const std::string& text : texts("topic", node)) {
             if (text.starts_with("$share/")) {
-                fail(node, "topic: expected a filter without $share/{name}/; use the key shared");
+                fail(node,
+                     "topic: expected a filter without $share/{name}/; use the key shared or "
+                     "share_name");
             }
             auto pattern = TopicPattern::parse(text, TopicPattern::Places::Braces);
             if (pattern) {
@@ -105,6 +111,17 @@ class AccessReader final : public RuleReader {
                 fail(node, fmt::format("topic: expected {}", pattern.error().message));
             }
             topics_ += (topics_.empty() ? "" : ", ") + text;
+        }
+    }
+
+    void take_share_names(const YAML::Node& node) {
+        for (const std::string& text : texts("share_name", node)) {
+            auto pattern = TopicPattern::parse(text, TopicPattern::Places::Braces);
+            if (!pattern || text.find_first_of("/+#*") != std::string::npos)
+                return fail(node,
+                            "share_name: expected the NAME of $share/NAME/..., without wildcards");
+            rule_.share_names.push_back(std::move(pattern).value());
+            shares_ += (shares_.empty() ? " in the shared group " : ", ") + text;
         }
     }
 
@@ -155,6 +172,13 @@ class AccessReader final : public RuleReader {
         if (conditions_.shared && !conditions_.subscribe) {
             fail(node, "shared: applies only to rules that allow or deny subscribe");
         }
+        if (has("share_name")) {
+            if (conditions_.publish || conditions_.shared == false)
+                fail(node,
+                     "share_name: applies only to rules that allow or deny subscribe, and not with "
+                     "shared: false");
+            conditions_.shared = true;
+        }
         if (rule_.topics.empty()) rule_.topics.emplace_back();
         if (conditions_.qos.empty()) {
             conditions_.qos = {mqtt::QoS::AtMostOnce, mqtt::QoS::AtLeastOnce,
@@ -173,7 +197,8 @@ class AccessReader final : public RuleReader {
         const char* const action =
             !conditions_.subscribe ? "publish" : (conditions_.publish ? "all" : "subscribe");
         rule_.text = fmt::format("{} {} {}", rule_.allow ? "allow" : "deny", action,
-                                 topics_.empty() ? "every topic" : topics_);
+                                 topics_.empty() ? "every topic" : topics_) +
+                     shares_;
         warnings.check_conditions(rule_, from_.used_by);
         rules.push_back(std::move(rule_));
     }
@@ -182,6 +207,7 @@ class AccessReader final : public RuleReader {
     AccessRule rule_;
     Conditions conditions_;
     std::string topics_;
+    std::string shares_;
 };
 
 constexpr std::array<std::string_view, 3> kFlagKeys = {"anonymous", "retain", "shared"};
@@ -251,7 +277,7 @@ Result<StorableRules> storable_rules(const AccessText& from) {
     // A stored list that cannot be read would stop every node's start.
     const Result<AccessRules> again = parse_yaml_rules({*portable, from.file, {}, true});
     if (!again) return again.error();
-    return StorableRules{std::move(portable).value(), rules->warnings()};
+    return StorableRules{std::move(portable).value(), rules->warnings(), rules->names_shares()};
 }
 
 Result<AccessRules> parse_yaml_rules(const AccessText& from) {

@@ -102,7 +102,7 @@ class AdminServer {
     class Impl;
 
   public:
-    static constexpr int kThreads = 8;
+    static constexpr int kThreads = 160;
     static constexpr int kRequestBytesMax = 320 << 10;  // a list of access rules and its name
 
     AdminServer(Passkey, std::unique_ptr<Impl> impl);

@@ -32,6 +32,7 @@ struct ConnectorEntry {
     ConnectorVersion version;
     uint32_t partitions = 1;
     bool paused = false;
+    bool quarantined = false;
     bool withdrawn = false;
     std::string source;  // the node whose configuration file defines it
     std::string text;

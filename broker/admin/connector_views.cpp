@@ -19,8 +19,9 @@ namespace {
 
 using ConnectorRun = v1::ConnectorStatusPart::Run;
 
-constexpr std::array<std::string_view, 7> kWorstStateFirst{
-    "stopped", "unknown", "retrying", "starting", "connecting", "paused", "running"};
+constexpr std::array<std::string_view, 9> kWorstStateFirst{"stopped",    "unknown",  "quarantined",
+                                                           "held",       "retrying", "starting",
+                                                           "connecting", "paused",   "running"};
 
 // While a partition moves, two nodes may report it.
 const ConnectorRun* holder_of(const std::string& name, uint32_t partition,
@@ -138,7 +139,7 @@ void describe_connector(const ConnectorEntry& entry, const v1::ConnectorStatusPa
             std::ranges::find(kWorstStateFirst, sum.state()))
             sum.set_state(partition.state());
     }
-    if (entry.paused) sum.set_state("paused");
+    if (entry.paused) sum.set_state(entry.quarantined ? "quarantined" : "paused");
     if (entry.withdrawn) sum.set_state("withdrawn");
     if (entry.version.removing) sum.set_state("removing");
 }

@@ -1,6 +1,7 @@
 #include "broker/auth/user_form.h"
 
 #include <algorithm>
+#include <mutex>
 
 #include "broker/auth/password_hash.h"
 #include "proto/base/text.h"
@@ -69,6 +70,9 @@ bool is_hash_form(std::string_view form) {
 }
 
 std::string new_hash(std::string_view form, std::string_view existing, std::string_view password) {
+    // Admin calls take turns, since each hash takes many megabytes.
+    static std::mutex one_at_a_time;
+    const std::lock_guard lock(one_at_a_time);
     if (form.empty()) return hash_like(existing.substr(0, existing.find(':')), password);
     if (form == "scram-sha-256") return PasswordHash::make_scram(password, ScramHash::Sha256);
     if (form == "scram-sha-512") return PasswordHash::make_scram(password, ScramHash::Sha512);

@@ -224,6 +224,7 @@ struct NodeConfig {
     uint32_t loops = 0;
     uint32_t workers = 0;
     bool watch_files = false;
+    bool hold_connectors = false;
 };
 
 struct ClusterConfig {

@@ -100,6 +100,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(node.watch_files, 0, 0, Live,
            "Reload, as on SIGHUP, when the configuration file or a file that an option names has "
            "changed. Certificates are watched in any case."),
+    OPTION(node.hold_connectors, 0, 0, Live,
+           "Run no connector on this node. Its partitions stay here, and their queues go on "
+           "filling. Use it to start a node that a connector keeps down."),
     OPTION(listeners, 0, 64, Restart,
            "Endpoints that accept MQTT clients or serve the publish API; their keys are in the "
            "table of listener keys. SIGHUP applies `tls`, `auth`, `allow_from` and "
@@ -309,8 +312,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(mqtt.max_pace_delay, 0, 60 * kSecond, Restart,
            "Maximum delay of a PUBACK or PUBREC to slow a publisher. 0: no delay."),
     OPTION(mqtt.queue_rules, 0, 0, Live,
-           "File of queue limits and policies by user, group or client ID (docs/flow-control.md). "
-           "A rule applies from a client's next CONNECT. Reloaded on SIGHUP."),
+           "File of queue limits, policies, totals and rates by user, group or client ID "
+           "(docs/flow-control.md). "
+           "Queue limits apply from a client's next CONNECT. Reloaded on SIGHUP."),
     FILTERS(mqtt.ordered_topics, 64, Restart,
             "Topic filters for which a cluster delivers the messages of one connection in the "
             "order sent, even across topics. A single node keeps that order for all topics."),
@@ -614,14 +618,14 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "largest buffers. 0: three quarters of the memory of the machine or container."),
     OPTION(limits.queue_disk_bytes, 0, kTib * 1024, Restart,
            "Maximum size of the queued messages in all replicas on this node. Above it, the "
-           "largest queues are trimmed, offline ones first. 0: half the size of the data "
+           "largest holders are trimmed, histories included. 0: half the size of the data "
            "directory's file system."),
     OPTION(limits.queue_index_bytes, 0, kTib * 1024, Restart,
            "Maximum memory for the index of queued messages, at 40 bytes per message; enforced "
            "like `limits.queue_disk_bytes`. 0: an eighth of `limits.memory_high_water`."),
     OPTION(limits.queue_memory_bytes, 0, kTib * 1024, Restart,
            "Maximum memory for the queues of sessions that end with their connection; QoS 0 bursts "
-           "use the remainder. Above it, the clients with the largest queues are disconnected with "
+           "use the remainder. Above it, the clients of the largest holders are disconnected with "
            "0x97 (Quota exceeded). 0: an eighth of `limits.memory_high_water`."),
     OPTION(limits.http_header, 512, 64 * kKib, Restart,
            "Maximum size of an HTTP request header, including WebSocket upgrade requests."),

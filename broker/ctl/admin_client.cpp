@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <thread>
 #include <utility>
 
 #include <grpcpp/generic/generic_stub.h>
@@ -244,6 +245,12 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
         if (may_be_stale_errno(status)) {
             connected_.clear();
             exchange.channel = connect(server);
+            status = exchange.run(what, request, reply);
+        }
+        // gRPC's own refusal, before the call has begun.
+        while (status.error_message() == "Server Threadpool Exhausted" &&
+               std::chrono::system_clock::now() < deadline) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(100));
             status = exchange.run(what, request, reply);
         }
         if (status.ok()) return std::nullopt;

@@ -110,7 +110,7 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
     if (free(client)) return {true, false, nullptr};
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
     AccessVerdict verdict =
-        rules(client).decide_subscription(client.principal(), entry.filter, kind);
+        rules(client).decide_subscription(client.principal(), entry.filter, kind, entry.share_name);
     if (!verdict.allowed && asks_hook(client)) add_hook(client, entry, verdict);
     // Each certificate is checked by the topic of its birth as well.
     if (verdict.allowed && entry.filter.starts_with(kSparkplugRoot)) verdict.partly = true;
@@ -172,8 +172,8 @@ std::string AccessDesk::denial(const Client& client, std::string_view topic,
 
 std::string AccessDesk::denial(const Client& client, const SubscribeEntry& entry) const {
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-    return denial(client,
-                  rules(client).decide_subscription(client.principal(), entry.filter, kind));
+    return denial(client, rules(client).decide_subscription(client.principal(), entry.filter, kind,
+                                                            entry.share_name));
 }
 
 // The client uses it for another message then, also if an earlier connection had this one accepted.

@@ -80,6 +80,10 @@ class AccessDesk {
     [[nodiscard]] bool awaits_subscription(const Client& client, const SubscribeEntry& entry);
     // See ChannelHost::clear().
     [[nodiscard]] Clearance clear(const Client& client, std::string_view topic, bool next);
+    // See ChannelHost::check_fails().
+    [[nodiscard]] bool check_fails(const Client& client, std::string_view topic) {
+        return hook_.fails(client, topic);
+    }
     // After the options have changed.
     void reconfigure();
     void tick() { hook_.tick(); }

@@ -28,7 +28,7 @@ bool Admission::take(Client& client, std::size_t bytes) {
     if (memory_is_short(client)) return false;
     if (client.policy().trusted) return true;
     if (!take_rate(client, bytes)) return false;
-    if (!loop_.options.shared.of_publishes() || take_share(client, bytes)) return true;
+    if (!shares_rates() || take_share(client, bytes)) return true;
     return_rate(client, bytes);
     return false;
 }
@@ -66,7 +66,7 @@ bool Admission::take_large(Client& client, std::size_t bytes) {
 void Admission::give_back(Client& client, std::size_t bytes) {
     if (client.policy().trusted) return;
     return_rate(client, bytes);
-    if (loop_.options.shared.of_publishes())
+    if (shares_rates())
         loop_.status.budgets.give_back(loop_.options.shared, share_of(client, bytes));
 }
 
@@ -154,11 +154,22 @@ void Admission::return_rate(Client& client, std::size_t bytes) {
     }
 }
 
+bool Admission::shares_rates() const {
+    const FrontEndOptions& options = loop_.options;
+    return options.shared.of_publishes() ||
+           (options.queue_rules != nullptr && options.queue_rules->has_rates());
+}
+
 SharedBudgets::Publish Admission::share_of(Client& client, std::size_t bytes) {
     SharedBudgets::Publish publish;
     if (client.auth.proof != nullptr) publish.user = client.auth.proof->username;
     if (client.transport() != nullptr) publish.listener = client.transport()->listener();
     publish.bytes = bytes;
+    if (const auto [rule, account] = client.quota(); rule != nullptr) {
+        publish.account = account;
+        publish.rates = {
+            {}, {rule->publishes, rule->publish_period}, rule->publish_bytes_per_second};
+    }
     return publish;
 }
 

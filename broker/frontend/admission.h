@@ -73,6 +73,7 @@ class Admission {
     void give_back(Client& client, std::size_t bytes);
     void return_rate(Client& client, std::size_t bytes);
     // The same for the rates of its user and its listener.
+    [[nodiscard]] bool shares_rates() const;
     [[nodiscard]] bool take_share(Client& client, std::size_t bytes);
     [[nodiscard]] static SharedBudgets::Publish share_of(Client& client, std::size_t bytes);
     void resume_over_share();

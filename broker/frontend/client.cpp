@@ -257,6 +257,23 @@ const char* Client::quota_cause() {
     return front_end_.context().status.disk_full() ? kDiskIsFull : nullptr;
 }
 
+QueueMatch Client::quota() {
+    const auto& rules = front_end_.context().options.queue_rules;
+    if (rules == nullptr) return {};
+    std::unique_ptr<Quota>& known = extras().quota;
+    if (known == nullptr || known->rules != rules)
+        known = std::make_unique<Quota>(Quota{rules, rules->match(principal())});
+    return known->match;
+}
+
+void Client::on_crowded(ShardId rule_shard, uint64_t publisher) {
+    front_end_.memory_queues().hold_rule(*this, rule_shard, publisher);
+}
+
+bool Client::check_fails(std::string_view topic) {
+    return front_end_.access().check_fails(*this, topic);
+}
+
 Clearance Client::clear(std::string_view topic, bool next) {
     return front_end_.access().clear(*this, topic, next);
 }

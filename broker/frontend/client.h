@@ -23,6 +23,7 @@
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/host.h"
 #include "broker/net/connect_limiter.h"
+#include "broker/queues/queue_rules.h"
 #include "broker/tracing/span_exporter.h"
 #include "cluster/port/loop_port.h"
 #include "proto/base/ids.h"
@@ -123,6 +124,11 @@ class Client : public ChannelHost {
         uint32_t ticket = 0;  // see InboundPublish
         MessageSpan span;
     };
+    // Its queue rule, as of `rules`.
+    struct Quota {
+        std::shared_ptr<const QueueRules> rules;
+        QueueMatch match;
+    };
     struct Extras {
         std::vector<SharedMembership> memberships;
         std::vector<cluster::AckItem> acks;  // of this turn, for the session's shard
@@ -133,6 +139,7 @@ class Client : public ChannelHost {
         AccessKinds will_kind = 0;
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
         std::unique_ptr<PaceAccount> pace;
+        std::unique_ptr<Quota> quota;
         uint64_t acks_sent = 0;              // to its shard, on this connection
         LoopTime acks_since{0};              // of the oldest in `acks`
         LoopTime held_since{0};              // see RateState::held
@@ -145,6 +152,8 @@ class Client : public ChannelHost {
 
     [[nodiscard]] Channel& channel() { return channel_; }
     [[nodiscard]] const Channel& channel() const { return channel_; }
+    // By the queue rules that are in force now.
+    [[nodiscard]] QueueMatch quota();
     // Null when the connection is gone and only the session's end is awaited.
     [[nodiscard]] ClientTransport* transport() const { return transport_; }
     void set_transport(ClientTransport* bound) { transport_ = bound; }
@@ -229,6 +238,8 @@ class Client : public ChannelHost {
     void on_direct(const DirectMessage& message) override;
     bool may_receive(std::string_view topic) override;
     Clearance clear(std::string_view topic, bool next) override;
+    bool check_fails(std::string_view topic) override;
+    void on_crowded(ShardId rule_shard, uint64_t publisher) override;
     bool awaits_will(const mqtt::MessageView& will) override;
     void on_filter_refused(std::string_view filter, mqtt::ReasonCode reason) override;
     void on_filter_invalid(std::string_view filter) override;

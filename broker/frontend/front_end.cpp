@@ -9,6 +9,7 @@
 #include "broker/tracing/trace_outcome.h"
 #include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/origin.h"
+#include "proto/mqtt/publisher.h"
 
 namespace quorate::broker {
 namespace {
@@ -188,11 +189,7 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     stamped.message.publisher = client.publisher();
     stamp_origin(client, stamped.message);
     admission_.limit_expiry(stamped.message);
-    if (stamped.message.retain && !stamped.message.payload.empty()) {
-        const std::string_view id = client.channel().client_id();
-        if (auto full = retained_watch_.note(loop_.options.retained, id, client.publisher()))
-            log_limit(*full);
-    }
+    if (stamped.message.retain) watch_retained(client, stamped.message);
     const bool outbox = publish.message.qos == mqtt::QoS::ExactlyOnce && client.session.durable;
     if (outbox) loop_.note_passed_on(mqtt::QoS::ExactlyOnce);
     const PublishVerdict verdict =
@@ -209,6 +206,13 @@ bool FrontEnd::reads_as_dead_letter(std::string_view topic, std::string_view for
            mqtt::has_dead_letter_properties(forward);
 }
 
+void FrontEnd::watch_retained(const Client& client, const mqtt::MessageView& message) {
+    if (message.payload.empty()) return;
+    const uint64_t user = uint64_t{mqtt::charged_user(message)} << mqtt::kPublisherClientBits;
+    if (auto full = retained_watch_.note(loop_.options.retained, client.client_id(), user))
+        log_limit(*full);
+}
+
 void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
     using Need = OriginStamper::Need;
     const FrontEndOptions& options = loop_.options;
@@ -220,7 +224,9 @@ void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
     const bool of_rule = !message.origin.empty() && client.policy().trusted;
     if (wanted || of_rule) [[unlikely]] {
         const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
-        message.origin = of_rule ? origins_.inherited(message.origin, wanted, birth)
+        std::optional<uint32_t> shard;
+        if (loop_.port->has(cluster::Feature::Isolation)) shard = client.session.shard.value();
+        message.origin = of_rule ? origins_.inherited(message.origin, wanted, birth, shard)
                                  : origins_.exact(client, birth);
         return;
     }

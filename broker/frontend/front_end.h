@@ -70,6 +70,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Gives the message an origin if it may be stored or a connector needs one. It is valid until
     // the next call.
     void stamp_origin(const Client& client, mqtt::MessageView& message);
+    // Logs it if the retained message meets a limit.
+    void watch_retained(const Client& client, const mqtt::MessageView& message);
     // Whether it is on a connector's dead-letter topic, and has properties of a dead letter.
     [[nodiscard]] bool reads_as_dead_letter(std::string_view topic, std::string_view forward) const;
     // Returns how many bytes were consumed; the transport presents the rest again. Not empty.

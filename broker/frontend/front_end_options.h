@@ -123,6 +123,7 @@ struct FrontEndOptions {
     LoopTime attach_timeout{15'000};
     uint64_t unauthenticated_max = 4096;
     uint64_t unauthenticated_bytes_max = 64U << 20;
+    uint64_t birth_cache_bytes = UINT64_MAX;
     uint64_t sessions_max = 0;                     // of the whole broker; 0: no limit
     uint64_t user_sessions_max = 0;                // of one user; 0: no limit
     uint32_t message_expiry_max_s = kExpiryNever;  // of what may be queued or retained

@@ -14,7 +14,7 @@ constexpr LoopTime kHistoryPatience{60'000};
 // While pages are above their budget, a client that has no room keeps one for so long.
 constexpr LoopTime kHistoryPageKept{1'000};
 constexpr uint64_t kHistoryPageBytesMin = uint64_t{16} << 10U;
-constexpr std::size_t kHistoryMessagesPerTurn = 1'024;
+constexpr std::size_t kHistoryMessagesPerTurn = 128;
 
 }  // namespace
 

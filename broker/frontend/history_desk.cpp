@@ -91,9 +91,13 @@ bool HistoryDesk::take_place(Client& client) {
         return refuse("4 per connection");
     }
     std::atomic<uint32_t>& count = loop_.status.history_readers;
-    if (count.fetch_add(1) < loop_.options.subscriptions.history_readers_max) return true;
+    const bool room = count.fetch_add(1) < loop_.options.subscriptions.history_readers_max;
+    const auto [rule, account] = client.quota();
+    const uint32_t most =
+        rule != nullptr ? rule->history_readers_max.value_or(UINT32_MAX) : UINT32_MAX;
+    if (room && loop_.status.budgets.enter_history(account, most)) return true;
     count.fetch_sub(1);
-    return refuse("limits.history_readers");
+    return refuse(room ? "history_readers in mqtt.queue_rules" : "limits.history_readers");
 }
 
 std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const SubscribeEntry& entry,
@@ -109,6 +113,7 @@ std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const Sub
         const HistoryPosition start{directory_->cluster, shard, SessionId(), 0};
         subscription = &readers_[client.key()].subscriptions.emplace_back(Subscription{
             entry, parsed.topics, start, HistoryCursor(parsed, client_id, directory_->cluster)});
+        subscription->account = client.quota().account;
         client.replay.reads_history = true;
         loop_.metrics.add<Metric::HistorySubscriptions>();
         ask(client, *subscription);
@@ -157,6 +162,7 @@ void HistoryDesk::remove(Client& client, Subscription& subscription, mqtt::Reaso
     subscription.cursor.release_page();
     count_page(subscription);
     loop_.status.history_readers.fetch_sub(1);
+    loop_.status.budgets.leave_history(subscription.account);
     loop_.metrics.sub<Metric::HistorySubscriptions>();
     std::vector<Subscription>& all = readers_.at(client.key()).subscriptions;
     all.erase(all.begin() + (&subscription - all.data()));

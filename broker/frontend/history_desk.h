@@ -97,6 +97,7 @@ class HistoryDesk {
         LoopTime asked_at{0};  // first
         LoopTime repeat_at{0};
         uint64_t counted_bytes = 0;  // in QueueMemory::history_pages
+        uint64_t account = 0;        // see QueueMatch
     };
     struct Reader {
         std::vector<Subscription> subscriptions;  // never empty; the first is served first

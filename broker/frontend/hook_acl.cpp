@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/hook/auth_hook.h"
+#include "broker/mqtt/subscriber_flow.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -10,6 +11,7 @@ namespace {
 
 // A PUBLISH, a SUBSCRIBE, and the first message of the queues in memory and in the shard.
 constexpr std::size_t kOpenPerClient = 4;
+constexpr std::size_t kFailedChecksMax = 128;
 constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
 
 bool has_wildcard_level(std::string_view name) {
@@ -30,14 +32,27 @@ bool may_be_asked_about(const Client& client) {
 
 }  // namespace
 
-Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic, Need need) {
-    if (!may_be_asked_about(client)) return Clearance::Denied;
-    const AuthHook& hook = *loop_.options.hook;
+void HookAcl::set_key(const Client& client, HookAct act, std::string_view topic) {
     // No part can hold a NUL.
     key_.assign(1, static_cast<char>(act));
     key_.append(client.auth.proof->username).append(1, '\0');
     key_.append(client.client_id()).append(1, '\0').append(topic);
-    const bool has_room = open_.size() < kUnderWayMax;
+}
+
+bool HookAcl::fails(const Client& client, std::string_view topic) {
+    if (!may_be_asked_about(client)) return false;
+    set_key(client, HookAct::Receive, topic);
+    const auto found = open_.find(key_);
+    return found != open_.end() && found->second.failures > 1;
+}
+
+Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic, Need need) {
+    if (!may_be_asked_about(client)) return Clearance::Denied;
+    const AuthHook& hook = *loop_.options.hook;
+    set_key(client, act, topic);
+    // Checks that keep failing must not use up the room of the others.
+    const std::size_t failed = std::min(retries_.size() + repeats_.size(), kFailedChecksMax);
+    const bool has_room = open_.size() - (hook.failing() ? 0 : failed) < kUnderWayMax;
     if (const auto found = by_key_.find(key_); found != by_key_.end()) {
         const Answer& answer = *found->second;
         const LoopTime age = loop_.now - answer.at;
@@ -54,7 +69,7 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     if (need != Need::Now) return Clearance::Unknown;
     // A queue that drops its oldest message leaves a question behind for each. Beyond the bound,
     // the empty key stands for all that were not asked; see tick().
-    if (open_.size() >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
+    if (open_.size() - failed >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
         !open_.contains(key_) && act == HookAct::Receive) {
         if (open_.try_emplace("").second) retries_.emplace_back(loop_.now + kRetryAfter, "");
         return Clearance::Unknown;
@@ -78,7 +93,12 @@ HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view
 
 void HookAcl::send_next() {
     AuthHook& hook = *loop_.options.hook;
-    for (; under_way_ < kUnderWayMax && !line_.empty(); line_.pop_front()) {
+    for (; under_way_ < kUnderWayMax; line_.pop_front()) {
+        if (line_.empty()) {
+            if (repeats_.empty() || under_way_ >= kUnderWayMax / 2) return;
+            line_.push_back(std::move(repeats_.front()));
+            repeats_.pop_front();
+        }
         const auto found = open_.find(line_.front());
         const auto gone = [this](const Waiter& each) { return loop_.find(each.client) == nullptr; };
         std::vector<Waiter>& waiters = found->second.waiters;
@@ -94,15 +114,30 @@ void HookAcl::send_next() {
     }
 }
 
+void HookAcl::on_failure(const std::string& key) {
+    loop_.metrics.add<Metric::AuthHookAcl>(HookAclResult::Unavailable);
+    // Also without waiters: until then it is not asked again for each message.
+    retries_.emplace_back(loop_.now + kRetryAfter, key);
+    send_next();
+    Open& check = open_.at(key);
+    if (++check.failures < 2) return;
+    const uint32_t round = check.failures - 2;
+    if (round % 60 == 0) {
+        loop_.log.warn({"auth_hook_acl_failing",
+                        "the auth hook keeps failing the ACL check of a topic; its messages wait"},
+                       {{"client", check.question.client_id}, {"topic", check.question.topic}});
+    }
+    // To park the topic, and later to see whether the rules decide it by now.
+    if (check.question.act != HookAct::Receive || round % 10 != 0) return;
+    for (const Waiter& waiter : std::vector(check.waiters)) {
+        if (Client* client = loop_.find(waiter.client)) resume_(*client);
+    }
+}
+
 void HookAcl::on_answer(const std::string& key, uint64_t generation, HookAclAnswer answer) {
     --under_way_;
     const auto found = open_.find(key);
-    if (answer == HookAclAnswer::Unavailable) {
-        loop_.metrics.add<Metric::AuthHookAcl>(HookAclResult::Unavailable);
-        // Also without waiters: until then it is not asked again for each message.
-        retries_.emplace_back(loop_.now + kRetryAfter, key);
-        return send_next();
-    }
+    if (answer == HookAclAnswer::Unavailable) return on_failure(key);
     const bool allowed = answer == HookAclAnswer::Allowed;
     loop_.metrics.add<Metric::AuthHookAcl>(allowed ? HookAclResult::Allowed
                                                    : HookAclResult::Denied);
@@ -140,7 +175,7 @@ void HookAcl::tick() {
         std::string key = std::move(retries_.front().second);
         retries_.pop_front();
         if (!open_.at(key).waiters.empty()) {
-            line_.push_back(std::move(key));
+            repeats_.push_back(std::move(key));
             continue;
         }
         open_.erase(key);
@@ -170,7 +205,10 @@ void HookAcl::end_late() {
             const Client* const client = loop_.find(waiter.client);
             if (client == nullptr || client->lifecycle.closed) return true;
             if (delivery || loop_.now - waiter.since < loop_.options.publish_timeout) return false;
-            if (!client->session.durable && client->channel().queued_messages() > 0) return false;
+            if (!client->session.durable &&
+                (client->channel().queued_messages() > 0 ||
+                 (client->channel().flow() != nullptr && client->channel().flow()->parked)))
+                return false;
             loop_.log_limit({{"auth_hook_acl_timeout",
                               "connection closed: the auth hook did not answer an ACL check"},
                              client->client_id(),

@@ -49,6 +49,8 @@ class HookAcl {
     // Requires: FrontEndOptions::hook.
     [[nodiscard]] Clearance ask(const Client& client, HookAct act, std::string_view topic,
                                 Need need);
+    // Whether the check of a delivery has failed more than once.
+    [[nodiscard]] bool fails(const Client& client, std::string_view topic);
     // Ten times a second.
     void tick();
 
@@ -66,8 +68,11 @@ class HookAcl {
     struct Open {
         HookAclQuestion question;
         std::vector<Waiter> waiters;
+        uint32_t failures = 0;
     };
 
+    void set_key(const Client& client, HookAct act, std::string_view topic);
+    void on_failure(const std::string& key);
     // Of key_.
     Open& open(const Client& client, HookAct act, std::string_view topic);
     void send_next();
@@ -82,9 +87,10 @@ class HookAcl {
     std::list<Answer> answers_;  // the last that was used is first
     std::unordered_map<std::string_view, std::list<Answer>::iterator> by_key_;
     std::size_t bytes_ = 0;
-    // Each is in line_, in retries_ or under way.
+    // Each is in line_, in repeats_, in retries_ or under way.
     std::unordered_map<std::string, Open> open_;
     std::deque<std::string> line_;
+    std::deque<std::string> repeats_;  // retries that are due; they yield to line_
     std::deque<std::pair<LoopTime, std::string>> retries_;  // by the time they are due
     std::size_t under_way_ = 0;
     LoopTime looked_at_{0};  // by end_late()

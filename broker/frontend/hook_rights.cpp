@@ -65,7 +65,7 @@ bool AccessDesk::awaits_publish(const Client& client, const mqtt::MessageView& m
 bool AccessDesk::awaits_subscription(const Client& client, const SubscribeEntry& entry) {
     const auto allows = [&](const Principal& who) {
         const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-        return rules(client).decide_subscription(who, entry.filter, kind).allowed;
+        return rules(client).decide_subscription(who, entry.filter, kind, entry.share_name).allowed;
     };
     return !allows(client.principal()) && allows(with_full_token(client)) &&
            hook_.ask(client, HookAct::Subscribe, filter_as_sent(entry), HookAcl::Need::Now) ==
@@ -77,7 +77,9 @@ bool AccessDesk::awaits_subscription(const Client& client, const SubscribeEntry&
 void AccessDesk::add_hook(const Client& client, const SubscribeEntry& entry,
                           AccessVerdict& verdict) {
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-    if (!rules(client).decide_subscription(with_full_token(client), entry.filter, kind).allowed)
+    if (!rules(client)
+             .decide_subscription(with_full_token(client), entry.filter, kind, entry.share_name)
+             .allowed)
         return;
     if (hook_.ask(client, HookAct::Subscribe, filter_as_sent(entry), HookAcl::Need::None) !=
         Clearance::Denied) {

@@ -39,6 +39,8 @@ class InternalClient : public ClientTransport, public TurnTask {
 
     virtual void on_attached(ShardId shard, const cluster::AttachResult& result) = 0;
     virtual void on_message(const DirectMessage& message) = 0;
+    // The part of `bytes` that its shard may send now. If none, FrontEnd::on_drained() follows.
+    [[nodiscard]] virtual uint64_t grant(uint64_t bytes) { return bytes; }
     // Answers SessionDesk::fence().
     virtual void on_fenced(uint64_t token, FenceResult result) = 0;
     // Answers SessionDesk::store().

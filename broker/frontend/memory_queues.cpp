@@ -6,6 +6,7 @@
 #include "broker/frontend/loop_context.h"
 #include "broker/mqtt/subscriber_flow.h"
 #include "broker/queues/queue_rules.h"
+#include "proto/mqtt/publisher.h"
 
 namespace quorate::broker {
 namespace {
@@ -62,10 +63,11 @@ QueueFull memory_policy(cluster::QueuePolicy policy) {
 
 std::optional<cluster::QueueLimits> MemoryQueues::apply_rules(Client& client) {
     const QueueRules* rules = loop_.options.queue_rules.get();
-    const auto limits = rules != nullptr ? rules->resolve(client.principal()) : std::nullopt;
+    auto limits = rules != nullptr ? rules->resolve(client.principal()) : std::nullopt;
     if (!limits) return std::nullopt;
     client.channel().set_queue_limits(
         {limits->messages_max, limits->bytes_max, memory_policy(limits->policy)});
+    if (!loop_.port->has(cluster::Feature::Isolation)) limits->total_bytes = limits->account = 0;
     return loop_.port->has(cluster::Feature::FlowControl) ? limits : std::nullopt;
 }
 
@@ -94,7 +96,7 @@ void MemoryQueues::evicted(const Client& client, DropCause cause, uint64_t lost)
     loop_.log_limit(
         {{"slow_subscriber_disconnected", "slow subscriber disconnected: its queue is full"},
          client.client_id(),
-         option_behind(cause),
+         evicting_for_.empty() ? option_behind(cause) : evicting_for_,
          std::max<uint64_t>(lost, 1)});
     evicted_.push_back(client.key());
 }
@@ -146,20 +148,65 @@ uint64_t MemoryQueues::payload_room() const {
     return budget - std::min(budget, used);
 }
 
+void MemoryQueues::send(const RuleHold& hold, bool release) {
+    constexpr uint64_t kUnwatchedToken = (uint64_t{1} << cluster::kAckDelayShift) - 1;
+    const auto& [client, shard, publisher] = hold;
+    const uint64_t queue =
+        hash64(as_text(std::as_bytes(std::span(&client, 1))),
+               loop_.port->incarnation().value() * cluster::kLoopsMax + loop_.port->loop().value());
+    // One that finds no room is repeated, or ends by itself.
+    (void)loop_.port->command(shard, kUnwatchedToken, cluster::HoldRule{publisher, queue, release});
+}
+
+void MemoryQueues::hold_rule(const Client& client, ShardId rule_shard, uint64_t publisher) {
+    if (rule_shard.value() >= loop_.port->layout().shards) return;
+    const auto [hold, is_new] = holds_.try_emplace({client.key(), rule_shard, publisher});
+    if (!is_new && loop_.now - hold->second < cluster::HoldRule::kRepeatAfter) return;
+    hold->second = loop_.now;
+    send(hold->first, false);
+}
+
+void MemoryQueues::renew_holds() {
+    for (auto at = holds_.begin(); at != holds_.end();) {
+        const Client* client = loop_.find(std::get<ClientKey>(at->first));
+        const bool release = client == nullptr || !client->channel().crowded();
+        if (release || loop_.now - at->second >= cluster::HoldRule::kRenewAfter) {
+            at->second = loop_.now;
+            send(at->first, release);
+        }
+        at = release ? holds_.erase(at) : std::next(at);
+    }
+}
+
+void MemoryQueues::evict(uint32_t slot, std::string_view option) {
+    evicting_for_ = option;
+    if (Client* client = loop_.client(slot)) client->channel().evict(DropCause::Budget);
+    evicting_for_ = {};
+    end_turn();
+}
+
 void MemoryQueues::tick() {
+    renew_holds();
     const ChannelContext& context = loop_.channels;
     pressed_ticks_ = context.queue_pressure ? pressed_ticks_ + 1 : 0;
-    // Without pressure it looks only for the metric.
+    // Without pressure it looks only for the metric and for totals.
     if (!context.queue_pressure && ++ticks_ % kTicksPerLook != 0) return;
-    std::atomic<uint64_t>& published = node_.largest[loop_.port->loop().value()];
-    std::vector<std::pair<uint64_t, uint32_t>> queues;  // bytes and slot
+    QueueRanking users(node_.users, loop_.port->loop().value());
+    QueueRanking accounts(node_.accounts, loop_.port->loop().value());
     uint64_t pacing = 0;
     const bool any = context.counters.queued_bytes > 0;
     for (uint32_t slot = 0; any && slot < loop_.clients.size(); ++slot) {
         Client* client = loop_.client(slot);
         if (client == nullptr || client->channel().queued_bytes() == 0) continue;
         if (client->channel().pace(loop_.now) != 0) ++pacing;
-        if (context.queue_pressure) queues.emplace_back(client->channel().queued_bytes(), slot);
+        const uint64_t bytes = client->channel().queued_bytes();
+        const uint32_t user = mqtt::publishing_user(client->publisher());
+        if (context.queue_pressure)
+            users.add(user != 0 ? user : client->publisher(), slot,
+                      client->channel().queued_memory());
+        const auto [rule, account] = client->quota();
+        if (rule != nullptr && rule->limits.total_bytes != 0)
+            accounts.add(account, slot, bytes, rule->limits.total_bytes);
     }
     loop_.metrics.set<Metric::PacingQueues>(pacing);
     // The loops' values add up.
@@ -167,22 +214,17 @@ void MemoryQueues::tick() {
         loop_.metrics.set<Metric::QueueBudgetLimit>(BudgetLabel::Memory,
                                                     context.limits.queue_memory_bytes);
 
-    uint64_t elsewhere = 0;
-    for (const std::atomic<uint64_t>& each : node_.largest) {
-        if (&each != &published) elsewhere = std::max(elsewhere, each.load(kAnyOrder));
-    }
-    std::ranges::sort(queues);
+    for (const uint32_t slot : accounts.take_above_limits())
+        evict(slot, "max_total_queued_bytes in mqtt.queue_rules");
     // By the third tick under pressure the other loops have said how large their queues are.
     const bool informed = pressed_ticks_ > 2;
-    // Queues of about the same size count as equal, or many of them would go one a tick.
-    while (informed && !queues.empty() && queues.back().first >= elsewhere - elsewhere / 4 &&
-           node_.queued.load(kAnyOrder) > context.limits.queue_memory_bytes) {
-        if (Client* client = loop_.client(queues.back().second))
-            client->channel().evict(DropCause::Budget);
-        queues.pop_back();
-        end_turn();
+    while (informed && node_.queued.load(kAnyOrder) > context.limits.queue_memory_bytes) {
+        const auto slot = users.take_largest();
+        if (!slot) break;
+        evict(*slot, {});
     }
-    published.store(queues.empty() ? 0 : queues.back().first, kAnyOrder);
+    users.report();
+    accounts.report();
 }
 
 }  // namespace quorate::broker

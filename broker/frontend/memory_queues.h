@@ -2,8 +2,8 @@
 // budget for them (G11).
 //
 // From half the budget on, these queues pace. Bursts get what is left of three quarters, so QoS 0
-// is dropped before anybody is evicted. Above the budget the largest queue of the node is evicted.
-// A message that many queues or outputs share counts once per loop.
+// is dropped before anybody is evicted. Above the budget the largest holder loses its largest
+// queue. A message that many queues or outputs share counts once per loop.
 //
 // Outputs have budgets that follow from the same option, and that only make receivers wait: as much
 // again for copied bytes, and twice as much for shared payloads.
@@ -14,9 +14,12 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <map>
+#include <tuple>
 #include <vector>
 
 #include "broker/frontend/client.h"
+#include "broker/frontend/queue_ranking.h"
 
 namespace quorate::broker {
 
@@ -30,8 +33,8 @@ struct QueueMemory {
     std::atomic<uint64_t> history_pages{0};  // of subscriptions; they take the room of bursts
     std::atomic<uint64_t> copied{0};         // output, without bursts
     std::atomic<uint64_t> messages{0};       // that take the bytes of `queued`
-    // By loop: its largest queue. Kept up to date from half the budget on.
-    std::array<std::atomic<uint64_t>, cluster::kLoopsMax> largest{};
+    HolderReports users;                     // kept up to date from half the budget on
+    HolderReports accounts;                  // of queue rules with a total
 };
 
 class MemoryQueues {
@@ -46,6 +49,7 @@ class MemoryQueues {
     void dropped(const Client& client, DropCause cause, uint64_t count);
     void backlog(Client& client, DropCause cause);
     void evicted(const Client& client, DropCause cause, uint64_t lost);
+    void hold_rule(const Client& client, ShardId rule_shard, uint64_t publisher);
 
     void end_turn();
     // Takes the bytes of this loop's output chunks, and returns what they may rise to.
@@ -56,12 +60,19 @@ class MemoryQueues {
     void tick();
 
   private:
+    using RuleHold = std::tuple<ClientKey, ShardId, uint64_t>;  // with the publisher
+
+    void send(const RuleHold& hold, bool release);
+    void renew_holds();
+    void evict(uint32_t slot, std::string_view option);
     void report_usage();
     void disconnect_evicted();
 
     LoopContext& loop_;
     QueueMemory& node_;
     PublishPacer& pacer_;
+    std::map<RuleHold, LoopTime> holds_;  // when each was last sent
+    std::string_view evicting_for_;       // the option, during evict()
     uint32_t ticks_ = 0;
     uint32_t pressed_ticks_ = 0;  // in a row
     uint64_t reported_queued_ = 0;

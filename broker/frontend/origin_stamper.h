@@ -28,7 +28,8 @@ class OriginStamper {
     // For a rule's output, which keeps the time and the sender of its input. An empty `birth` keeps
     // that of the input too.
     [[nodiscard]] std::string_view inherited(std::string_view of_input, bool exact,
-                                             std::string_view birth);
+                                             std::string_view birth,
+                                             std::optional<uint32_t> rule_shard);
 
   private:
     // The hashes of recent topics that match none of `filters_`, so that they pay for no match.

@@ -73,6 +73,8 @@ void SessionDesk::send_want(Client& client) {
         if (over_share) client.await_drain();
         room = over_share ? 0 : std::min<uint64_t>(room, OutputLoad::kShare);
     }
+    if (InternalClient* internal = client.internal_transport()) [[unlikely]]
+        room = internal->grant(room);
     Client::Extras& extras = client.extras();
     if (extras.payload_turn == PayloadTurn::Waits) room = 0;
     extras.granted = extras.received + room;
@@ -136,7 +138,11 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
         return;
     }
     const Clearance clearance = clearance_of(front_end_.access(), client, view, true);
-    if (clearance == Clearance::Unknown || !output_takes(client, view)) [[unlikely]] {
+    const bool parks = client.channel().checks_deliveries() && !view.pubrec_known &&
+                       !client.channel().retained_waits() &&
+                       client.channel().must_park(view.message.topic, clearance);
+    if (parks ? !client.channel().may_park(view.message.topic)
+              : clearance == Clearance::Unknown || !output_takes(client, view)) [[unlikely]] {
         // Those that follow leave a gap, and must not ask before there is an answer, or room.
         client.session.want_again = true;
         client.session.gap_asked = true;
@@ -155,7 +161,8 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
         (!view.pubrec_known && !front_end_.access().may_deliver(client, view.message.topic));
     delivery.subscription_ids = view.subscription_ids;
     // Settled unsent: its number is free without a packet from the client.
-    const DeliverResult result = client.channel().deliver(delivery);
+    const DeliverResult result =
+        parks ? client.channel().park(loop_.now, delivery) : client.channel().deliver(delivery);
     if (result == DeliverResult::OutOfWindow) {
         if (!client.session.gap_asked) want_again(client);
         return;

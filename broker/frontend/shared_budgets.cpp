@@ -41,12 +41,17 @@ bool SharedBudgets::connect_at(const SharedLimits& limits, uint16_t listener, Ti
     return listeners_.connects.take(listener, pace.count, pace.period, now);
 }
 
-std::array<SharedBudgets::Charge, 4> SharedBudgets::charges(const SharedLimits& limits,
+std::array<SharedBudgets::Charge, 6> SharedBudgets::charges(const SharedLimits& limits,
                                                             const Publish& publish) {
     const SharedLimits::Rates user = publish.user.empty() ? SharedLimits::Rates() : limits.user;
     const SharedLimits::Rates& listener = limits.listener;
     const uint64_t name = hash64(publish.user);
+    const SharedLimits::Rates& rule = publish.rates;
     return {{
+        {users_.messages, publish.account, message_cost(rule),
+         rule.messages.period - message_cost(rule), LimitLabel::PublishRateUser},
+        {users_.bytes, publish.account, bytes_cost(rule, publish.bytes), kSecond,
+         LimitLabel::PublishBytesUser},
         {users_.messages, name, message_cost(user), user.messages.period - message_cost(user),
          LimitLabel::PublishRateUser},
         {users_.bytes, name, bytes_cost(user, publish.bytes), kSecond,
@@ -86,6 +91,18 @@ bool SharedBudgets::enter(const PeerAddress& peer, uint32_t most) {
     if (open >= most) return false;
     ++open;
     return true;
+}
+
+bool SharedBudgets::enter_history(uint64_t account, uint32_t most) {
+    const std::lock_guard lock(mutex_);
+    if (most == 0 || history_readers_[account] >= most) return false;
+    ++history_readers_[account];
+    return true;
+}
+
+void SharedBudgets::leave_history(uint64_t account) {
+    const std::lock_guard lock(mutex_);
+    if (--history_readers_[account] == 0) history_readers_.erase(account);
 }
 
 void SharedBudgets::leave(const PeerAddress& peer) {

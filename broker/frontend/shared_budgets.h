@@ -48,6 +48,8 @@ class SharedBudgets {
         std::string_view user;  // empty: anonymous, and no user's limit counts
         uint16_t listener = 0;
         uint64_t bytes = 0;
+        uint64_t account = 0;  // and its rates, by a queue rule
+        SharedLimits::Rates rates{};
     };
 
     // False: too often; else it is counted.
@@ -62,6 +64,9 @@ class SharedBudgets {
     // False: the address has `most` already; else leave() is owed. Those that are not of IP pass.
     [[nodiscard]] bool enter(const PeerAddress& peer, uint32_t most);
     void leave(const PeerAddress& peer);
+    // The same for an account's subscriptions to histories.
+    [[nodiscard]] bool enter_history(uint64_t account, uint32_t most);
+    void leave_history(uint64_t account);
 
   private:
     struct Buckets {
@@ -76,12 +81,13 @@ class SharedBudgets {
         Time ahead{0};
         LimitLabel limit{};
     };
-    [[nodiscard]] std::array<Charge, 4> charges(const SharedLimits& limits, const Publish& publish);
+    [[nodiscard]] std::array<Charge, 6> charges(const SharedLimits& limits, const Publish& publish);
 
     Buckets users_;
     Buckets listeners_;
     std::mutex mutex_;
     std::map<std::pair<PeerAddress::Family, uint64_t>, uint32_t> connections_;  // under mutex_
+    std::map<uint64_t, uint32_t> history_readers_;                              // the same
 };
 
 }  // namespace quorate::broker

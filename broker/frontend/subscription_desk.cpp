@@ -344,6 +344,11 @@ cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_
     body.best_qos = qos;
     body.serial = RouteSerial(next_serial_++);
     if (loop_.port->has(cluster::Feature::StoredGroups)) body.window = client.channel().window();
+    if (!loop_.port->has(cluster::Feature::Isolation)) return body;
+    const Principal who = client.principal();
+    if (!who.anonymous()) body.terms.user = hash64(who.username);
+    if (loop_.options.queue_rules != nullptr)
+        body.terms.limits = loop_.options.queue_rules->resolve(who);
     return body;
 }
 

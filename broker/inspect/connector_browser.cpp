@@ -53,7 +53,13 @@ Result<bool> ConnectorBrowser::admit(const v1::ConnectorBrowseQuestion& question
             return Error{ErrorCode::Unavailable, "too many connectors are browsed; try again"};
         job = jobs_.emplace(jobs_.end());
         job->id = question.id();
-        job->ended = std::async(std::launch::async, [this, job, question] { run(*job, question); });
+        try {
+            job->ended =
+                std::async(std::launch::async, [this, job, question] { run(*job, question); });
+        } catch (const std::system_error&) {
+            jobs_.erase(job);
+            return Error{ErrorCode::Unavailable, "cannot start a thread"};
+        }
     }
     if (job->waiter) return Error{ErrorCode::Unavailable, "another request awaits this listing"};
     job->waiter = reply;

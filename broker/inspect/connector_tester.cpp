@@ -58,9 +58,16 @@ void ConnectorTester::start(std::string text, NodeId self, const cluster::Broker
         return reply(Error{ErrorCode::Unavailable, "too many connector tests at once; try again"});
     }
     Job& job = jobs_.emplace_back();
-    job.done = std::async(std::launch::async, [this, &job, text = std::move(text), self, reply] {
-        run(text, self, job.interrupt, reply);
-    });
+    try {
+        job.done =
+            std::async(std::launch::async, [this, &job, text = std::move(text), self, reply] {
+                run(text, self, job.interrupt, reply);
+            });
+    } catch (const std::system_error&) {
+        jobs_.pop_back();
+        lock.unlock();
+        reply(Error{ErrorCode::Unavailable, "cannot start a thread for the test"});
+    }
 }
 
 void ConnectorTester::run(const std::string& text, NodeId self, connector::Interrupt& interrupt,

@@ -39,7 +39,7 @@ namespace quorate::broker {
 class Inspector {
   public:
     static constexpr uint32_t kThreads = 2;
-    static constexpr std::size_t kWaitingMax = 64;
+    static constexpr std::size_t kWaitingMax = 1024;
     static constexpr std::chrono::milliseconds kWithin{2'000};
 
     struct Parts {

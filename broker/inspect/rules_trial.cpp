@@ -66,7 +66,8 @@ class RulesTrial {
             if (!filter) continue;
             const auto qos = static_cast<mqtt::QoS>(std::min(each.qos(), 2U));
             const AccessKinds kind = subscribe_kind(qos, filter->shared());
-            if (rules_->decide_subscription(who, filter->filter, kind).allowed) continue;
+            if (rules_->decide_subscription(who, filter->filter, kind, filter->share_name).allowed)
+                continue;
             ++denied;
             // Names may come from a certificate, which need not hold UTF-8.
             list_ended_subscription(readable(std::string(who.client_id)),

@@ -49,7 +49,7 @@ void Channel::on_direct_acks(LoopTime now, std::span<const mqtt::Ack> acks) {
 // nothing to do, and no error (§4.3.2).
 void Channel::on_puback(const mqtt::Ack& ack) {
     const std::optional<uint64_t> number = window_.find(ack.packet_id);
-    if (!number) {
+    if (!number || window_.slot(*number) == Slot::Parked) {
         ++context_.counters.unknown_acks;
         return;
     }
@@ -80,6 +80,7 @@ void Channel::on_pubrec(const mqtt::Ack& ack) {
             if (!failure) send_ack(PacketType::Pubrel, ack.packet_id, ReasonCode::Success);
             return;
         case Slot::AwaitCommit:  // PUBREL follows anyway
+        case Slot::Parked:
         case Slot::Settled:
             return;
     }
@@ -106,7 +107,7 @@ void Channel::on_ack_committed(MessageNumber number) {
 
 void Channel::on_pubcomp(const mqtt::Ack& ack) {
     const std::optional<uint64_t> number = window_.find(ack.packet_id);
-    if (!number) {
+    if (!number || window_.slot(*number) == Slot::Parked) {
         ++context_.counters.unknown_acks;
         return;
     }

@@ -63,12 +63,16 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
     const std::size_t cost = PendingQueue::cost(offer);
     const std::size_t counted = cost - mqtt::uncounted_size(*offer.message);
     if (!pending_) pending_ = std::make_unique<PendingQueue>(context_);
+    // What a rule has committed cannot be refused any more, so the rule is held back.
+    const auto rule =
+        limits.policy == QueueFull::Reject ? mqtt::rule_shard_of(*offer.message) : std::nullopt;
+    if (rule && crowded()) host_.on_crowded(ShardId(*rule), offer.message->publisher);
     while (true) {
         const bool count_full = pending_->size() >= messages_max;
         const bool bytes_full =
             pending_->counted_bytes() + counted > bytes_max && !(paces && pending_->empty());
         const bool memory_full = pending_->bytes() + cost > memory_max;
-        if (!count_full && !bytes_full && !memory_full) break;
+        if (!memory_full && (rule || (!count_full && !bytes_full))) break;
         DropCause cause =
             !bytes_full || memory_max < bytes_max ? DropCause::Budget : DropCause::QueueBytes;
         if (count_full) cause = DropCause::QueueMessages;
@@ -98,6 +102,18 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
     ++context_.counters.queued_messages;
     if (output_full()) host_.await_drain();
     return OfferResult::Queued;
+}
+
+bool Channel::crowded() const {
+    const MemoryQueueLimits limits = queue_limits();
+    return limits.policy == QueueFull::Reject &&
+           (queued_messages() > limits.messages_max / 2 ||
+            queued_bytes() >
+                std::min(limits.bytes_max / 2, context_.limits.queue_memory_bytes / 8));
+}
+
+uint64_t Channel::queued_memory() const {
+    return pending_ ? pending_->memory_share() : 0;
 }
 
 void Channel::pop_pending() {
@@ -135,7 +151,8 @@ uint16_t Channel::pace(LoopTime now, const mqtt::MessageView* message) {
 
 void Channel::evict(DropCause cause) {
     if (std::exchange(own_flow().evicted, true)) return;
-    const std::size_t lost = queued_messages();
+    const std::size_t lost =
+        queued_messages() + (flow_->parked && !durable_ ? flow_->parked->size() : 0);
     context_.counters.dropped[static_cast<std::size_t>(cause)] += lost;
     host_.on_evicted(cause, lost);
 }

@@ -308,7 +308,8 @@ void Channel::shrink() {
     answers_qos1_.shrink();
     answers_qos2_.shrink();
     const bool flow_unused = flow_ && !flow_->limits && flow_->dropped == 0 &&
-                             flow_->burst_bytes == 0 && !flow_->evicted && queued_messages() == 0;
+                             flow_->burst_bytes == 0 && !flow_->evicted && !flow_->parked &&
+                             queued_messages() == 0;
     if (flow_unused) flow_.reset();
     if (received_ && received_->size() == 0) received_.reset();
     if (pending_ && pending_->empty()) pending_.reset();

@@ -55,6 +55,7 @@
 
 namespace quorate::broker {
 
+class ParkedMessages;
 class PendingQueue;
 class ReceivedIds;
 struct SubscriberFlow;
@@ -185,6 +186,15 @@ class Channel {
     // messages to the client
     DeliverResult deliver(const Delivery& delivery);
     OfferResult offer(LoopTime now, const Offer& offer);
+    // Whether a message with this clearance has to be parked instead of delivered.
+    [[nodiscard]] bool must_park(std::string_view topic, Clearance clearance) const;
+    [[nodiscard]] bool may_park(std::string_view topic) const;
+    // As deliver(). Requires: may_park().
+    DeliverResult park(LoopTime now, const Delivery& delivery);
+    // A `reject` queue that is more than half full.
+    [[nodiscard]] bool crowded() const;
+    // What its queue takes of the node's budget, with its share of what several queues hold.
+    [[nodiscard]] uint64_t queued_memory() const;
     // Whether an offer whose right is known would be written, neither queued nor dropped, and would
     // leave room for live messages. For messages that can wait at their source.
     [[nodiscard]] bool writes_at_once(mqtt::QoS qos) const;
@@ -192,6 +202,7 @@ class Channel {
     [[nodiscard]] bool output_has_room() const;
     // From now on each offer needs ChannelHost::clear(), and waits for it in the pending queue.
     void check_deliveries() { checks_deliveries_ = true; }
+    [[nodiscard]] bool checks_deliveries() const { return checks_deliveries_; }
     // Retained messages of QoS 0 wait there, which a newer value must not pass (G4).
     [[nodiscard]] bool retained_waits() const;
     // After OfferResult::Queued: how long the message's publisher shall be held, in ms (G11).
@@ -346,6 +357,9 @@ class Channel {
     // deliver.cpp: messages to the client
     DeliverResult withhold(const Delivery& delivery, AckKind why);
     void fly(uint64_t number, OutgoingWindow::Slot slot, uint64_t ticket, PacketId id = PacketId());
+    // Both require that the window admits the number, or has it parked.
+    DeliverResult transmit(const Delivery& delivery);
+    void place(const Delivery& delivery, OutgoingWindow::Slot slot);
     [[nodiscard]] bool output_full() const;
     [[nodiscard]] bool shares(std::string_view payload) const {
         return payload.size() >= PayloadPool::kBytesMin && host_.takes_shared();
@@ -363,6 +377,12 @@ class Channel {
     [[nodiscard]] std::optional<OfferResult> screen(LoopTime now, const Offer& offer);
     OfferResult keep_qos0(LoopTime now, const Offer& offer);
     void pump_checked(LoopTime now);
+    // False: it has to wait where it is.
+    [[nodiscard]] bool park(LoopTime now, const Offer& offer);
+    [[nodiscard]] ParkedMessages& parked();
+    void release_parked(LoopTime now);
+    void send_parked(LoopTime now, std::string_view topic, Clearance clearance);
+    void send_checked(const Offer& offer, Clearance clearance, bool expired);
 
     // backlog.cpp: a subscriber that falls behind
     SubscriberFlow& own_flow();

@@ -36,20 +36,34 @@ std::size_t unencoded_bytes(const mqtt::MessageView& message) {
     return message.topic.size() + message.forward.size() + message.payload.size();
 }
 
-Slot slot_of(QoS qos) {
-    return qos == QoS::AtLeastOnce ? Slot::AwaitPuback : Slot::AwaitPubrec;
-}
-
 }  // namespace
 
 DeliverResult Channel::deliver(const Delivery& delivery) {
     if (state_ != State::Connected || !durable_) return DeliverResult::NotConnected;
+    return window_.admits(delivery.number.value()) ? transmit(delivery)
+                                                   : DeliverResult::OutOfWindow;
+}
+
+void Channel::place(const Delivery& delivery, Slot slot) {
     const uint64_t number = delivery.number.value();
-    if (!window_.admits(number)) return DeliverResult::OutOfWindow;
+    if (number >= window_.next()) [[likely]] {
+        if (slot != Slot::Settled)
+            return fly(number, slot, delivery.shared_ticket, delivery.packet_id);
+        window_.take(number, slot, 0, delivery.packet_id);
+    } else if (slot != Slot::Settled) {
+        window_.advance(number, slot);
+    } else {
+        window_.settle(number);
+        --context_.counters.in_flight;
+    }
+}
+
+DeliverResult Channel::transmit(const Delivery& delivery) {
+    const uint64_t number = delivery.number.value();
     const PacketId id =
         delivery.packet_id.value() != 0 ? delivery.packet_id : OutgoingWindow::packet_id(number);
     if (delivery.pubrec_known) {
-        fly(number, Slot::AwaitPubcomp, delivery.shared_ticket, delivery.packet_id);
+        place(delivery, Slot::AwaitPubcomp);
         send_ack(PacketType::Pubrel, id, ReasonCode::Success);
         return DeliverResult::Sent;
     }
@@ -69,11 +83,11 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
     }
     if (delivery.dup) ++context_.counters.redeliveries;
     if (!answered) {  // queued for a sleeping client
-        window_.take(number, Slot::Settled, 0, delivery.packet_id);
+        place(delivery, Slot::Settled);
         host_.acknowledge(delivery.number, AckKind::Puback, delivery.shared_ticket);
         return DeliverResult::Settled;
     }
-    fly(number, slot_of(fields.qos), delivery.shared_ticket, delivery.packet_id);
+    place(delivery, OutgoingWindow::slot_of(fields.qos));
     return DeliverResult::Sent;
 }
 
@@ -81,14 +95,13 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
 // is completed as if its PUBREC had come again: else its Packet Identifier would stay taken in the
 // client, which would then discard a later message.
 DeliverResult Channel::withhold(const Delivery& delivery, AckKind why) {
-    const uint64_t number = delivery.number.value();
     if (delivery.dup && delivery.message->qos == QoS::ExactlyOnce) {
         if (why == AckKind::Denied) count_drop(DropCause::Denied);
-        fly(number, Slot::AwaitCommit, delivery.shared_ticket, delivery.packet_id);
+        place(delivery, Slot::AwaitCommit);
         host_.acknowledge(delivery.number, AckKind::Pubrec, delivery.shared_ticket);
         return DeliverResult::Sent;
     }
-    window_.take(number, Slot::Settled, 0, delivery.packet_id);
+    place(delivery, Slot::Settled);
     if (why == AckKind::TooLarge) drop(DropCause::TooLarge, why, 0);
     host_.acknowledge(delivery.number, why, delivery.shared_ticket);
     return DeliverResult::Settled;
@@ -124,7 +137,7 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
     if (!write_offer(offer, OutgoingWindow::packet_id(number))) {
         return drop(DropCause::TooLarge, AckKind::TooLarge, offer.shared_ticket);
     }
-    fly(number, slot_of(offer.qos), offer.shared_ticket);
+    fly(number, OutgoingWindow::slot_of(offer.qos), offer.shared_ticket);
     return OfferResult::Sent;
 }
 
@@ -275,7 +288,7 @@ void Channel::pump(LoopTime now) {
         fields.packet_id = OutgoingWindow::packet_id(window_.next_free());
         fields.subscription_ids = entry.subscription_ids;
         if (write(fields)) {
-            fly(window_.next(), slot_of(fields.qos), entry.ticket);
+            fly(window_.next(), OutgoingWindow::slot_of(fields.qos), entry.ticket);
         } else {
             drop(DropCause::TooLarge, AckKind::TooLarge, entry.ticket);
         }
@@ -295,6 +308,10 @@ void Channel::return_shared() {
         host_.acknowledge(MessageNumber(number),
                           slot == Slot::AwaitPuback ? AckKind::UnackedQos1 : AckKind::UnackedQos2,
                           ticket);
+    }
+    while (flow_ && flow_->parked && flow_->parked->size() > 0) {
+        const uint64_t ticket = flow_->parked->pop(flow_->parked->topics().begin()->first).ticket;
+        if (ticket != 0) host_.acknowledge(MessageNumber(), AckKind::Unsent, ticket);
     }
     PendingQueue::Entry entry;
     while (pending_ && !pending_->empty()) {

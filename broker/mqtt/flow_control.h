@@ -29,6 +29,7 @@ class OutgoingWindow {
         AwaitPubrec,   // QoS 2 was sent
         AwaitCommit,   // PUBREC came and is being committed
         AwaitPubcomp,  // PUBREL was sent
+        Parked,        // not sent yet; see ParkedMessages
     };
 
     OutgoingWindow() = default;
@@ -75,6 +76,10 @@ class OutgoingWindow {
 
     [[nodiscard]] static PacketId packet_id(uint64_t number) {
         return PacketId(static_cast<uint16_t>(1 + number % 65535));
+    }
+
+    [[nodiscard]] static Slot slot_of(mqtt::QoS qos) {
+        return qos == mqtt::QoS::AtLeastOnce ? Slot::AwaitPuback : Slot::AwaitPubrec;
     }
 
     void shrink();

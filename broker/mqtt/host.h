@@ -273,6 +273,11 @@ class ChannelHost {
     virtual void on_dropped(DropCause /*cause*/, uint64_t /*count*/) {}
     // The pending queue has passed its threshold; `cause` names the limit (G11).
     virtual void on_backlog(DropCause /*cause*/) {}
+    // A rule's output has come while Channel::crowded().
+    virtual void on_crowded(ShardId /*rule_shard*/, uint64_t /*publisher*/) {}
+    // After Clearance::Unknown: the check has failed repeatedly, so other topics shall not wait for
+    // it.
+    [[nodiscard]] virtual bool check_fails(std::string_view /*topic*/) { return false; }
     // The channel sends no more messages, and the host is to disconnect the client outside this
     // call.
     virtual void on_evicted(DropCause /*cause*/, uint64_t /*lost*/) {}

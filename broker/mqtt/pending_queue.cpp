@@ -151,6 +151,7 @@ void PendingQueue::push(LoopTime now, const Offer& offer) {
     } else {
         mqtt::encode_message(chunks_.back().records, *offer.message);
     }
+    if ((flags & (kShared | kSharedPayload)) != 0) shared_bytes_ += shared_.back().size();
     ++count_;
     bytes_ += cost(offer);
     uncounted_bytes_ += mqtt::uncounted_size(*offer.message);
@@ -189,6 +190,7 @@ void PendingQueue::pop() {
     if ((static_cast<uint8_t>(record.front()) & (kShared | kSharedPayload)) != 0) {
         const std::string_view block = shared_.front().text();
         bytes_ -= block.size() + sizeof(SharedBytes);
+        shared_bytes_ -= block.size();
         context_.queued.remove(block);
         shared_.pop_front();
         ++shared_popped_;
@@ -203,6 +205,15 @@ void PendingQueue::pop() {
     }
     chunks_.pop_front();
     head_ = 0;
+}
+
+std::size_t PendingQueue::memory_share() const {
+    constexpr std::size_t kSamples = 8;
+    std::size_t share = bytes_ - shared_bytes_;
+    for (std::size_t i = 0; i < kSamples && !shared_.empty(); ++i)
+        share += shared_bytes_ / kSamples /
+                 context_.queued.holders(shared_[i * shared_.size() / kSamples].text());
+    return share;
 }
 
 std::size_t PendingQueue::heap_bytes() const {

@@ -59,6 +59,8 @@ class PendingQueue {
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
     // The same without brief origins.
     [[nodiscard]] std::size_t counted_bytes() const { return bytes_ - uncounted_bytes_; }
+    // bytes(), with only its part of shared ones; estimated from a sample.
+    [[nodiscard]] std::size_t memory_share() const;
     [[nodiscard]] std::size_t heap_bytes() const;
 
   private:
@@ -80,6 +82,7 @@ class PendingQueue {
     uint64_t shared_popped_ = 0;
     std::size_t bytes_ = 0;
     std::size_t uncounted_bytes_ = 0;
+    std::size_t shared_bytes_ = 0;
 };
 
 }  // namespace quorate::broker

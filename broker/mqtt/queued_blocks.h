@@ -26,6 +26,10 @@ class QueuedBlocks {
         if (block.size() >= kBytesMin) uncount(block);
     }
 
+    // How many share the cost of a block.
+    [[nodiscard]] uint64_t holders(std::string_view block) const {
+        return block.size() >= kBytesMin ? blocks_.at(block.data()).references : 1;
+    }
     // What the queues count for each reference to a block after the first.
     [[nodiscard]] uint64_t repeated_bytes() const { return repeated_bytes_; }
     // Of blocks of Kind::Payload, each once.

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "broker/mqtt/limits.h"
+#include "broker/mqtt/parked_messages.h"
 #include "proto/base/queue_pacer.h"
 
 namespace quorate::broker {
@@ -20,6 +22,8 @@ struct SubscriberFlow {
     uint64_t burst_copied = 0;   // the part of it that is not shared
     uint32_t retained_qos0 = 0;  // in the pending queue
     bool evicted = false;
+    bool parked_due = false;                 // a check may have succeeded
+    std::unique_ptr<ParkedMessages> parked;  // null if there are none
 };
 
 }  // namespace quorate::broker

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/base/hash.h"
 #include "proto/base/text.h"
 
 namespace quorate::broker {
@@ -23,13 +24,39 @@ bool selects(const QueueRule& rule, const Principal& who) {
            });
 }
 
+// Stored with sessions.
+uint64_t account_of(const QueueRule& rule, const Principal& who) {
+    for (const std::string& group : who.groups) {
+        if (rule.users.empty() && matches_any(rule.groups, group)) return hash64(group, 'g');
+    }
+    return who.anonymous() ? hash64(who.client_id, 'c') : hash64(who.username, 'u');
+}
+
 }  // namespace
 
-std::optional<cluster::QueueLimits> QueueRules::resolve(const Principal& who) const {
+QueueRules::QueueRules(std::vector<QueueRule> rules, std::vector<std::string> warnings)
+    : rules_(std::move(rules)),
+      warnings_(std::move(warnings)),
+      has_rates_(std::ranges::any_of(rules_, [](const QueueRule& rule) {
+          return rule.publishes != 0 || rule.publish_bytes_per_second != 0;
+      })) {}
+
+QueueMatch QueueRules::match(const Principal& who) const {
     for (const QueueRule& rule : rules_) {
-        if (selects(rule, who)) return rule.limits;
+        if (selects(rule, who)) return {&rule, account_of(rule, who)};
     }
-    return std::nullopt;
+    return {};
+}
+
+std::optional<cluster::QueueLimits> QueueRules::resolve(const Principal& who) const {
+    const auto [rule, account] = match(who);
+    if (rule == nullptr) return std::nullopt;
+    cluster::QueueLimits limits = rule->limits;
+    if (limits.total_bytes == 0) return limits;
+    limits.account = account;
+    // So that a single queue paces before the total evicts it.
+    limits.bytes_max = std::min(limits.bytes_max, limits.total_bytes);
+    return limits;
 }
 
 }  // namespace quorate::broker

@@ -11,6 +11,7 @@
 // answers InvalidArgument with file, line and what was expected; one mistake refuses the file.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -31,6 +32,19 @@ struct QueueRule {
     std::vector<std::string> groups;
     std::vector<std::string> client_ids;
     cluster::QueueLimits limits;
+    // These and limits.total_bytes are for all clients of an account on one node. A rate of 0 is
+    // none.
+    uint32_t publishes = 0;
+    std::chrono::milliseconds publish_period{0};
+    uint64_t publish_bytes_per_second = 0;
+    std::optional<uint32_t> history_readers_max{};
+};
+
+struct QueueMatch {
+    const QueueRule* rule = nullptr;  // null: none matches
+    // Who shares the rule's totals: the group if the rule names groups and no users, else the user,
+    // and for an anonymous client its ID.
+    uint64_t account = 0;
 };
 
 class QueueRules {
@@ -39,8 +53,7 @@ class QueueRules {
     // Of the whole file. Every CONNECT may be compared with all of them.
     static constexpr std::size_t kPatternsMax = 100'000;
 
-    explicit QueueRules(std::vector<QueueRule> rules, std::vector<std::string> warnings = {})
-        : rules_(std::move(rules)), warnings_(std::move(warnings)) {}
+    explicit QueueRules(std::vector<QueueRule> rules, std::vector<std::string> warnings = {});
 
     // `file` names the text in errors. `defaults` supplies what a rule does not set.
     [[nodiscard]] static Result<QueueRules> parse(std::string_view text, std::string_view file,
@@ -48,6 +61,8 @@ class QueueRules {
 
     // Nothing when no rule matches: the mqtt.* options apply.
     [[nodiscard]] std::optional<cluster::QueueLimits> resolve(const Principal& who) const;
+    [[nodiscard]] QueueMatch match(const Principal& who) const;
+    [[nodiscard]] bool has_rates() const { return has_rates_; }
     [[nodiscard]] const std::vector<QueueRule>& rules() const { return rules_; }
     // Rules that never decide or are likely misread, each as "FILE:LINE: cause".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
@@ -55,6 +70,7 @@ class QueueRules {
   private:
     std::vector<QueueRule> rules_;
     std::vector<std::string> warnings_;
+    bool has_rates_;
 };
 
 }  // namespace quorate::broker

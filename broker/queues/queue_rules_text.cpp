@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <yaml-cpp/yaml.h>
 
 #include "broker/config/rule_list.h"
@@ -32,6 +33,10 @@ constexpr std::array<std::pair<std::string_view, QueuePolicy>, 4> kPolicies = {{
     {"drop_newest", QueuePolicy::DropNewest},
     {"reject", QueuePolicy::Reject},
 }};
+
+constexpr std::array kRuleSettings{"max_queued_messages",    "max_queued_bytes", "queue_full",
+                                   "max_total_queued_bytes", "publish_rate",     "publish_bytes",
+                                   "history_readers"};
 
 std::string_view scalar_of(const YAML::Node& value) {
     return value.IsScalar() ? std::string_view(value.Scalar()) : std::string_view();
@@ -119,12 +124,12 @@ class QueueRuleReader final : public RuleReader {
                 return refuse(name, value, "a whole number from 1 to 4294967295");
             }
             rule_.limits.messages_max = static_cast<uint32_t>(count);
-        } else if (key == "max_queued_bytes") {
+        } else if (key == "max_queued_bytes" || key == "max_total_queued_bytes") {
             const uint64_t bytes = parse_size(scalar_of(value)).value_or(ByteSize{}).value;
             if (bytes < kQueuedBytesMin || bytes > kQueuedBytesMax) {
                 return refuse(name, value, "a size such as 50GiB, from 1KiB to 1024GiB");
             }
-            rule_.limits.bytes_max = bytes;
+            (key == "max_queued_bytes" ? rule_.limits.bytes_max : rule_.limits.total_bytes) = bytes;
         } else if (key == "queue_full") {
             std::string word = lower_case(scalar_of(value));
             std::ranges::replace(word, '-', '_');
@@ -135,9 +140,29 @@ class QueueRuleReader final : public RuleReader {
             }
             rule_.limits.policy = known->second;
         } else {
-            fail(name, fmt::format("unknown key \"{}\"; expected user, group, client_id, "
-                                   "max_queued_messages, max_queued_bytes or queue_full",
-                                   key.substr(0, kShownMax)));
+            take_quota(key, name, value);
+        }
+    }
+
+    void take_quota(const std::string& key, const YAML::Node& name, const YAML::Node& value) {
+        if (key == "publish_rate") {
+            const auto rate = parse_rate(scalar_of(value));
+            if (!rate || rate->count > UINT32_MAX)
+                return refuse(name, value, "a rate such as 100/s, or off");
+            rule_.publishes = static_cast<uint32_t>(rate->count);
+            rule_.publish_period = rate->per;
+        } else if (key == "publish_bytes") {
+            const auto rate = parse_byte_rate(scalar_of(value));
+            if (!rate) return refuse(name, value, "a rate such as 1MiB/s, or off");
+            rule_.publish_bytes_per_second = rate->per_second;
+        } else if (key == "history_readers") {
+            const auto count = parse_integer(scalar_of(value));
+            if (!count || *count > UINT16_MAX)
+                return refuse(name, value, "a whole number from 0 to 65535");
+            rule_.history_readers_max = static_cast<uint32_t>(*count);
+        } else {
+            fail(name, fmt::format("unknown key \"{}\"; expected user, group, client_id, {}",
+                                   key.substr(0, kShownMax), fmt::join(kRuleSettings, ", ")));
         }
     }
 
@@ -146,8 +171,8 @@ class QueueRuleReader final : public RuleReader {
         if (!has("user") && !has("group") && !has("client_id")) {
             fail(node, "expected user, group or client_id; client_id: \"*\" selects every client");
         }
-        if (!has("max_queued_messages") && !has("max_queued_bytes") && !has("queue_full")) {
-            fail(node, "expected max_queued_messages, max_queued_bytes or queue_full");
+        if (std::ranges::none_of(kRuleSettings, [this](const char* key) { return has(key); })) {
+            fail(node, fmt::format("expected {}", fmt::join(kRuleSettings, " or ")));
         }
         if (const auto earlier = shadows_.find(rules_, rule_)) {
             warn(node,

@@ -97,10 +97,10 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
         return AccessAnswer{true, "allowed: no ACL rules are configured"};
     }
     const AccessVerdict verdict =
-        question.publish
-            ? rules->decide(*who, topic, publish_kind(question.qos, question.retain))
-            : rules->decide_subscription(*who, filter->filter,
-                                         subscribe_kind(question.qos, filter->shared()));
+        question.publish ? rules->decide(*who, topic, publish_kind(question.qos, question.retain))
+                         : rules->decide_subscription(
+                               *who, filter->filter, subscribe_kind(question.qos, filter->shared()),
+                               filter->share_name);
     if (verdict.allowed && !verdict.partly && verdict.rule == nullptr)
         return AccessAnswer{true, fmt::format("allowed: {} has no ACL", who->listener)};
     const std::string reason =

@@ -107,6 +107,13 @@ Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::s
     }
     Result<StorableRules> rules = storable_rules({text, name, listener_urls_});
     if (!rules.ok()) return rules.error();
+    if (rules->names_shares) {
+        const auto summary = cluster_.summary();
+        if (!summary.ok()) return summary.error();
+        if (!allows(summary->feature_level, cluster::Feature::Isolation))
+            return Error{ErrorCode::InvalidArgument,
+                         "share_name requires feature level 16; upgrade all nodes first"};
+    }
     return CheckedRules{std::move(rules->text), std::move(rules->warnings)};
 }
 

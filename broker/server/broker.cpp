@@ -134,10 +134,12 @@ void Broker::open_connectors() {
             std::ranges::find(summary->nodes, summary->self, &cluster::NodeSummary::node);
         if (self != summary->nodes.end()) name = self->name;
     }
-    connectors_.emplace(
-        connector::Manager::Parts{*cluster_, loops_.front_ends(), name,
-                                  std::filesystem::path(sources_.file).parent_path().string(),
-                                  node_.log.as("connector"), make_subscription_probe(*cluster_)});
+    connectors_.emplace(connector::Manager::Parts{
+        *cluster_, loops_.front_ends(), name,
+        std::filesystem::path(sources_.file).parent_path().string(), node_.log.as("connector"),
+        make_subscription_probe(*cluster_), node_.config.node.data_dir, node_.plan.connector_bytes,
+        [limit = memory_high_water(node_.config)] { return resident_bytes() > limit; }});
+    connectors_->hold_all(node_.config.node.hold_connectors);
     (void)connectors_->follow(cluster_->connectors());
 }
 

@@ -79,6 +79,7 @@ ConnectorEntry connector_entry(const std::string& name, const connector::StoredC
     out.version = {record.revision, record.state == ConnectorState::Removing};
     out.partitions = record.partitions;
     out.paused = record.state == ConnectorState::Paused;
+    out.quarantined = record.quarantined;
     out.withdrawn = record.withdrawn;
     out.source = record.source;
     out.text = readable(record.text);

@@ -58,6 +58,9 @@ MemoryPlan plan_within(uint64_t bytes, const Config& config, uint32_t cores) {
                usual.auth.hook.acl_cache_bytes, bytes / 12 / plan.loops);
     plan.tail_cache_bytes = std::min(ample.tail_cache_bytes, bytes / 16);
     plan.log_cache_bytes = bytes / 12;
+    plan.birth_cache_bytes = bytes / 6 / plan.loops;
+    plan.connector_bytes = bytes / 8;
+    plan.qos0_bytes = bytes / 12;
     // A message has about six copies on its way to the disk. Two of the largest
     // leave room for others.
     const uint64_t largest = config.mqtt.max_packet_size.value;

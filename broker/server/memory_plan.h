@@ -31,9 +31,12 @@ struct MemoryPlan {
     uint64_t publish_bytes = 0;          // unanswered, of each loop
     uint64_t unauthenticated_bytes = 0;  // at the start; see unauthenticated_bytes_max()
     uint64_t unauthenticated_share = 0;
-    uint64_t unread_bytes = 0;      // of each thread
-    uint64_t chunk_pool_bytes = 0;  // of each loop
-    uint64_t acl_cache_bytes = 0;   // of each loop
+    uint64_t unread_bytes = 0;       // of each thread
+    uint64_t chunk_pool_bytes = 0;   // of each loop
+    uint64_t acl_cache_bytes = 0;    // of each loop
+    uint64_t birth_cache_bytes = 0;  // of each loop
+    uint64_t connector_bytes = 0;    // of all partitions
+    uint64_t qos0_bytes = 0;         // see ClusterOptions
 
     // limits.max_unauthenticated_bytes, which a reload may set or unset.
     [[nodiscard]] uint64_t unauthenticated_bytes_max(const Config& config) const;

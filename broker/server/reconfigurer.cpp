@@ -12,7 +12,7 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::chrono::seconds kOrderWithin{4};  // less than other nodes wait for an answer
-constexpr std::size_t kOrdersMax = 8;            // that wait for the main thread
+constexpr std::size_t kOrdersMax = 64;           // that wait for the main thread
 constexpr LogMessage kOptionChanged{"option_changed", "option changed"};
 
 }  // namespace
@@ -283,6 +283,7 @@ void Reconfigurer::apply_limits() {
     parts_.loops.post([options = loop_options()](FrontEnd& loop) { loop.reconfigure(options); });
     note_will_rights();
     parts_.acl.follow_options();
+    parts_.connectors.hold_all(node_.config.node.hold_connectors);
     parts_.cluster.set_client_events(node_.config.events.clients, node_.config.events.online);
 }
 

@@ -254,6 +254,7 @@ FrontEndOptions front_end_options(const Config& config, const MemoryPlan& plan) 
     options.publish_timeout = mqtt.publish_timeout;
     options.unauthenticated_max = config.limits.max_unauthenticated;
     options.unauthenticated_bytes_max = plan.unauthenticated_bytes_max(config);
+    options.birth_cache_bytes = plan.birth_cache_bytes;
     options.sessions_max = config.limits.max_sessions;
     options.user_sessions_max = config.limits.max_sessions_per_user;
     options.message_expiry_max_s = seconds_or_never(mqtt.message_expiry_max);
@@ -302,6 +303,7 @@ cluster::ClusterOptions cluster_options(const Config& config, const MemoryPlan& 
     options.loops = plan.loops;
     options.unread_bytes_max = plan.unread_bytes;
     options.tail_cache_bytes = plan.tail_cache_bytes;
+    options.qos0_bytes = plan.qos0_bytes;
     options.log_cache_bytes = plan.log_cache_bytes;
     options.publish_bytes_max = plan.publish_bytes;
     options.node = node_options(config);

@@ -52,6 +52,11 @@ class StateFlusher {
     // Runs `done` on the group's worker when everything written before this call is on stable
     // storage. A flush that fails ends the process.
     virtual void flush(std::function<void()> done) = 0;
+    // Runs `work` away from the worker, and then `done` on it. The group may be gone by then.
+    virtual void offload(const std::function<void()>& work, std::function<void()> done) {
+        work();
+        flush(std::move(done));
+    }
 };
 
 struct GroupOptions {
@@ -341,7 +346,9 @@ class Group {
     // group_snapshot.cpp
     void read_chunk(const raft::SnapshotRequest& request);
     void keep_part(const raft::SnapshotPart& part);
-    void restore(Generation generation);
+    void stage(Generation generation);
+    void abandon_staged();
+    void restore();
     void flush_state(std::function<void()> then);
     void watch_incoming();
     void drop_incoming();
@@ -397,12 +404,20 @@ class Group {
         raft::SnapshotMeta snapshot;
         std::unique_ptr<SnapshotReader> reader;
     };
+    struct Staged {
+        std::unique_ptr<storage::StateView> view;
+        std::unique_ptr<StagedState> state;  // null: the machine loads it itself
+        std::atomic<Group*> group{nullptr};  // null: nobody waits for it
+    };
+
     struct Incoming {
         raft::SnapshotMeta snapshot;
         Generation generation;
         std::unique_ptr<SnapshotWriter> writer;
         std::chrono::nanoseconds began{};
-        bool whole = false;  // it waits for the flush only
+        bool whole = false;  // it waits for the flush and the load only
+        // style-exempt(shared_ptr): the thread that reads it may outlive the group.
+        std::shared_ptr<Staged> staged{};
     };
 
     struct LogSpan {

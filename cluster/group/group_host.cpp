@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "cluster/group/housekeeper.h"
+#include "cluster/group/load_thread.h"
 #include "proto/base/assert.h"
 #include "storage/keys.h"
 
@@ -20,6 +21,12 @@ class GroupHost::Impl {
         Flusher(Impl& owner, WorkerId id) : host(owner), worker(id) {}
         void flush(std::function<void()> done) override {
             host.house_->ask(host.worker(worker), std::move(done));
+        }
+        void offload(const std::function<void()>& work, std::function<void()> done) override {
+            host.loads_.submit([this, work, done = std::move(done)] {
+                work();
+                host.worker(worker).post_reserved(done);
+            });
         }
         Impl& host;
         const WorkerId worker;
@@ -86,6 +93,7 @@ class GroupHost::Impl {
     std::unique_ptr<storage::RocksEngine> engine_;
     std::unique_ptr<storage::DiskWatch> disk_;
     std::unique_ptr<storage::LogWriter> writer_;
+    LoadThread loads_;
     std::vector<std::unique_ptr<Flusher>> flushers_;  // by worker
     std::vector<std::unique_ptr<Worker>> workers_;
     std::map<GroupId, Plan> plan_;  // constant once it runs
@@ -347,6 +355,7 @@ std::vector<GroupReport> GroupHost::Impl::reports() {
 void GroupHost::Impl::stop() {
     if (!running_) return;
     engine_->set_wait_for_space(false);
+    loads_.stop();
     house_->stop();
     for (const auto& worker : workers_) {
         worker->stop();

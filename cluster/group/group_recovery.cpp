@@ -76,7 +76,9 @@ Result<std::unique_ptr<Group>> Group::open(const GroupOptions& options, const Gr
 Group::Group(const GroupOptions& options, const GroupContext& context, StateMachine& machine)
     : options_(options), context_(context), machine_(machine), priority_(options.priority) {}
 
-Group::~Group() = default;
+Group::~Group() {
+    abandon_staged();
+}
 
 Status Group::recover() {
     Result<storage::GroupLog> log = context_.log.load(options_.id);
@@ -177,6 +179,7 @@ Status Group::rejoin(ReplicaId self, const raft::Configuration& configuration,
         return Error{ErrorCode::InvalidArgument,
                      "invalid replica ID or Raft configuration for a rebuild"};
     }
+    abandon_staged();
     const Generation before = meta_.generation;
     for (const Generation stored : stored_generations(context_.state, options_.id)) {
         last_generation_ = std::max(last_generation_, stored);

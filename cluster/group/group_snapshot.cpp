@@ -87,17 +87,39 @@ void Group::keep_part(const raft::SnapshotPart& part) {
     }
     if (!part.done) return watch_incoming();
     incoming_->whole = true;
-    flush_state([this, generation = incoming_->generation] { restore(generation); });
+    flush_state([this, generation = incoming_->generation] { stage(generation); });
 }
 
 // What was received of this generation is on stable storage.
-void Group::restore(Generation generation) {
+void Group::stage(Generation generation) {
     if (health() != GroupHealth::Sound || !incoming_ || incoming_->generation != generation) return;
+    const auto staged = incoming_->staged = std::make_shared<Staged>();
+    staged->view = std::make_unique<storage::StateView>(
+        context_.state, storage::state_prefix(options_.id, generation));
+    if (context_.flusher != nullptr) staged->state = machine_.stage();
+    if (staged->state == nullptr) return restore();
+    staged->group = this;
+    context_.flusher->offload(
+        [staged] {
+            if (staged->group != nullptr) staged->state->read(*staged->view);
+        },
+        [staged] {
+            if (Group* group = staged->group) group->restore();
+        });
+}
+
+void Group::abandon_staged() {
+    if (incoming_ && incoming_->staged) std::exchange(incoming_->staged, nullptr)->group = nullptr;
+}
+
+void Group::restore() {
+    if (health() != GroupHealth::Sound) return abandon_staged();
+    const Generation generation = incoming_->generation;
     const raft::SnapshotMeta snapshot = std::move(incoming_->snapshot);
     const std::chrono::nanoseconds began = incoming_->began;
+    auto state = std::move(incoming_->staged->view);
+    const auto staged = std::move(incoming_->staged->state);
     incoming_.reset();
-    auto state = std::make_unique<storage::StateView>(
-        context_.state, storage::state_prefix(options_.id, generation));
     const Result<AppliedRecord> applied = read_applied(*state);
     if (!applied || applied->id != snapshot.last) {
         log_refusal(context_.logger, options_.id,
@@ -122,7 +144,9 @@ void Group::restore(Generation generation) {
     take_applied(*applied);
     // The machine still refers to the old view while it loads from the new one.
     state_.swap(state);
-    if (Status loaded = machine_.load(*state_, applied_.index, time_); !loaded) {
+    if (Status loaded =
+            staged ? staged->install(*state_) : machine_.load(*state_, applied_.index, time_);
+        !loaded) {
         count_end(context_.metrics, ResultLabel::Failed);
         fail(GroupHealth::Failed, "cannot load the snapshot: " + loaded.error().message);
         return;
@@ -177,6 +201,7 @@ void Group::watch_incoming() {
 // What has arrived of a snapshot is of no use any more.
 void Group::drop_incoming() {
     if (!incoming_) return;
+    abandon_staged();
     count_end(context_.metrics, ResultLabel::Failed);
     const Generation generation = incoming_->generation;
     incoming_.reset();

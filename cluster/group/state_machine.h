@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "cluster/group/command_batch.h"
 #include "proto/base/ids.h"
@@ -22,6 +23,16 @@ struct CommandEntry {
     CommandReader commands;  // a copy is cheap; views live until `applied` of this entry returns
 };
 
+// StateMachine::load in two steps, so that no worker waits for a large state.
+class StagedState {
+  public:
+    virtual ~StagedState() = default;
+    // *Thread*: any. The machine goes on with its old state meanwhile.
+    virtual void read(const storage::StateStore& store) = 0;
+    // With the same store. It is not called if the snapshot has become needless.
+    [[nodiscard]] virtual Status install(storage::StateStore& store) = 0;
+};
+
 // *Thread*: the group's worker; every call, in this order: `load`, then `apply`... `applied` per
 // turn, with `on_leader` and `on_follower` in between. `load` again, with another store, when a
 // snapshot has replaced the state of a follower: nothing of before may be left.
@@ -37,6 +48,8 @@ class StateMachine {
     // store stays valid until the host stops; the machine may keep the reference for later reads.
     [[nodiscard]] virtual Status load(storage::StateStore& store, LogIndex applied,
                                       ClusterTime time) = 0;
+    // For a snapshot. Null: `load` is quick enough.
+    [[nodiscard]] virtual std::unique_ptr<StagedState> stage() { return nullptr; }
 
     // Deterministic: what it does depends on state and entry alone. Writes what must outlive a
     // restart into `batch`, reads nothing from the store (earlier entries of this turn are not

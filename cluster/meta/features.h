@@ -52,6 +52,7 @@ enum class Feature : uint32_t {
     Timelines = 16,        // a command and records of shards; their lists in answers, on links
     GroupDenials = 16,     // a group's message names the members that may not read it
     OrderedGroups = 16,    // barriers on links, and picks that name their predecessor
+    Isolation = 16,        // totals and members' terms in shards, held rules, crashes of connectors
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -68,6 +68,7 @@ class Cluster::Impl {
     Log log;
     Cadence cadence;
     std::unique_ptr<QueueBudgets> budgets;
+    std::unique_ptr<UserTally> users;  // null: nobody asks
     std::unique_ptr<Membership> nodes;
     std::unique_ptr<GroupHost> host;
     std::unique_ptr<Exchange> exchange;
@@ -85,7 +86,6 @@ class Cluster::Impl {
     std::atomic<int64_t> retained{0};  // topics with a retained message, over all shards,
     std::vector<std::atomic<uint64_t>> retained_in;  // and by shard
     std::atomic<int64_t> sessions{0};                // over all shards
-    std::unique_ptr<UserTally> users;                // null: nobody asks
 
     uint64_t unread_drops_logged = 0;  // both: the first worker's
     std::chrono::nanoseconds unread_drops_quiet_until{0};
@@ -153,6 +153,7 @@ void Cluster::Impl::make_threads() {
     QueueBudgetLimits limits{options.queue_disk_bytes, options.queue_index_bytes};
     limits.group_memory = options.group_memory_bytes;
     limits.cache = options.tail_cache_bytes;
+    limits.qos0 = options.qos0_bytes;
     if (limits.disk == 0)
         limits.disk = storage::disk_use(options.host.storage.data_dir).bytes_total / 2;
     if (limits.disk == 0) limits.disk = UINT64_MAX;  // the file system does not say
@@ -226,8 +227,12 @@ void Cluster::Impl::hook_turns() {
         routers[w]->strategy().serve_histories(worker, history_thread);
         worker.on_turn_end([this, w, router = routers[w].get(), &worker] {
             if (enforcers[w]->has_work() && router->incarnation() != Incarnation()) {
-                enforcers[w]->enforce(
+                const auto wake = enforcers[w]->enforce(
                     std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now()));
+                if (wake == BudgetEnforcer::Wake::ThisWorker) worker.post_reserved([] {});
+                for (uint16_t each = 0;
+                     wake == BudgetEnforcer::Wake::AllWorkers && each < exchange->workers(); ++each)
+                    host->worker(WorkerId(each)).post_reserved([] {});
             }
             // What was proposed after the groups had run needs another turn.
             if (router->end_turn()) worker.post_reserved([] {});

@@ -82,6 +82,7 @@ struct ClusterOptions {
     uint64_t queue_index_bytes = UINT64_MAX;
     uint64_t group_memory_bytes = UINT64_MAX;
     uint64_t tail_cache_bytes = 64ULL << 20;
+    uint64_t qos0_bytes = UINT64_MAX;          // see QueueBudgetLimits::qos0
     uint64_t log_cache_bytes = UINT64_MAX;     // applied entries that all shards keep for followers
     uint64_t publish_bytes_max = 64ULL << 20;  // of each loop, see LoopCredit
     uint64_t retained_max = 1'000'000;         // topics with a retained message, over all shards

@@ -106,6 +106,7 @@ void SessionQueue::count(const QueuedMessage& message, bool enters) {
     };
     change(active_->messages, 1);
     change(active_->bytes, message.bytes);
+    change(active_->body_bytes, message.body.value() != 0 ? message.bytes : 0);
     change(active_->shared, message.share != 0 ? 1 : 0);
     change(active_->expiring, message.expires_at.value() != 0 ? 1 : 0);
 }

@@ -84,6 +84,8 @@ class SessionQueue {
     static constexpr uint64_t kSpanMax = 1ULL << 24U;
     [[nodiscard]] uint64_t messages() const { return active().messages; }
     [[nodiscard]] uint64_t bytes() const { return active().bytes; }
+    // The part of bytes() that is in bodies, which other queues may share.
+    [[nodiscard]] uint64_t body_bytes() const { return active().body_bytes; }
     // Open entries that came by shared subscriptions.
     [[nodiscard]] uint32_t shared() const { return active().shared; }
     [[nodiscard]] bool attached() const { return active().receive_maximum != 0; }
@@ -181,6 +183,7 @@ class SessionQueue {
         std::unique_ptr<SideTable> side;
         uint64_t messages = 0;
         uint64_t bytes = 0;
+        uint64_t body_bytes = 0;
         uint64_t pubrec_known = 0;
         MessageNumber last_pubrec;  // no entry above is in that state
         Ring<QueuedMessage> ring;   // from first_ on; settled entries in between are holes

@@ -32,10 +32,15 @@ struct QueueLimits {
     // Above 0, the session is a history: it keeps its messages in a log for so many seconds, within
     // `bytes_max`, and queues nothing. It stays one until it ends. Needs Feature::Histories.
     uint32_t history_age_s = 0;
+    // Above 0, the queues with this `account` may hold so much together on each node. Needs
+    // Feature::Isolation.
+    uint64_t total_bytes = 0;
+    uint64_t account = 0;
 
     // Set in the stored policy when those three follow, which they do unless all are defaults.
     static constexpr uint8_t kSelectionFollows = 0x80;
     static constexpr uint8_t kHistoryFollows = 0x40;  // the age, before those three
+    static constexpr uint8_t kTotalFollows = 0x20;    // with its account, before the age
 
     [[nodiscard]] bool has_selection() const { return partitions != 1 || queue_qos0; }
 
@@ -44,9 +49,13 @@ struct QueueLimits {
     void write(RecordWriter& out) const {
         out.u32(messages_max);
         out.u64(bytes_max);
-        out.u8(static_cast<uint8_t>(static_cast<uint8_t>(policy) |
-                                    (has_selection() ? kSelectionFollows : 0) |
-                                    (history_age_s != 0 ? kHistoryFollows : 0)));
+        out.u8(static_cast<uint8_t>(
+            static_cast<uint8_t>(policy) | (has_selection() ? kSelectionFollows : 0) |
+            (history_age_s != 0 ? kHistoryFollows : 0) | (total_bytes != 0 ? kTotalFollows : 0)));
+        if (total_bytes != 0) {
+            out.u64(total_bytes);
+            out.u64(account);
+        }
         if (history_age_s != 0) out.u32(history_age_s);
         if (!has_selection()) return;
         out.u16(partition);
@@ -59,9 +68,15 @@ struct QueueLimits {
         limits.messages_max = in.u32();
         limits.bytes_max = in.u64();
         const uint8_t byte = in.u8();
-        const auto stored = static_cast<uint8_t>(byte & ~(kSelectionFollows | kHistoryFollows));
+        const auto stored =
+            static_cast<uint8_t>(byte & ~(kSelectionFollows | kHistoryFollows | kTotalFollows));
         if (stored > static_cast<uint8_t>(QueuePolicy::Pace) || limits.messages_max == 0) in.fail();
         if (!in.failed()) limits.policy = static_cast<QueuePolicy>(stored);
+        if ((byte & kTotalFollows) != 0) {
+            limits.total_bytes = in.u64();
+            limits.account = in.u64();
+            if (limits.total_bytes == 0) in.fail();
+        }
         if ((byte & kHistoryFollows) != 0) {
             limits.history_age_s = in.u32();
             if (limits.history_age_s == 0) in.fail();

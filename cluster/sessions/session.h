@@ -187,9 +187,8 @@ struct Session {
     CompactString identity;
     uint64_t publisher = 0;  // mqtt::publisher_of, for No Local
     mqtt::ProtocolVersion version = mqtt::ProtocolVersion::V5;
-    bool end_on_detach = false;   // an administrator ended it while it was connected
-    uint8_t dirty = 0;            // bits of SessionTable
-    mutable bool listed = false;  // among the SessionTable's queues
+    bool end_on_detach = false;  // an administrator ended it while it was connected
+    uint8_t dirty = 0;           // bits of SessionTable
     uint32_t expiry_s = 0;
     Epoch epoch;
     HeapOptional<Attachment> attachment;

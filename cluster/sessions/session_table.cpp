@@ -76,20 +76,8 @@ void SessionTable::count(const Session& session, int difference) {
     users_->changed(UserCounts::Of::Sessions, hash64(session.identity), difference);
 }
 
-void SessionTable::unlist_empty_queues() const {
-    std::erase_if(queues_, [this](SessionId id) {
-        const Session* session = find(id);
-        if (session != nullptr) session->listed = session->durable->queue.messages() > 0;
-        return session == nullptr || !session->listed;
-    });
-}
-
 void SessionTable::count_slots(Session& session) {
     DurableState& durable = *session.durable;
-    if (durable.queue.messages() > 0 && !std::exchange(session.listed, true)) {
-        if (queues_.size() > 2 * durable_) unlist_empty_queues();
-        queues_.push_back(session.id);
-    }
     const uint64_t span = durable.queue.span();
     queue_slots_ += span - std::exchange(durable.counted_span, static_cast<uint32_t>(span));
 }

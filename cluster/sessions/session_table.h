@@ -80,13 +80,6 @@ class SessionTable {
         for (const auto& [incarnation, id] : held_)
             visit(*find(id));
     }
-    // Those whose queue has messages as of the last end_entry(), in no order.
-    template <typename Visit>
-    void for_each_queue(Visit&& visit) const {
-        unlist_empty_queues();
-        for (const SessionId id : queues_)
-            visit(*find(id));
-    }
     // Those that have had a shared subscription as of the last end_entry(), in order of id.
     template <typename Visit>
     void for_each_sharing(Visit&& visit) const {
@@ -117,7 +110,6 @@ class SessionTable {
     void write(Session& session, storage::StateBatch& batch);
     void count(const Session& session, int difference);
     void count_slots(Session& session);
-    void unlist_empty_queues() const;
     [[nodiscard]] bool load_session(SessionId id, std::string_view value, MessageStore& bodies);
     [[nodiscard]] static bool load_entry(Session& session, uint64_t number, std::string_view value,
                                          MessageStore& bodies);
@@ -133,7 +125,6 @@ class SessionTable {
     MessageNumber first_number_{1};
     SessionIndex index_;
     std::set<SessionId> sharing_;
-    mutable std::vector<SessionId> queues_;  // emptied and ended ones leave lazily
     std::set<std::pair<Incarnation, SessionId>> held_;
     std::vector<SessionId> dirty_;
     uint64_t attached_ = 0;

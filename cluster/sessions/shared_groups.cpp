@@ -1,6 +1,7 @@
 #include "cluster/sessions/shared_groups.h"
 
 #include <algorithm>
+#include <array>
 
 #include "cluster/mutants.h"
 #include "cluster/topics/state_key.h"
@@ -55,6 +56,32 @@ bool on_node(const Destination& member, Incarnation node) {
 }
 
 }  // namespace
+
+QueueLimits widest(const QueueLimits& one, const QueueLimits& other) {
+    const auto protection = [](QueuePolicy policy) {
+        using enum QueuePolicy;
+        static constexpr std::array kRising{DropOldest, DropNewest, Pace, Reject};
+        return std::ranges::find(kRising, policy);
+    };
+    QueueLimits both{std::max(one.messages_max, other.messages_max),
+                     std::max(one.bytes_max, other.bytes_max),
+                     std::ranges::max(one.policy, other.policy, {}, protection)};
+    if (one.account != other.account) return both;
+    both.account = one.account;
+    both.total_bytes = std::max(one.total_bytes, other.total_bytes);
+    return both;
+}
+
+void SharedGroup::sum_up() {
+    terms = {members.empty() ? 0 : members.front().terms.user};
+    all_have_rules = !members.empty();
+    for (const GroupMember& member : members) {
+        const auto& [user, limits] = member.terms;
+        if (user != terms.user) terms.user = 0;
+        if (limits) terms.limits = widest(terms.limits.value_or(*limits), *limits);
+        all_have_rules = all_have_rules && limits;
+    }
+}
 
 bool SharedGroup::any_durable() const {
     return std::ranges::any_of(members, &GroupMember::durable);
@@ -119,6 +146,7 @@ bool SharedGroups::change_member(SharedGroup& group, const GroupMember& member, 
             *at = member;
         }
     }
+    group.sum_up();
     mark(group);
     return true;
 }
@@ -141,6 +169,7 @@ std::vector<std::string> SharedGroups::with_node(Incarnation node, std::size_t m
 void SharedGroups::remove_node(SharedGroup& group, Incarnation node) {
     std::erase_if(group.members,
                   [node](const GroupMember& member) { return on_node(member.member, node); });
+    group.sum_up();
     mark(group);
 }
 
@@ -240,6 +269,7 @@ Status SharedGroups::load_group(std::string_view key, std::string_view value) {
         return corrupt_record("shared group", key);
     }
     group.name = key.substr(1);
+    group.sum_up();
     SharedGroup& kept = groups_[group.name];
     kept = std::move(group);
     by_id_.emplace(kept.id, &kept);

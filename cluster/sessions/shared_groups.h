@@ -35,6 +35,10 @@ struct GroupMessage {
     uint8_t qos = 0;
 };
 
+// The most protective policy, and the larger of each limit. A total remains if both have the same
+// account.
+[[nodiscard]] QueueLimits widest(const QueueLimits& one, const QueueLimits& other);
+
 struct SharedGroup {
     uint64_t id = 0;                   // in this shard, never reused
     std::string name;                  // "name/filter"
@@ -50,6 +54,12 @@ struct SharedGroup {
     RouteSerial spread_serial{};
     GroupParts parts{};    // of a home: what its route is to list
     uint64_t home_id = 0;  // of a part: the group's `id` at its home
+    // From the members, by sum_up(): the user of all, if they have the same, and the widest of
+    // their rules.
+    MemberTerms terms{};
+    bool all_have_rules = false;
+
+    void sum_up();
 
     [[nodiscard]] bool is_part() const { return home_id != 0; }
     [[nodiscard]] bool is_spread() const { return is_part() || spread_serial != RouteSerial(); }

@@ -152,6 +152,7 @@ struct OutboxPutResult {
     bool already_received = false;  // PUBREC only
     uint16_t hold_ms = 0;           // added by the leader, as in EnqueueResult
     uint64_t publisher = 0;         // for the leader; it is not sent to other nodes
+    SessionId rule{};               // the same, of a Forward
 };
 
 struct ReleaseResult {
@@ -239,7 +240,8 @@ enum class QueueLimit : uint8_t {
     DeadLetters,
     HistoryBudget,
     RepeatFilter,
-    Timelines
+    Timelines,
+    Total
 };
 
 // What a limit did to a session or a shared group, for the log.
@@ -276,6 +278,15 @@ struct LongQueue {
     uint32_t bytes = 0;  // of topic and payload; 0: its publisher was answered earlier
 };
 
+// A rule's output has gone into a `reject` queue that is more than half full.
+struct CrowdedQueue {
+    SessionId session;
+    std::string group;  // instead of a session
+    ShardId rule_shard;
+    uint64_t publisher = 0;
+    auto operator<=>(const CrowdedQueue&) const = default;
+};
+
 struct Actions {
     std::vector<Answer> answers;
     std::vector<LetGo> let_go;
@@ -289,6 +300,8 @@ struct Actions {
     std::vector<std::string> group_messages;  // groups with something to pick; may repeat
     std::vector<LimitAction> limited;
     std::vector<LongQueue> long_queues;
+    std::vector<CrowdedQueue> crowded;  // may repeat
+    std::vector<HoldRule> rule_holds;
     std::vector<mqtt::Sighting> sightings;  // of messages that are traced
     std::vector<SessionId> member_room;     // members whose shared entries changed; may repeat
     std::vector<SessionId> home_picks;      // members of parts, once for each message from the home

@@ -53,6 +53,8 @@ enum class Kind : uint8_t {
     RecallShared = 38,
     DropDenied = 39,
     BeginTimeline = 40,
+    TrimGroup = 41,
+    HoldRule = 42,
 };
 
 template <typename Enum>
@@ -221,21 +223,23 @@ constexpr unsigned kRouteRemoves = 1;
 constexpr unsigned kRouteHasWindow = 2;
 constexpr unsigned kRouteHasSelector = 4;
 constexpr unsigned kRouteHasParts = 8;
+constexpr unsigned kRouteHasTerms = 16;
 constexpr unsigned kRouteFlags =
-    kRouteRemoves | kRouteHasWindow | kRouteHasSelector | kRouteHasParts;
+    kRouteRemoves | kRouteHasWindow | kRouteHasSelector | kRouteHasParts | kRouteHasTerms;
 
 void write(RecordWriter& out, const Route& body) {
     out.text(body.filter);
     body.destination.write(out);
     out.u8(static_cast<uint8_t>(body.best_qos));
-    out.u8(static_cast<uint8_t>((body.remove ? kRouteRemoves : 0U) |
-                                (body.window != 0 ? kRouteHasWindow : 0U) |
-                                (body.selector.takes_all() ? 0U : kRouteHasSelector) |
-                                (body.parts.empty() ? 0U : kRouteHasParts)));
+    out.u8(static_cast<uint8_t>(
+        (body.remove ? kRouteRemoves : 0U) | (body.window != 0 ? kRouteHasWindow : 0U) |
+        (body.selector.takes_all() ? 0U : kRouteHasSelector) |
+        (body.parts.empty() ? 0U : kRouteHasParts) | (body.terms.empty() ? 0U : kRouteHasTerms)));
     out.id(body.serial);
     if (body.window != 0) out.u16(body.window);
     if (!body.selector.takes_all()) body.selector.write(out);
     if (!body.parts.empty()) body.parts.write(out);
+    if (!body.terms.empty()) body.terms.write(out);
 }
 
 void write(RecordWriter& out, const Made& body) {
@@ -339,6 +343,16 @@ void write(RecordWriter& out, const DropDenied& body) {
     out.text(body.group);
     out.id(body.number);
     write_flag(out, body.for_room);
+}
+
+void write(RecordWriter& out, const TrimGroup& body) {
+    out.text(body.group);
+}
+
+void write(RecordWriter& out, const HoldRule& body) {
+    out.u64(body.publisher);
+    out.u64(body.queue);
+    write_flag(out, body.release);
 }
 
 void write(RecordWriter& out, const BeginTimeline& body) {
@@ -614,6 +628,7 @@ Route read_route(RecordReader& in) {
         body.parts = GroupParts::read(in);
         if (body.parts.empty() || body.destination.kind != DestinationKind::Group) in.fail();
     }
+    if ((flags & kRouteHasTerms) != 0) body.terms = MemberTerms::read(in);
     return body;
 }
 
@@ -727,7 +742,7 @@ TakeDeadLetters read_take_dead_letters(RecordReader& in) {
 }
 
 QueueBudget read_budget(RecordReader& in) {
-    return read_enum<QueueBudget>(in, static_cast<uint8_t>(QueueBudget::Index));
+    return read_enum<QueueBudget>(in, static_cast<uint8_t>(QueueBudget::Total));
 }
 
 CommandHeader read_header(RecordReader& in) {
@@ -776,6 +791,8 @@ CommandBody read_later_body(RecordReader& in, Kind kind) {
     }
     if (kind == Kind::DropDenied)
         return DropDenied{in.text(), in.id<MessageNumber>(), read_flag(in)};
+    if (kind == Kind::TrimGroup) return TrimGroup{in.text()};
+    if (kind == Kind::HoldRule) return HoldRule{in.u64(), in.u64(), read_flag(in)};
     if (kind == Kind::BeginTimeline) return BeginTimeline{in.u64()};
     if (kind == Kind::RecallShared) return RecallShared{in.id<SessionId>(), in.text()};
     if (kind == Kind::Requeue) return Requeue{in.id<SessionId>(), read_messages(in)};
@@ -919,6 +936,10 @@ LaneClass lane_class_of(std::string_view in) {
                                                               : LaneClass::Control;
 }
 
+bool is_forward(std::string_view in) {
+    return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Forward;
+}
+
 bool is_attach(std::string_view in) {
     return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Attach;
 }
@@ -980,7 +1001,9 @@ const char* command_name(const CommandBody& body) {
                                              "requeue",
                                              "recall-shared",
                                              "drop-denied",
-                                             "begin-timeline"};
+                                             "begin-timeline",
+                                             "trim-group",
+                                             "hold-rule"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -255,6 +255,7 @@ struct Route {
     uint16_t window = 0;  // of a Connection; other than 0 it needs Feature::StoredGroups
     Selector selector{};  // of a Shard; other than all topics it needs Feature::RouteSelectors
     GroupParts parts{};   // of a Group; any need Feature::SpreadGroups
+    MemberTerms terms{};  // of a member
 };
 
 struct MadeRoute {
@@ -332,7 +333,8 @@ struct SetLimits {
 
 // The next three are proposed by a node whose queues exceed one of its budgets, and need
 // Feature::FlowControl. They say all that they do, so replicas on unlike machines stay equal.
-enum class QueueBudget : uint8_t { Disk, Index };
+// Total is QueueLimits::total_bytes.
+enum class QueueBudget : uint8_t { Disk, Index, Total };
 
 // Drops the oldest messages below `before` that may be dropped, kStep of them at most. Void
 // when the client has connected since `epoch`.
@@ -494,13 +496,34 @@ struct BeginTimeline {
     uint64_t token = 0;
 };
 
+// The next two need Feature::Isolation.
+
+// By the leader of a group without a connected member: drops its oldest messages down to its cap,
+// TrimQueue::kStep of them at most.
+struct TrimGroup {
+    std::string_view group;
+};
+
+// To the shard of a rule, from a `reject` queue that its outputs fill. It changes no state: the
+// leader refuses the rule's Forward commands for kLasts, or until the queue releases it.
+struct HoldRule {
+    static constexpr std::chrono::milliseconds kLasts{15'000};
+    static constexpr std::chrono::milliseconds kRenewAfter{5'000};
+    // Outputs that still come after this show that the rule's leader does not know of the hold.
+    static constexpr std::chrono::milliseconds kRepeatAfter{50};
+
+    uint64_t publisher = 0;  // of the outputs
+    uint64_t queue = 0;      // tells the queues apart that hold one rule
+    bool release = false;
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
                  SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue,
-                 RecallShared, DropDenied, BeginTimeline>;
+                 RecallShared, DropDenied, BeginTimeline, TrimGroup, HoldRule>;
 
 struct Command {
     CommandHeader header;
@@ -520,6 +543,7 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 // Of an encoded command, without decoding the rest; Control for bytes that are no command.
 [[nodiscard]] LaneClass lane_class_of(std::string_view in);
 [[nodiscard]] bool is_attach(std::string_view in);
+[[nodiscard]] bool is_forward(std::string_view in);
 [[nodiscard]] bool is_enqueue(std::string_view in);
 [[nodiscard]] bool is_enqueue_group(std::string_view in);
 // It brings subscribers a message that was acknowledged before.

@@ -205,13 +205,6 @@ uint64_t ShardState::takeable(const TakeDeadLetters& command) const {
     return kept == nullptr ? 0 : chosen_letters(*kept, command, SIZE_MAX).size();
 }
 
-void ShardState::for_each_dead_letter_queue(
-    const std::function<void(SessionId, const DeadLetterCounts&)>& visit) const {
-    for (const auto& [session, kept] : impl_->dead_letters_.all()) {
-        if (!kept.letters.empty()) visit(session, impl_->dead_letter_counts(session));
-    }
-}
-
 uint64_t ShardState::dead_letter_trim_point(SessionId session, uint64_t drop) const {
     const DeadLetters::Queue* kept = impl_->dead_letters_.find(session);
     if (kept == nullptr) return 0;

@@ -5,6 +5,8 @@
 
 #include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
+#include "proto/base/hash.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::cluster {
 namespace {
@@ -12,12 +14,22 @@ namespace {
 // A queue that paces may grow to 1.25 times this, which has to fit SessionQueue::kSpanMax.
 constexpr uint32_t kQueueMessagesMax = 12'000'000;
 constexpr uint64_t kLongQueueBytes = uint64_t{256} << 10U;
+// A full group with connected members drops behind these, or each pick would find its message gone.
+constexpr std::ptrdiff_t kGroupHeadMessages = 32;
 
 uint64_t with_headroom(uint64_t limit) {
     return limit + std::max<uint64_t>(1, limit / 4);
 }
 
+bool crowded(const ShardState::GroupQueue& queue) {
+    return queue.limits.policy == QueuePolicy::Reject &&
+           (queue.messages > queue.limits.messages_max / 2 ||
+            queue.bytes > queue.limits.bytes_max / 2 ||
+            (queue.cap != 0 && queue.messages > queue.cap / 2));
+}
+
 QueueLimit limit_of(QueueBudget budget) {
+    if (budget == QueueBudget::Total) return QueueLimit::Total;
     return budget == QueueBudget::Disk ? QueueLimit::DiskBudget : QueueLimit::IndexBudget;
 }
 
@@ -43,13 +55,21 @@ QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
     QueueLimits limits{options_.group_messages_max, options_.group_bytes_max, options_.queue_full};
     if (!options_.flow_control) return limits;
     const uint64_t members = std::clamp<uint64_t>(group.members.size(), 1, UINT16_MAX);
-    const auto messages = static_cast<uint32_t>(
-        std::min<uint64_t>(members * options_.queue_messages_max, kQueueMessagesMax));
-    const uint64_t bytes = members * options_.queue_bytes_max;
-    if (limits.policy == QueuePolicy::Pace || group.is_part())
-        return {messages, bytes, limits.policy};
-    return {std::max(messages, limits.messages_max), std::max(bytes, limits.bytes_max),
-            limits.policy};
+    QueueLimits widened{options_.queue_messages_max, options_.queue_bytes_max, options_.queue_full};
+    if (const auto& ruled = group.terms.limits)
+        widened = group.all_have_rules ? *ruled : widest(widened, *ruled);
+    widened.messages_max = static_cast<uint32_t>(
+        std::min<uint64_t>(members * widened.messages_max, kQueueMessagesMax));
+    widened.bytes_max *= members;
+    const bool has_floor =
+        limits.policy != QueuePolicy::Pace && !group.is_part() && !group.all_have_rules;
+    return has_floor ? widest(widened, limits) : widened;
+}
+
+MemberTerms ShardState::Impl::terms_of(const Session& session) {
+    MemberTerms terms{session.identity.empty() ? 0 : hash64(session.identity)};
+    if (session.durable->flow.limits) terms.limits = session.durable->flow.limits.value_or({});
+    return terms;
 }
 
 bool ShardState::Impl::is_long(const Session& session, const QueueLimits& limits) const {
@@ -134,8 +154,22 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
     return shrinking || queue.span() < span_max(limits) || refuse(QueueLimit::Messages);
 }
 
-bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, const EnqueueGroup& body) {
-    const bool may_drop = body.drop_oldest;
+// What a rule has committed cannot be refused any more. It has at most an outbox under way.
+bool ShardState::Impl::takes_output(const mqtt::MessageView& message, const GroupQueue& queue,
+                                    SessionId session, std::string_view group) {
+    const auto shard = mqtt::rule_shard_of(message);
+    if (!shard || *shard >= identity_.layout.shards || queue.limits.policy != QueuePolicy::Reject)
+        return false;
+    if (crowded(queue))
+        actions_->crowded.push_back(
+            {session, std::string(group), ShardId(*shard), message.publisher});
+    return queue.messages <
+               queue.limits.messages_max + options_.outbox_entries_max + Forward::kOutputsMax &&
+           queue.bytes < queue.limits.bytes_max + options_.outbox_bytes_max;
+}
+
+ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes,
+                                                        const EnqueueGroup& body) {
     const QueueLimits limits = limits_of(group);
     if (group.cap != 0 && group.messages.size() <= group.cap / 2) {
         group.cap = 0;
@@ -147,17 +181,46 @@ bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, const Enque
                         group.bytes > 0 ? group.bytes + bytes : 0);
     };
     const auto limit = full();
-    if (!limit || body.for_part) return !limit;
+    if (!limit) return GroupRoom::Made;
+    if (body.for_part) return GroupRoom::Refused;
     LimitAction action{LimitAction::Kind::Dropped, *limit, {}, share_filter_of(group.name)};
+    const QueuePolicy policy = options_.isolation ? limits.policy : QueuePolicy::Pace;
+    if (policy == QueuePolicy::DropNewest) {
+        drop(DropReason::QueueMessages, std::move(action));
+        return GroupRoom::Dropped;
+    }
+    const bool may_drop =
+        policy == QueuePolicy::DropOldest || (body.drop_oldest && policy == QueuePolicy::Pace);
+    // Limits fall when a member leaves. The queue then keeps its length.
+    const bool shrinks = !options_.isolation || (body.drop_oldest && limit == QueueLimit::Cap);
+    const uint64_t bytes_max = std::max(group.bytes, limits.bytes_max);
     uint32_t dropped = 0;
     for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped) {
-        const Ending why = drop(DropReason::QueueMessages, action);
-        bodies_.release(groups_.take(group, group.messages.begin()->first, why, *batch_)->body);
+        if (dropped > 0 && !shrinks && group.bytes + bytes <= bytes_max) break;
+        const auto spared =
+            body.drop_oldest ? 0 : std::min(kGroupHeadMessages, std::ssize(group.messages) / 2);
+        const MessageNumber oldest = std::next(group.messages.begin(), spared)->first;
+        bodies_.release(
+            groups_.take(group, oldest, drop(DropReason::QueueMessages, action), *batch_)->body);
     }
-    if (dropped > 0) return true;
+    if (dropped > 0) return GroupRoom::Made;
     action.kind = LimitAction::Kind::Refused;
     drop(DropReason::Refused, std::move(action));
-    return false;
+    return GroupRoom::Refused;
+}
+
+void ShardState::Impl::on(const TrimGroup& body) {
+    SharedGroup* group = groups_.find(body.group);
+    if (group == nullptr || group->cap == 0 || limits_of(*group).policy == QueuePolicy::Reject)
+        return answer(AnswerCode::NotFound);
+    const LimitAction action{
+        LimitAction::Kind::Dropped, QueueLimit::Cap, {}, share_filter_of(group->name)};
+    for (uint32_t step = 0; step < TrimQueue::kStep && group->messages.size() > group->cap;
+         ++step) {
+        const Ending why = drop(DropReason::QueueBudget, action);
+        bodies_.release(groups_.take(*group, group->messages.begin()->first, why, *batch_)->body);
+    }
+    answer(AnswerCode::Applied);
 }
 
 bool ShardState::Impl::drop_oldest(Session& session, QueueLimit limit, MessageNumber before) {
@@ -237,6 +300,8 @@ void ShardState::Impl::detach_queue(Session& session,
     } else {
         queue.detach_unknown();
     }
+    if (options_.isolation && limits_of(session).policy != QueuePolicy::Reject)
+        session.durable->flow.cap = 0;
     if (options_.flow_control) session.durable->flow.offline_since = std::max(now_, ClusterTime(1));
     sessions_.mark(session, SessionTable::kCursor);
 }
@@ -291,15 +356,20 @@ void ShardState::Impl::on(const Evict& body) {
 }
 
 void ShardState::Impl::on(const CapQueue& body) {
+    const auto takes_cap = [this](const Session& session) {
+        const QueuePolicy policy = limits_of(session).policy;
+        return policy == QueuePolicy::Reject ||
+               (options_.isolation && policy != QueuePolicy::Pace && session.attached());
+    };
     uint32_t* cap = nullptr;
     std::string name;
     if (SharedGroup* group = body.group.empty() ? nullptr : groups_.find(body.group)) {
         groups_.mark(*group);
         cap = &group->cap;
+        actions_->group_messages.push_back(group->name);
         name = "$share/" + group->name;
     } else if (Session* session = body.group.empty() ? sessions_.find(body.session) : nullptr;
-               session != nullptr && session->durable &&
-               limits_of(*session).policy == QueuePolicy::Reject) {
+               session != nullptr && session->durable && takes_cap(*session)) {
         sessions_.mark(*session, SessionTable::kCursor);
         cap = &session->durable->flow.cap;
         name = session->client_id;
@@ -320,8 +390,15 @@ std::optional<QueueStatus> ShardState::queue_status(SessionId id) const {
     return impl_->status_of(*found);
 }
 
-void ShardState::for_each_queue(const std::function<void(const QueueStatus&)>& visit) const {
-    impl_->sessions_.for_each_queue([&](const Session& each) { visit(impl_->status_of(each)); });
+bool ShardState::is_crowded(const CrowdedQueue& queue) const {
+    if (!queue.group.empty()) return crowded(group_queue(queue.group));
+    const Session* found = impl_->sessions_.find(queue.session);
+    return found != nullptr && found->durable && crowded(impl_->queue_of(*found));
+}
+
+ShardState::GroupQueue ShardState::Impl::queue_of(const Session& session) const {
+    const DurableState& durable = *session.durable;
+    return {durable.queue.messages(), durable.queue.bytes(), limits_of(session), durable.flow.cap};
 }
 
 MessageNumber ShardState::trim_point(SessionId id, uint64_t keep) const {
@@ -374,6 +451,7 @@ ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
 ShardState::GroupQueue ShardState::Impl::queue_of(const SharedGroup& group) const {
     GroupQueue queue{group.messages.size(), group.bytes, limits_of(group), group.cap};
     queue.role = role_of(group);
+    queue.has_rules = group.terms.limits.has_value();
     if (group.messages.empty()) return queue;
     queue.last = group.messages.rbegin()->first;
     queue.first = group.messages.begin()->first;
@@ -407,6 +485,7 @@ QueueUsage ShardState::usage() const {
     used.spread_disk = impl.groups_.spread_bytes();
     used.spread_index = impl.groups_.spread_messages() *
                         (QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes);
+    used.metered = impl.metered_;
     used.retained = impl.retained_.bytes();
     used.cache = impl.tail_.bytes() + impl.bodies_.cache_bytes();
     return used;

@@ -74,6 +74,7 @@ void ShardState::Impl::on(const Forward& body) {
     }
     OutboxPutResult result;
     result.publisher = session->publisher;
+    result.rule = session->id;
     const bool room = body.outputs.empty() || outbox_.takes_outputs();
     if (!room && !mutated(RuleMutant::ForwardWithoutOutputs)) {
         result.code = mqtt::ReasonCode::QuotaExceeded;
@@ -86,12 +87,18 @@ void ShardState::Impl::on(const Forward& body) {
     answer(AnswerCode::Applied, result);
 }
 
+void ShardState::Impl::on(const HoldRule& body) {
+    actions_->rule_holds.push_back(body);
+    answer(AnswerCode::Applied);
+}
+
 // Settled inputs do not prove that it was applied: they may have expired since its refusal.
 void ShardState::Impl::duplicate_forward(const Forward& body) {
     const Session* session = forwarding_session(body);
     if (session == nullptr) return;
     OutboxPutResult result;
     result.publisher = session->publisher;
+    result.rule = session->id;
     if (mutated(RuleMutant::ForwardRepeatApplied)) return answer(AnswerCode::Duplicate, result);
     if (may_settle(*session, body)) {
         result.code = mqtt::ReasonCode::QuotaExceeded;

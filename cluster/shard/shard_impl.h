@@ -74,6 +74,7 @@ class ShardState::Impl {
     uint64_t inline_bytes_ = 0;  // of queued messages that have no body of their own
     uint64_t connected_messages_ = 0;
     uint64_t connected_bytes_ = 0;
+    uint64_t metered_ = 0;  // see QueueUsage
     QueueAges offline_ages_;
     ClusterTime flow_control_since_;
     ReplayHolds holds_;
@@ -108,8 +109,13 @@ class ShardState::Impl {
     [[nodiscard]] QueueLimits limits_of(const Session& session) const;
     [[nodiscard]] QueueLimits limits_of(const SharedGroup& group) const;
     [[nodiscard]] GroupQueue queue_of(const SharedGroup& group) const;
+    [[nodiscard]] GroupQueue queue_of(const Session& session) const;
     [[nodiscard]] QueueStatus status_of(const Session& session) const;
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
+    [[nodiscard]] static MemberTerms terms_of(const Session& session);
+
+    // In shard_holdings.cpp. Requires: a durable session.
+    void add_holdings(const Session& session, std::vector<Holding>& out) const;
 
     // In shard_events.cpp.
     [[nodiscard]] bool has_room_for_events() const;
@@ -232,6 +238,8 @@ class ShardState::Impl {
     void on(const RecallShared& body);
     void on(const DropDenied& body);
     void on(const BeginTimeline& body);
+    void on(const TrimGroup& body);
+    void on(const HoldRule& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -301,6 +309,8 @@ class ShardState::Impl {
                            const Subscription& subscription);
     void change_member(const Route& body);
     void add_selectors();
+    // Tells the session's groups its terms.
+    void renew_memberships(const Session& session);
     void set_queue_limits(Session& session, const std::optional<QueueLimits>& limits);
     void group_changed(SharedGroup& group);
 
@@ -355,7 +365,12 @@ class ShardState::Impl {
     [[nodiscard]] uint64_t span_max(const QueueLimits& limits) const;
     // False: the message is not to be queued, which is counted.
     [[nodiscard]] bool make_room(Session& session, uint64_t bytes, EnqueueResult& result);
-    [[nodiscard]] bool make_room(SharedGroup& group, uint64_t bytes, const EnqueueGroup& body);
+    enum class GroupRoom : uint8_t { Made, Dropped, Refused };  // the last two: the new message
+    [[nodiscard]] GroupRoom make_room(SharedGroup& group, uint64_t bytes, const EnqueueGroup& body);
+    // Whether a `reject` queue takes the message beyond its limits, and holds its rule back
+    // instead.
+    [[nodiscard]] bool takes_output(const mqtt::MessageView& message, const GroupQueue& queue,
+                                    SessionId session, std::string_view group);
     // False when nothing below `before` may be dropped.
     [[nodiscard]] bool drop_oldest(Session& session, QueueLimit limit,
                                    MessageNumber before = MessageNumber(UINT64_MAX));

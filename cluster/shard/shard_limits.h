@@ -36,6 +36,8 @@ struct ShardLimits {
     bool online_events = false;
     // As `flow_control`, for Feature::LayoutBounds.
     bool level16 = false;
+    // The same for Feature::Isolation.
+    bool isolation = false;
 
     bool operator==(const ShardLimits&) const = default;
 
@@ -47,10 +49,10 @@ struct ShardLimits {
         out.u32(subscriptions_max);
         out.u64(outbox_entries_max);
         out.u64(retained_max);
-        out.u8(static_cast<uint8_t>((shared_handover_on_disconnect ? 1U : 0U) |
-                                    (flow_control ? 2U : 0U) | (level9 ? 4U : 0U) |
-                                    (level12 ? 8U : 0U) | (client_events ? 16U : 0U) |
-                                    (online_events ? 32U : 0U) | (level16 ? 64U : 0U)));
+        out.u8(static_cast<uint8_t>(
+            (shared_handover_on_disconnect ? 1U : 0U) | (flow_control ? 2U : 0U) |
+            (level9 ? 4U : 0U) | (level12 ? 8U : 0U) | (client_events ? 16U : 0U) |
+            (online_events ? 32U : 0U) | (level16 ? 64U : 0U) | (isolation ? 128U : 0U)));
     }
 
     [[nodiscard]] static ShardLimits read(RecordReader& in) {
@@ -68,7 +70,7 @@ struct ShardLimits {
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();
         limits.retained_max = in.u64();
-        const uint8_t flags = up_to(127);
+        const uint8_t flags = in.u8();
         limits.shared_handover_on_disconnect = (flags & 1U) != 0;
         limits.flow_control = (flags & 2U) != 0;
         limits.level9 = (flags & 4U) != 0;
@@ -76,6 +78,7 @@ struct ShardLimits {
         limits.client_events = (flags & 16U) != 0;
         limits.online_events = (flags & 32U) != 0;
         limits.level16 = (flags & 64U) != 0;
+        limits.isolation = (flags & 128U) != 0;
         return limits;
     }
 };

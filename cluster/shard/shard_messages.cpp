@@ -265,10 +265,11 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     SessionQueue& queue = session.durable->queue;
     const uint32_t bytes = entry.bytes;
     const BodyId body = entry.body;
+    const QueueLimits limits = limits_of(session);
     // A held message comes without `incoming`. It has been acknowledged: too late to reject it.
-    const bool accepted = incoming.flat.empty() &&
-                          limits_of(session).policy == QueuePolicy::Reject &&
-                          queue.span() < SessionQueue::kSpanMax;
+    const bool accepted =
+        limits.policy == QueuePolicy::Reject && queue.span() < SessionQueue::kSpanMax &&
+        (incoming.flat.empty() || takes_output(incoming.view, queue_of(session), session.id, {}));
     if (!accepted && !make_room(session, bytes, result)) return {};
     record_.clear();
     RecordWriter out(record_);
@@ -299,7 +300,8 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
         connected_bytes_ += bytes;
     }
     ++result.queued;
-    if (options_.flow_control && is_long(session, limits_of(session))) {
+    if (limits.total_bytes != 0) ++metered_;
+    if (options_.flow_control && is_long(session, limits)) {
         const mqtt::MessageView& view = incoming.view;
         actions_->long_queues.push_back(
             {actions_->answers.size(), session.id, view.publisher,

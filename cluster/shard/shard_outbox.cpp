@@ -194,11 +194,15 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     const uint64_t bytes = mqtt::counted_size(body.message);
     // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
     const bool needs_room = !returned && !(body.source && repeats_.taken(*body.source, place));
-    if (needs_room && !make_room(*group, bytes, body)) {
+    const bool limited =
+        needs_room && !(body.source && takes_output(*view, queue_of(*group), {}, group->name));
+    const GroupRoom room = limited ? make_room(*group, bytes, body) : GroupRoom::Made;
+    if (room == GroupRoom::Refused) {
         answer(AnswerCode::LimitExceeded, result);
         return;
     }
     if (!take_from_outbox(body.source, repeat, place)) return;
+    if (room == GroupRoom::Dropped) return answer(AnswerCode::Applied, repeat);
     if (group == nullptr) {
         drop(DropReason::SessionEnded, discarded(share_filter_of(body.group)));
         answer(AnswerCode::Applied, repeat);
@@ -227,6 +231,7 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
 
 void ShardState::Impl::push_group(SharedGroup& group, const GroupMessage& message) {
     groups_.push(group, message, *batch_);
+    if (group.terms.limits && group.terms.limits->total_bytes != 0) ++metered_;
     actions_->group_messages.push_back(group.name);
     const ClusterTime at = deadline_of(message.expires_at);
     if (at.value() != 0 && (group.purge_at.value() == 0 || at < group.purge_at)) {

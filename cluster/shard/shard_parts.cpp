@@ -112,6 +112,7 @@ void ShardState::Impl::on(const SetPart& body) {
         part->members.push_back(member);
         if (member.durable()) actions_->presence.push_back(member.member.session);
     }
+    part->sum_up();
     groups_.mark(*part);
     answer(AnswerCode::Applied);
 }

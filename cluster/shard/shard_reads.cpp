@@ -439,6 +439,9 @@ WantedRoute wanted_route(const State& state, const RouteKey& key, const OwedRout
     if (group && key.member.value() != 0) {
         wanted.shard = shard_of_group(*group, self.layout);
         wanted.route.destination = Destination::to_session(self.shard, key.member);
+        const Session* member = owed.present ? state.sessions_.find(key.member) : nullptr;
+        if (member != nullptr && member->durable && state.options_.isolation)
+            wanted.route.terms = State::terms_of(*member);
         return wanted;
     }
     wanted.route.destination = Destination::to_shard(self.shard);

@@ -22,6 +22,8 @@ constexpr uint8_t kVersion = 1;
 void Actions::clear() {
     answers.clear();
     let_go.clear();
+    crowded.clear();
+    rule_holds.clear();
     new_messages.clear();
     ended.clear();
     went_offline.clear();
@@ -328,12 +330,18 @@ void ShardState::Impl::on(const SetLimits& body) {
     // By a leader that had not yet heard of the feature level.
     if ((options_.flow_control && !body.limits.flow_control) ||
         (options_.level9 && !body.limits.level9) || (options_.level12 && !body.limits.level12) ||
-        (options_.level16 && !body.limits.level16))
+        (options_.level16 && !body.limits.level16) ||
+        (options_.isolation && !body.limits.isolation))
         return answer(AnswerCode::StaleEpoch);
     const bool begins = body.limits.flow_control && !options_.flow_control;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
     const bool selectors_begin = body.limits.level12 && !options_.level12;
+    const bool terms_begin = body.limits.isolation && !options_.isolation;
     obey(body.limits);
+    if (terms_begin)
+        sessions_.for_each([this](const Session& each) {
+            if (each.durable && !terms_of(each).empty()) renew_memberships(each);
+        });
     if (selectors_begin && !mutated(RuleMutant::SelectorsNotAdded)) add_selectors();
     if (begins) flow_control_since_ = now_;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, true); });

@@ -28,6 +28,7 @@
 #include "cluster/shard/actions.h"
 #include "cluster/shard/command.h"
 #include "cluster/shard/drop_counts.h"
+#include "cluster/shard/holding.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/route_table.h"
 #include "cluster/topics/user_counts.h"
@@ -140,6 +141,7 @@ struct QueueUsage {
     uint64_t history_spare = 0;  // of `disk`, what histories would give up: all but open segments
     uint64_t cache = 0;          // messages that are kept in memory as well
     uint64_t retained = 0;       // bytes of retained messages, which are in no budget
+    uint64_t metered = 0;        // changes when a queue with a QueueLimits::total_bytes grows
     bool operator==(const QueueUsage&) const = default;
 };
 
@@ -410,8 +412,12 @@ class ShardState {
     [[nodiscard]] Result<std::string> stored_will(SessionId session) const;
     // Nothing for a session without a queue.
     [[nodiscard]] std::optional<QueueStatus> queue_status(SessionId session) const;
-    // Every queue that has messages, in no order.
-    void for_each_queue(const std::function<void(const QueueStatus&)>& visit) const;
+    // Appends the next queues and histories that hold something. Returns how many sessions and
+    // groups it has looked at.
+    std::size_t holdings(HoldingCursor& cursor, std::size_t steps_max,
+                         std::vector<Holding>& out) const;
+    // Whether it is still a `reject` queue that is capped or more than half full.
+    [[nodiscard]] bool is_crowded(const CrowdedQueue& queue) const;
     // The number below which a queue has to be dropped to leave at most `keep` messages.
     [[nodiscard]] MessageNumber trim_point(SessionId session, uint64_t keep) const;
     // The "$share/..." filters of a session. Views live until the next apply().
@@ -448,9 +454,6 @@ class ShardState {
     [[nodiscard]] uint64_t dead_letter_of(SessionId session, MessageNumber message) const;
     // How many the command and its repeats would take, given room.
     [[nodiscard]] uint64_t takeable(const TakeDeadLetters& command) const;
-    // Every session that has some, in order of id.
-    void for_each_dead_letter_queue(
-        const std::function<void(SessionId, const DeadLetterCounts&)>& visit) const;
     // The number below which the oldest `drop` of them are.
     [[nodiscard]] uint64_t dead_letter_trim_point(SessionId session, uint64_t drop) const;
     // At most `count` messages, with numbers up to `through`.
@@ -519,6 +522,7 @@ class ShardState {
         MessageNumber last{};   // the newest that is queued; 0: none
         MessageNumber first{};  // the oldest
         GroupRole role = GroupRole::Whole;
+        bool has_rules = false;  // of some member
 
         // About how many of its messages exceed half of a limit or of the cap.
         [[nodiscard]] uint64_t beyond_half() const;

@@ -237,12 +237,22 @@ void ShardState::Impl::add_selectors() {
     }
 }
 
+void ShardState::Impl::renew_memberships(const Session& session) {
+    for (const auto& [number, filter] : session.durable->shares) {
+        if (!session.durable->subscriptions.contains(filter)) continue;
+        subscriptions_.renew_shared({filter, session.id}, *batch_);
+        actions_->routes_wanted = true;
+    }
+}
+
 // CONNACK does not wait for the routes of another partition; the next SUBACK of each filter does.
 void ShardState::Impl::set_queue_limits(Session& session,
                                         const std::optional<QueueLimits>& limits) {
     SessionFlow& flow = session.durable->flow;
     const Selector before = flow.selector();
+    const bool changes = terms_of(session).limits != limits;
     flow.limits = limits;
+    if (changes && options_.isolation) renew_memberships(session);
     if (flow.selector() == before || mutated(RuleMutant::SelectorKeptAtAttach)) return;
     subscriptions_.reselect(session, *batch_);
     actions_->routes_wanted = true;
@@ -410,7 +420,8 @@ void ShardState::Impl::change_member(const Route& body) {
     if (known && groups_.find(name)->is_part()) return answer(AnswerCode::Malformed);
     if (known || !body.remove) {
         SharedGroup& group = groups_.get(name);
-        const GroupMember member{body.destination, body.best_qos, body.serial, body.window};
+        const GroupMember member{body.destination, body.best_qos, body.serial, body.window,
+                                 body.terms};
         const GroupMember* present = group.find(body.destination);
         const auto before = present != nullptr ? std::optional(*present) : std::nullopt;
         if (groups_.change_member(group, member, body.remove)) {

@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::string_view kShare = "$share/";
 constexpr uint8_t kHasWindow = 0x80;  // in a member's QoS
+constexpr uint8_t kHasTerms = 0x40;
 
 // The first `levels` levels of a topic, or all of it when it has no more.
 std::string_view first_levels(std::string_view topic, uint32_t levels) {
@@ -123,22 +124,40 @@ Destination Destination::read(RecordReader& in) {
     }
 }
 
+void MemberTerms::write(RecordWriter& out) const {
+    out.u64(user);
+    out.u8(limits ? 1 : 0);
+    if (limits) limits->write(out);
+}
+
+MemberTerms MemberTerms::read(RecordReader& in) {
+    MemberTerms terms{in.u64()};
+    const uint8_t has_limits = in.u8();
+    if (has_limits == 1) terms.limits = QueueLimits::read(in);
+    if (has_limits > 1 || terms.empty()) in.fail();
+    return terms;
+}
+
 void GroupMember::write(RecordWriter& out) const {
     member.write(out);
-    out.u8(static_cast<uint8_t>(static_cast<unsigned>(qos) | (window != 0 ? kHasWindow : 0U)));
+    out.u8(static_cast<uint8_t>(static_cast<unsigned>(qos) | (window != 0 ? kHasWindow : 0U) |
+                                (terms.empty() ? 0U : kHasTerms)));
     out.id(serial);
     if (window != 0) out.u16(window);
+    if (!terms.empty()) terms.write(out);
 }
 
 GroupMember GroupMember::read(RecordReader& in) {
     GroupMember out;
     out.member = Destination::read(in);
     const uint8_t flags = in.u8();
-    const auto level = static_cast<uint8_t>(flags & ~kHasWindow);
+    const auto level = static_cast<uint8_t>(flags & ~(kHasWindow | kHasTerms));
     out.qos = static_cast<mqtt::QoS>(level);
     out.serial = in.id<RouteSerial>();
-    if (flags != level) out.window = in.u16();
-    if (level > 2 || (flags != level && out.window == 0)) in.fail();
+    const bool has_window = (flags & kHasWindow) != 0;
+    if (has_window) out.window = in.u16();
+    if ((flags & kHasTerms) != 0) out.terms = MemberTerms::read(in);
+    if (level > 2 || (has_window && out.window == 0)) in.fail();
     return out;
 }
 

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "cluster/sessions/queue_limits.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/types.h"
@@ -47,12 +48,24 @@ struct Destination {
     [[nodiscard]] static Destination read(RecordReader& in);
 };
 
+// What a member of a shared group brings to the group's limits. Any needs Feature::Isolation.
+struct MemberTerms {
+    uint64_t user = 0;                    // hash64 of its name; 0: anonymous
+    std::optional<QueueLimits> limits{};  // by a rule
+
+    [[nodiscard]] bool empty() const { return user == 0 && !limits; }
+    // Requires: !empty().
+    void write(RecordWriter& out) const;
+    [[nodiscard]] static MemberTerms read(RecordReader& in);
+};
+
 // A member of a shared group. Spec: MQTT 5 §4.8.2; rules, "Shared groups".
 struct GroupMember {
     Destination member;  // Session (durable) or Connection (memory only)
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;
     RouteSerial serial;   // of the member's route changes
     uint16_t window = 0;  // of a connection; 0: it has not told it
+    MemberTerms terms{};
 
     [[nodiscard]] bool durable() const { return member.kind == DestinationKind::Session; }
 

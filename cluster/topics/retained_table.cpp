@@ -146,7 +146,7 @@ std::optional<ClusterTime> RetainedTable::next_expiry() const {
 
 void RetainedTable::add(const mqtt::MessageView& view, ClusterTime expires_at, uint32_t bytes) {
     Retained retained{expires_at, bytes};
-    retained.user = mqtt::publishing_user(view.publisher) & 0xFFFFFFU;
+    retained.user = mqtt::charged_user(view) & 0xFFFFFFU;
     retained.exempt = view.exempt;
     if (retained.exempt) {
         ++exempt_;

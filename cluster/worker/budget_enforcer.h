@@ -4,15 +4,16 @@
 // leader, wherever that is, so the node with the smallest budget decides and all replicas stay
 // equal. Below Feature::FlowControl it only logs what it would do.
 //
-// Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: no queue is cut while earlier
-// commands to its shard are unanswered, and no history while 256 are.
+// Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: a turn looks at 1,024 sessions,
+// and a shard has about as many commands unanswered.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <optional>
-#include <string_view>
+#include <set>
+#include <string>
+#include <tuple>
 #include <vector>
 
 #include "cluster/worker/flow/queue_budgets.h"
@@ -32,36 +33,45 @@ class BudgetEnforcer {
     void add_shard(const ShardRunner& shard) { shards_.push_back(&shard); }
     // False: enforce() would do nothing. Cheap.
     [[nodiscard]] bool has_work() const {
-        return may_have_caps_ || budgets_.exceeded().has_value() || budgets_.history_spare() > 0;
+        return may_have_caps_ || walk_ || budgets_.rounds().has_work();
     }
+    // Who needs another turn.
+    enum class Wake : uint8_t { Nobody, ThisWorker, AllWorkers };
     // Before WorkerRouter::end_turn().
-    void enforce(std::chrono::milliseconds now);
+    [[nodiscard]] Wake enforce(std::chrono::milliseconds now);
 
   private:
-    struct Queue {
-        QueueCost cost;
-        uint64_t messages = 0;
-        const QueueStatus* session = nullptr;  // null: of a shared group, or dead letters
-        std::string_view group;
-        uint32_t group_cap = 0;
-        SessionId dead_letters_of{};
-        std::optional<OfflineQueue> spread{};  // of the home or a part of a spread group
+    using Phase = TrimRounds::Phase;
+    using CapKey = std::tuple<GroupId, SessionId, std::string>;
+
+    // Over the holdings of all shards. In the phase Idle it lifts caps.
+    struct Walk {
+        Phase phase = Phase::Idle;
+        std::size_t shard = 0;
+        HoldingCursor cursor{};
+        uint64_t used = UINT64_MAX;  // by that shard: the least that was seen
+        uint64_t surplus = 0;        // freed beyond the plan, since messages are dropped whole
+        std::set<CapKey> capped{};   // the next capped_by_total_
     };
 
-    static void for_each_queue(const ShardState& state, QueueBudget budget,
-                               const std::function<void(const Queue&)>& visit);
-    void trim_histories();
-    void lift_caps();
-    // Answers how many commands it has sent.
-    uint64_t cut(const ShardRunner& shard, const Queue& queue, uint64_t keep, QueueBudget budget);
+    [[nodiscard]] Wake look_for_work();
+    // Returns the steps that it has taken.
+    std::size_t advance(Walk& walk, const ShardRunner& shard, std::size_t steps_max);
+    std::size_t cut_all(Walk& walk, const ShardRunner& shard, std::span<const Holding> holdings);
+    // True: the queue is capped.
+    bool cut(const ShardRunner& shard, const Holding& holding, uint64_t keep, QueueBudget budget);
+    void send(const ShardRunner& shard, const CommandBody& body);
 
     WorkerServices& services_;
     QueueBudgets& budgets_;
     LimitLog log_;
     std::vector<const ShardRunner*> shards_;
+    std::optional<Walk> walk_;
+    uint64_t step_ = 0;  // of TrimRounds, the last that it has begun
+    // Only who has set such a cap lifts it, since nodes differ in their sums.
+    std::set<CapKey> capped_by_total_;
     std::chrono::milliseconds now_{0};
-    std::chrono::milliseconds next_round_{0};
-    std::chrono::milliseconds next_history_round_{0};
+    std::chrono::milliseconds next_look_{0};
     std::optional<std::chrono::milliseconds> relaxed_since_;  // the budgets have room again
     bool may_have_caps_ = true;  // also from before this start, whose budgets may be larger
 };

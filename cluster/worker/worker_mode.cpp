@@ -62,7 +62,7 @@ bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
     }
     const int64_t now = context.retained->load(std::memory_order_relaxed);
     const bool full = now >= 0 && static_cast<uint64_t>(now) >= context.retained_max;
-    const uint32_t user = mqtt::publishing_user(message.publisher);
+    const uint32_t user = mqtt::charged_user(message);
     const bool user_full = context.users != nullptr && user != 0 &&
                            context.users->retained(user) >= context.retained_user_max;
     // Full: only replacing is allowed.

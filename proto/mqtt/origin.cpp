@@ -4,6 +4,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/mqtt/message.h"
+#include "proto/mqtt/publisher.h"
 
 namespace quorate::mqtt {
 namespace {
@@ -11,9 +12,20 @@ namespace {
 constexpr uint8_t kOriginVersion = 1;
 constexpr uint8_t kExtendedOriginVersion = 2;
 constexpr uint8_t kBriefOriginVersion = 3;
+constexpr char kOutputOriginVersion = 4;
+constexpr std::size_t kOutputHeadBytes = 5;
 constexpr std::string_view kCutMark = "...";
 constexpr std::size_t kBriefHeadBytes = 13;
 constexpr std::size_t kOriginLengthBytes = 4;  // which the flat message adds
+
+// Off the front of `origin`.
+std::optional<uint32_t> take_rule_shard(std::string_view& origin) {
+    if (origin.size() <= kOutputHeadBytes || origin.front() != kOutputOriginVersion)
+        return std::nullopt;
+    const uint32_t shard = RecordReader(origin.substr(1)).u32();
+    origin.remove_prefix(kOutputHeadBytes);
+    return shard;
+}
 
 // Of a name that is too long, the whole characters that leave room for kCutMark.
 std::string cut_name(std::string_view name) {
@@ -41,6 +53,10 @@ void encode_brief_origin(std::string& out, uint64_t received_us, std::string_vie
 }  // namespace
 
 void encode_origin(std::string& out, const Origin& origin) {
+    if (origin.rule_shard) {
+        out += kOutputOriginVersion;
+        RecordWriter(out).u32(*origin.rule_shard);
+    }
     if (origin.brief) {
         if (std::max(origin.client_id.size(), origin.user.size()) <= kBriefNameBytesMax)
             return encode_brief_origin(out, origin.received_us, origin.client_id, origin.user);
@@ -67,10 +83,11 @@ void encode_origin(std::string& out, const Origin& origin) {
 }
 
 std::optional<Origin> decode_origin(std::string_view in) {
+    Origin origin;
+    origin.rule_shard = take_rule_shard(in);
     RecordReader reader(in);
     const uint8_t version = reader.u8();
     if (version < kOriginVersion || version > kBriefOriginVersion) return std::nullopt;
-    Origin origin;
     origin.received_us = reader.u64();
     origin.client_id = reader.text();
     if (reader.failed()) return std::nullopt;
@@ -90,11 +107,22 @@ std::optional<Origin> decode_origin(std::string_view in) {
     return origin;
 }
 
+std::optional<uint32_t> rule_shard_of(const MessageView& message) {
+    std::string_view origin = message.origin;
+    return take_rule_shard(origin);
+}
+
+uint32_t charged_user(const MessageView& message) {
+    const auto input = rule_shard_of(message) ? decode_origin(message.origin) : std::nullopt;
+    return publishing_user(input ? publisher_of({}, input->user) : message.publisher);
+}
+
 std::size_t uncounted_size(const MessageView& message) {
-    const std::string_view origin = message.origin;
+    std::string_view origin = message.origin;
+    (void)take_rule_shard(origin);
     const bool brief = origin.starts_with(static_cast<char>(kBriefOriginVersion)) &&
                        origin.size() <= kBriefHeadBytes + 2 * kBriefNameBytesMax;
-    return brief ? origin.size() + kOriginLengthBytes : 0;
+    return brief ? message.origin.size() + kOriginLengthBytes : 0;
 }
 
 uint32_t counted_size(std::string_view flat) {

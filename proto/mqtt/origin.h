@@ -5,6 +5,7 @@
 //   u8 version (2) | u64 received_us | u32 length | client ID | u32 length | user | u8 has a writer
 //   [| u64 session | u64 epoch | u64 connected_us] | birth
 //   u8 version (3) | as version 1
+//   u8 version (4) | u32 shard of the rule | one of the others
 // Version 2 is written only for a writer or a birth. Version 3 is a brief origin, which every
 // message has that may be stored and that no connector needs an origin of.
 //
@@ -45,6 +46,9 @@ struct Origin {
     // Its size is bounded, and limits of queues and retained messages leave it out. Requires: no
     // writer and no birth.
     bool brief = false;
+    // Of a rule's output: where the rule's session is. The rest describes its input. Needs
+    // Feature::Isolation.
+    std::optional<uint32_t> rule_shard{};
 
     bool operator==(const Origin&) const = default;
 };
@@ -53,6 +57,11 @@ struct Origin {
 void encode_origin(std::string& out, const Origin& origin);
 // Nothing for empty or malformed bytes. Views point into `in`.
 [[nodiscard]] std::optional<Origin> decode_origin(std::string_view in);
+
+// Origin::rule_shard, without decoding the rest.
+[[nodiscard]] std::optional<uint32_t> rule_shard_of(const MessageView& message);
+// Whom a retained message counts for, as publishing_user(): of a rule's output, the input's user.
+[[nodiscard]] uint32_t charged_user(const MessageView& message);
 
 // The bytes that a brief origin adds to the flat message; 0 for any other origin.
 [[nodiscard]] std::size_t uncounted_size(const MessageView& message);

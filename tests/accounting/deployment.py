@@ -58,6 +58,8 @@ class Deployment(Nodes, Site):
         self.plan, self.size, self.small_volumes = plan, plan.nodes, bool(plan.volume)
         self.ever = []  # removed nodes too
         self.limits, self.partition = contextlib.ExitStack(), None
+        self.broken_sink = Webhook(lambda request: 503).start()
+        self.limits.callback(self.broken_sink.stop)
         self.rights = Rights(plan)
         if self.rights.members:
             self.limits.callback(self.rights.start().stop)

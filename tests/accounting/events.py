@@ -1,10 +1,12 @@
 """What happens to a node while the backlog exists. Each event leaves every node serving."""
 
+import contextlib
 import shutil
 import signal
 import subprocess
 import time
 
+from lib.neighbours import send_all, sink
 from lib.nodes import FORM_DEADLINE
 from lib.wait import let_pass, wait_until
 from lib.workload.connectors import put_connectors
@@ -146,6 +148,15 @@ def edit(site, node, dice):
         await_load(site, "edited", 3)
 
 
+def neighbours(site, node, _dice):
+    """Sinks that are down for the rest of the run, with more backlog than a node has for them."""
+    put_connectors(site, node, {f"down{number}": sink(site.broken_sink.url, "neighbour")
+                                for number in range(20)})
+    with contextlib.closing(node.client()) as client:
+        client.connect("neighbour")
+        send_all(client, "neighbour", range(250), 20_000, window=5)
+
+
 def restore(site, node, _dice):
     """A backup under load. Then all nodes lose their data, and this one gets the backup."""
     history = site.history
@@ -169,4 +180,4 @@ def restore(site, node, _dice):
 
 
 EVENTS = {each.__name__: each for each in (drain, transfer, restart, reload, resize, kill, pause,
-                                           fill, freeze, partition, edit, restore)}
+                                           fill, freeze, partition, edit, restore, neighbours)}

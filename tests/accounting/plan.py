@@ -214,8 +214,8 @@ def with_rule_and_history(plan, dice, homes):
     """Each takes a flow that has other readers too. The first flow may be a flood."""
     flows = sorted({each.flow for each in plan.sources if each.flow in ("f1", "f2", "f3")})
     added = []
-    # On a small volume a history gives way to the hoard.
-    for kind in ("rule",) if plan.volume else ("rule", "history"):
+    # The hoard pays for a small volume. When another file fills it, a history does too.
+    for kind in ("rule",) if any(each.kind == "fill" for each in plan.events) else ("rule", "history"):
         flow = dice.choice(flows)
         reader = Reader(f"{kind}r0", True, dice.weighted(HABITS), 2 if kind == "rule" else 1, 5,
                         dice.choice((100, DEFAULT_WINDOW)), dice.choice(homes), 0.05)
@@ -323,4 +323,6 @@ def draw(seed, nodes=None):
         for part, add in ("edit", with_edits), ("rights", with_rights), ("restore", with_restore):
             if (part_dice := Dice(f"{seed} {part}")).chance(1 / 3):
                 plan = add(plan, part_dice, homes)
+    if not (plan.volume or flood) and (neighbour_dice := Dice(f"{seed} neighbours")).chance(1 / 3):
+        plan = with_event(plan, neighbour_dice, "neighbours")
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

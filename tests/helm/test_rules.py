@@ -183,6 +183,8 @@ FAULTS = (
     ("QuorateErrorsLogged", {'quorate_log_messages_total{level="error"}': "0x10 1x100"}, 12),
     ("QuorateConnectorNotRunning",
      {RUNNING: level(0), of_connector("state", state="starting"): "0x10 1x100"}, 15),
+    ("QuorateConnectorQuarantined",
+     {RUNNING: level(0), of_connector("state", state="quarantined"): level(1)}, 15),
     ("QuorateConnectorRetrying", {RUNNING: level(0), RETRYING: level(1)}, 15),
     ("QuorateConnectorSaturated", {of_connector("saturated_seconds"): "0+60x100"}, 15),
     ("QuorateConnectorBehind", {of_connector("oldest_queued_seconds"): level(2000)}, 10),

@@ -48,7 +48,7 @@ MAY_INCLUDE = {
                          "cluster/topics/selector.h", "cluster/topics/group_parts.h",
                          "cluster/mutants.h"),
     "cluster/topics": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
-                       "cluster/mutants.h"),
+                       "cluster/sessions/queue_limits.h", "cluster/mutants.h"),
     "cluster/history": ("proto/mqtt", "storage/state_store.h", "storage/keys.h",
                         "cluster/topics/state_key.h", "cluster/mutants.h"),
     "cluster/lease": ("cluster/mutants.h",),

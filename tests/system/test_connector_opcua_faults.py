@@ -96,7 +96,7 @@ class Faults(OpcuaCase):
     def test_an_undecodable_or_endless_value_alone_is_bad(self) -> None:
         for mode, value, cause in (("subscribe", "GARBLED", "BadDecodingError"),
                                    ("poll", "GARBLED", "BadDecodingError"),
-                                   ("subscribe", "HUGE", "larger than 16 MiB")):
+                                   ("subscribe", "HUGE", "invalid or larger than")):
             self.server.start({**TWO, "c": ("String", "fine")}, sessions=1)
             watcher = self.watch(points("a", "c", "b"), mode=mode)
             watcher.next("c")

@@ -9,8 +9,8 @@ namespace quorate::broker {
 
 class WaitSlots {
   public:
-    // With the four of TailLimit, two threads are left for other calls.
-    static constexpr int kSlots = 2;
+    // Most threads are left for other calls.
+    static constexpr int kSlots = 32;
 
     // Counts while it exists.
     class Slot {

@@ -351,6 +351,9 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
         add(ProblemKind::ConnectorStopped, sum.nodes().empty()
                                                ? "is not running on any node"
                                                : "has a partition that no node runs");
+    } else if (sum.state() == "quarantined" || sum.state() == "held") {
+        add(ProblemKind::ConnectorQuarantined,
+            fmt::format("is {}: {:.200}", sum.state(), sum.last_error()));
     } else if (retries) {
         add(ProblemKind::ConnectorRetrying,
             fmt::format("is retrying after an error: {:.200}", sum.last_error()));

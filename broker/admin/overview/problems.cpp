@@ -111,6 +111,10 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::ConnectorStopped, "connector_stopped", kSeverityCritical,
      "QuorateConnectorNotRunning",
      "Start or undrain a node that may run it. `quoratectl connector show {0}` lists these nodes."},
+    {ProblemKind::ConnectorQuarantined, "connector_quarantined", kSeverityCritical,
+     "QuorateConnectorQuarantined",
+     "Its queue goes on filling. Remove the cause, then run `quoratectl connector resume {0}` or "
+     "unset node.hold_connectors."},
     {ProblemKind::ConnectorRetrying, "connector_retrying", kSeverityWarning,
      "QuorateConnectorRetrying",
      "Check the remote system and the credentials with `quoratectl connector test {0}`."},

@@ -44,6 +44,7 @@ enum class ProblemKind : uint8_t {
     OfflineSessionsQueueing,
     LoginsFail,
     ConnectorStopped,
+    ConnectorQuarantined,
     ConnectorRetrying,
     ConnectorSaturated,
     ConnectorBehind,

@@ -66,10 +66,8 @@ grpc::Status BrowseCalls::browse(const grpc::ServerContext& context, const Conne
     asked.set_text(entry.text);
     asked.set_from(request.from());
     asked.set_depth(request.depth());
-    grpc::Status status{grpc::StatusCode::RESOURCE_EXHAUSTED,
-                        "too many connectors are browsed through this node; try again"};
-    if (++calls_ <= kCallsMax) status = await_listing(context, *node, question, reply);
-    --calls_;
+    grpc::Status status =
+        calls_.run(context, [&] { return await_listing(context, *node, question, reply); });
     reply.set_name(entry.name);
     reply.set_kind(entry.kind);
     reply.set_node(node->node.value());

@@ -9,6 +9,7 @@
 #include <chrono>
 
 #include "broker/admin/admin_server.h"
+#include "broker/admin/services/call_queue.h"
 
 namespace grpc {
 class ServerContext;
@@ -23,8 +24,8 @@ namespace quorate::broker {
 
 class BrowseCalls {
   public:
-    // Other methods need threads, too.
-    static constexpr int kCallsMax = AdminServer::kThreads / 2;
+    // As many as one node browses.
+    static constexpr int kCallsMax = 4;
     // The node that browses gives up earlier.
     static constexpr std::chrono::seconds kWithin{40};
 
@@ -44,7 +45,7 @@ class BrowseCalls {
 
     const AdminTarget& target_;
     const NodeAsker nodes_;
-    std::atomic<int> calls_{0};
+    CallQueue calls_{kCallsMax};
 };
 
 }  // namespace quorate::broker

@@ -123,7 +123,11 @@ class ConnectorService final : public v1::Connectors::Service {
         Audited audited{request->name()};
         return gate_.perform(
             *context, AdminRole::Admin, "connector test", audited.on,
-            [&] { return test(*context, *request, *reply, audited); }, audited.change);
+            [&] {
+                return tests_.run(*context,
+                                  [&] { return test(*context, *request, *reply, audited); });
+            },
+            audited.change);
     }
     grpc::Status ConnectorBrowse(grpc::ServerContext* context,
                                  const v1::ConnectorBrowseRequest* request,
@@ -497,6 +501,7 @@ class ConnectorService final : public v1::Connectors::Service {
     const AdminGate& gate_;
     const NodeAsker nodes_;
     BrowseCalls browses_;
+    CallQueue tests_{4};  // half of what a node runs
 };
 
 }  // namespace

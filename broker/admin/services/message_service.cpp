@@ -47,7 +47,7 @@ class MessageService final : public v1::Messages::Service {
 
   private:
     static constexpr std::size_t kTestPayloadMax = 128U << 10U;
-    static constexpr int kPublishesMax = 3;  // without a quorum, each holds a thread for seconds
+    static constexpr int kPublishesMax = 64;  // without a quorum, each holds a thread for seconds
     static constexpr std::chrono::seconds kSearchPatience{2};
 
     static const char* problem_of(const v1::TopicPublishRequest& request) {

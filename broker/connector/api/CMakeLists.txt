@@ -1,2 +1,2 @@
 target_sources(connector_core PRIVATE
-    dead_letter.cpp dialer.cpp interrupt.cpp listing.cpp secrets.cpp)
+    crash_scope.cpp dead_letter.cpp dialer.cpp interrupt.cpp listing.cpp secrets.cpp)

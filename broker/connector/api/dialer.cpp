@@ -10,6 +10,8 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 
+#include "broker/connector/api/crash_scope.h"
+
 namespace quorate::broker::connector {
 namespace {
 
@@ -69,7 +71,11 @@ Status connect_socket(int fd, const addrinfo& peer, const Interrupt& interrupt,
 
 Status start_thread(Task work) {
     try {
-        std::thread(std::move(work)).detach();
+        std::thread([work = std::move(work),
+                     connector = std::string(CrashScope::connector())]() mutable {
+            const CrashScope scope(connector);
+            std::exchange(work, {})();
+        }).detach();
     } catch (const std::system_error& error) {
         return Error{ErrorCode::Unavailable, "cannot start a thread: " + error.code().message()};
     }

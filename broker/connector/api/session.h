@@ -4,6 +4,7 @@
 // Thread: the connector's.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -126,7 +127,6 @@ struct Resubscription {
 class Session {
   public:
     static constexpr uint16_t kAllPacketIds = 0;
-    // A caller stops taking input while publish_backlog() is above it.
     static constexpr std::size_t kPublishBacklogMax = std::size_t{4} << 20U;
     static constexpr std::size_t kForwardOutputsMax = 4096;
 
@@ -141,6 +141,12 @@ class Session {
     virtual void release(uint16_t packet_id) = 0;
     // Bytes given to publish() that the broker has not taken yet.
     [[nodiscard]] virtual std::size_t publish_backlog() const = 0;
+    // What each buffer of the driver may hold now, by the node's budget for connectors.
+    [[nodiscard]] virtual std::size_t allowance() const { return SIZE_MAX / 2; }
+    // A caller stops taking input meanwhile.
+    [[nodiscard]] bool backlog_full() const {
+        return publish_backlog() > std::min(kPublishBacklogMax, allowance());
+    }
 
     // For a rule. Settles queued inputs and commits their outputs in one step, or publishes
     // the outputs of live ones. Requires: not empty; all live, or all queued and ascending; at most
@@ -153,7 +159,7 @@ class Session {
     virtual void resubscribe(const Resubscription& /*request*/) {}
     // One bit for later holders: the far side may lack retained messages.
     virtual void mark(bool /*marked*/) {}
-    // Bytes of QoS 0 that the driver holds. They count as unacknowledged, so that retained
+    // Bytes of QoS 0 that the driver holds. They count against the budget, and retained
     // messages of QoS 0 come no faster than they leave.
     virtual void hold_live(std::size_t /*bytes*/) {}
 };

@@ -20,8 +20,7 @@ Outgoing outgoing_of(std::string topic, std::string payload, bool retain) {
 }  // namespace
 
 bool Outlet::has_room() const {
-    return readings_.size() + kept_.size() < unanswered_max_ &&
-           session_.publish_backlog() <= Session::kPublishBacklogMax;
+    return readings_.size() + kept_.size() < unanswered_max_ && !session_.backlog_full();
 }
 
 void Outlet::publish_reading(std::size_t point, std::string topic, std::string payload,

@@ -50,7 +50,8 @@ std::optional<mqtt::ReasonCode> ResponseLink::await_answer() {
 void ResponseLink::set_aside(SessionEvent event) {
     const auto* delivered = std::get_if<Delivered>(&event);
     if (delivered != nullptr && delivered->message.number == 0) {
-        if (live_bytes_ > kAsideLiveBytesMax) return context_.reporter.count(Counter::Dropped, 1);
+        if (live_bytes_ > std::min(kAsideLiveBytesMax, allowance()))
+            return context_.reporter.count(Counter::Dropped, 1);
         live_bytes_ += sizeof(Message) + delivered->message.bytes();
     }
     aside_.push_back(std::move(event));

@@ -29,6 +29,8 @@ class ResponseLink final : public SessionLink {
     [[nodiscard]] std::size_t publish_backlog() const override {
         return context_.session.publish_backlog();
     }
+    [[nodiscard]] std::size_t allowance() const override { return context_.session.allowance(); }
+    void hold_live(std::size_t bytes) override { context_.session.hold_live(bytes); }
     // It does not show the events that publish_and_wait() has set aside: take() before waiting.
     [[nodiscard]] int fd() const override { return context_.session.fd(); }
     void take(std::vector<SessionEvent>& events) override;

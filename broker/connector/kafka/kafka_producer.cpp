@@ -10,6 +10,7 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include "broker/connector/api/crash_scope.h"
 #include "broker/connector/api/dialer.h"
 
 namespace quorate::broker::connector {
@@ -40,8 +41,9 @@ KafkaProducer::Report kafka_report(std::size_t index, rd_kafka_resp_err_t code) 
     }
 }
 
-std::optional<KafkaProducer::Metadata> fetch_kafka_metadata(rd_kafka_t* handle,
-                                                            rd_kafka_topic_t* topic, int limit_ms) {
+std::optional<KafkaProducer::Metadata> fetch_kafka_metadata(
+
+    rd_kafka_t* handle, rd_kafka_topic_t* topic, int limit_ms) {
     const rd_kafka_metadata_t* answer = nullptr;
     if (rd_kafka_metadata(handle, 0, topic, &answer, limit_ms) != RD_KAFKA_RESP_ERR_NO_ERROR)
         return std::nullopt;
@@ -99,6 +101,13 @@ struct KafkaProducer::Shared {
 
     static rd_kafka_resp_err_t on_new(rd_kafka_t* source, const rd_kafka_conf_t* /*conf*/,
                                       void* self, char* /*error*/, std::size_t /*size*/) noexcept {
+        rd_kafka_interceptor_add_on_thread_start(
+            source, "quorate",
+            [](rd_kafka_t*, rd_kafka_thread_type_t, const char*, void* shared) noexcept {
+                thread_local const CrashScope kScope(static_cast<Shared*>(shared)->connector);
+                return RD_KAFKA_RESP_ERR_NO_ERROR;
+            },
+            self);
         return rd_kafka_interceptor_add_on_response_received(
             source, "quorate",
             [](rd_kafka_t*, int, const char*, int32_t, int16_t request, int16_t, int32_t,
@@ -166,6 +175,7 @@ struct KafkaProducer::Shared {
         answered.notify_all();
     }
 
+    const std::string connector{CrashScope::connector()};
     rd_kafka_t* handle = nullptr;
     std::atomic<bool> abandoned{false};
     std::mutex mutex;

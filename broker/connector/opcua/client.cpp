@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/connector/api/library_memory.h"
 #include "broker/connector/opcua/codec.h"
 
 namespace quorate::broker::connector::opcua {
@@ -185,7 +186,7 @@ Status Client::configure(const std::string& url, const Login* login) {
     config.eventLoop->registerEventSource(config.eventLoop, transport_.event_source());
     const UA_StatusCode status = fill_config(config, url, login != nullptr ? *login : Login{});
     config.localConnectionConfig.localMaxMessageSize =
-        needs_session_ ? kMessageBytesMax : kDiscoveryBytesMax;
+        needs_session_ ? LibraryMemory::opcua_answer_bytes() : kDiscoveryBytesMax;
     if (status != UA_STATUSCODE_GOOD) {
         return Error{ErrorCode::InvalidArgument,
                      "cannot use the connector's certificate and key: " + status_code(status).name};
@@ -241,7 +242,7 @@ void Client::request_session() {
     request.endpointUrl = config.endpointUrl;
     request.sessionName = config.clientDescription.applicationName.text;
     request.requestedSessionTimeout = kSessionTimeoutMs;
-    request.maxResponseMessageSize = kMessageBytesMax;
+    request.maxResponseMessageSize = LibraryMemory::opcua_answer_bytes();
     UA_StatusCode status = UA_STATUSCODE_GOOD;
     if (const UA_SecurityPolicy* policy = channel_policy(config)) {
         nonce_.resize(kNonceBytes);
@@ -298,7 +299,7 @@ void Client::note_loss() {
         loss_ = Loss{transport_.error()};
     } else {
         loss_ = Loss{fmt::format("an answer of the server is invalid or larger than {} MiB",
-                                 kMessageBytesMax >> 20U),
+                                 LibraryMemory::opcua_answer_bytes() >> 20U),
                      stage_ == Stage::Active};
         // The library calls back with its own status before it closes the channel.
         if (!replies_.empty() && (replies_.back().status.bits == UA_STATUSCODE_BADDECODINGERROR ||

@@ -2,7 +2,7 @@
 // loop never runs, and it neither reconnects, nor follows an advertised URL, nor times requests
 // out. It renews the channel's token when a request is sent.
 //
-// Thread: one. Bounded: kMessageBytesMax and kUnansweredMax.
+// Thread: one. Bounded: LibraryMemory and kUnansweredMax.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +32,6 @@ struct Login {
 
 class Client final : public Services {
   public:
-    static constexpr uint32_t kMessageBytesMax = 16U << 20U;
     // The session ends beyond it, since neither side can forget a request.
     static constexpr std::size_t kUnansweredMax = 1024;
 

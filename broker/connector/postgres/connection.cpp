@@ -13,6 +13,7 @@
 
 #include "broker/connector/api/dialer.h"
 #include "broker/connector/postgres/copy_row.h"
+#include "broker/connector/postgres/scram_limit.h"
 #include "proto/base/number.h"
 
 namespace quorate::broker::connector::postgres {
@@ -131,12 +132,18 @@ Status Connection::handshake(const Dsn::Server& server) {
     // A write that blocks would wait for the relay, which runs in this thread.
     if (PQsetnonblocking(handle_.get(), 1) != 0) return fail_as_libpq_says();
     begin_exchange(std::min(timeout_, kHandshakeTimeMax), 0);
+    ScramLimit scram;  // NOLINT(misc-const-correctness): libpq counts in it
     PostgresPollingStatusType state = PGRES_POLLING_WRITING;
     while (state != PGRES_POLLING_OK) {
         if (state == PGRES_POLLING_FAILED) return fail_as_libpq_says();
         if (Status ready = await(state == PGRES_POLLING_READING ? POLLIN : POLLOUT); !ready.ok())
             return ready;
         state = PQconnectPoll(handle_.get());
+        if (scram.exceeded())
+            return fail(
+                fmt::format("the server asks for more than {} SCRAM iterations; lower its "
+                            "scram_iterations and set the password again",
+                            ScramLimit::kIterationsMax));
     }
     return {};
 }

@@ -66,13 +66,15 @@ void RulePump::on_event(Time now, SessionEvent event) {
 
 void RulePump::take(Time now, Message message) {
     const bool live = message.number == 0;
-    if (live && live_bytes_ > kLiveInputBytesMax) return reporter_.count(Counter::Dropped, 1);
+    if (live && live_bytes_ > std::min(kLiveInputBytesMax, session_.allowance()))
+        return reporter_.count(Counter::Dropped, 1);
     live_bytes_ += live_input_bytes(message);
     (live ? live_ : queued_).waiting.push_back({.message = std::move(message), .aged_at = now});
 }
 
 bool RulePump::has_batch(const Lane& lane) const {
-    return lane.ready.size() >= options_.batch.messages || lane.bytes >= options_.batch.bytes ||
+    return lane.ready.size() >= options_.batch.messages ||
+           lane.bytes >= std::min(options_.batch.bytes, session_.allowance()) ||
            lane.outputs >= Session::kForwardOutputsMax;
 }
 
@@ -118,6 +120,7 @@ void RulePump::render_head(Time now, Lane& lane) {
 
 RulePump::Time RulePump::send(Time now) {
     if (stopped_) return Time(0);
+    session_.hold_live(live_bytes_);
     if (!live_.in_flight && !live_.ready.empty()) forward(now, live_, options_.batch.messages);
     const Time wait = dead_letters_.resend(now, send_queued(now));
     if (may_render(now, live_) || may_render(now, queued_)) return Time(0);
@@ -176,7 +179,7 @@ void RulePump::on_forwarded(Time now, Forwarded forwarded) {
     if (forwarded.outcome == Forwarded::Outcome::Refused) return put_back(now, inputs);
     if (forwarded.outcome == Forwarded::Outcome::NoRoom) {
         batch_limit_ = std::max<std::size_t>(1, inputs.size() / 2);
-        forward_at_ = now + forward_backoff_.next();
+        forward_at_ = now + std::min(forward_backoff_.next(), kRefusalPatience);
         put_back(now, inputs);
         return on_no_room(now);
     }
@@ -218,7 +221,8 @@ void RulePump::on_no_room(Time now) {
     if (!refused_since_) refused_since_ = now;
     if (now - *refused_since_ < kRefusalPatience) return;
     fail(cannot_forward_,
-         "there is no room for the outputs: the shard's outbox is above a quarter of "
+         "there is no room for the outputs: a subscriber's `reject` queue is half full, or the "
+         "shard's outbox is above a quarter of "
          "mqtt.max_outbox_messages, or a disk is above storage.disk_high_water, or the node is "
          "short of memory");
 }

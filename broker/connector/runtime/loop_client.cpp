@@ -17,8 +17,6 @@ using mqtt::QoS;
 using mqtt::ReasonCode;
 
 constexpr auto kVersion = mqtt::ProtocolVersion::V5;
-// Of delivered messages that the connector may hold before the shard stops sending.
-constexpr std::size_t kHeldBytesMax = std::size_t{24} << 20U;
 constexpr std::size_t kUnansweredMax = 4096;
 constexpr std::size_t kPacketsPerTurn = 1024;
 constexpr uint64_t kReleaseAllFence = UINT64_MAX;
@@ -91,8 +89,9 @@ LoopClient::LoopClient(FrontEnd& front_end, AttachPlan plan, std::shared_ptr<Ses
     : front_end_(front_end),
       plan_(std::move(plan)),
       pipe_(std::move(pipe)),
-      input_(connect_packet(plan_)),
-      unacknowledged_(std::size_t{UINT16_MAX} + 1) {}
+      input_(connect_packet(plan_)) {
+    count_memory();
+}
 
 LoopClient::~LoopClient() {
     pipe_->on_ended("the event loop has stopped");
@@ -127,9 +126,32 @@ void LoopClient::commit(std::size_t size) {
     }
 }
 
+// A full output pauses retained messages of QoS 0.
 std::size_t LoopClient::output_bytes() const {
-    const std::size_t held = unacknowledged_bytes_ + live_bytes_ + pipe_->live_bytes();
-    return held - std::min(held, kHeldBytesMax);
+    const bool full = live_bytes_ + pipe_->live_bytes() >= memory_.allowance();
+    return full ? front_end_.internal_context().limits.max_output_bytes : 0;
+}
+
+void LoopClient::count_memory() {
+    memory_.update(live_bytes_ + pipe_->live_bytes() + pipe_->publish_backlog(), front_end_.now());
+    pipe_->set_allowance(memory_.allowance());
+}
+
+uint64_t LoopClient::grant(uint64_t bytes) {
+    count_memory();
+    awaits_room_ = memory_.room() == 0;
+    return std::min(bytes, memory_.room());
+}
+
+// A driver that waits for its far side takes nothing from the pipe.
+bool LoopClient::has_live_room(bool retained) const {
+    constexpr std::size_t kPagesUnderWayBytes = std::size_t{4} << 20U;
+    const bool replayed =
+        retained && std::ranges::any_of(plan_.session.subscriptions, [](const Subscription& each) {
+            return each.retained != mqtt::RetainHandling::DoNotSend;
+        });
+    return live_bytes_ + pipe_->untaken_live_bytes() <
+           memory_.allowance() + (replayed ? kPagesUnderWayBytes : 0);
 }
 
 void LoopClient::resume_reading(bool again) {
@@ -178,10 +200,12 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
 
 void LoopClient::on_message(const DirectMessage& direct) {
     if (direct.number.value() == 0 && direct.message->topic == kMarkFilter) return;
+    if (direct.number.value() == 0 && !has_live_room(direct.retain))
+        return plan_.reporter->count(Counter::Dropped, 1);
     // The shard settles a rule's input with its dead letter, and may use the packet ID again before
     // the rule has acknowledged it. That acknowledgement would then discard this message.
     if (plan_.session.forwards && direct.number.value() != 0 &&
-        unacknowledged_[direct.packet_id.value()].bytes != 0)
+        memory_.holds(direct.packet_id.value()))
         return end("a packet ID was used again before its acknowledgement");
     Message message;
     message.number = direct.number.value();
@@ -212,11 +236,7 @@ void LoopClient::on_message(const DirectMessage& direct) {
     if (message.number == 0) {
         live_bytes_ += sizeof(Message) + bytes;
     } else {
-        // However large it is, another one may follow, by which a driver can tell whose fault a
-        // refusal is.
-        const uint32_t counted = std::min<uint32_t>(bytes, kHeldBytesMax / 4 * 3);
-        unacknowledged_[message.packet_id] = {counted, direct.qos};
-        unacknowledged_bytes_ += counted;
+        memory_.add(message.packet_id, sizeof(Message) + bytes, direct.qos);
     }
     if (std::ranges::count(direct.subscription_ids, cluster::kInboundLetterId) == 0)
         return emit(Delivered{std::move(message)});
@@ -321,8 +341,9 @@ bool LoopClient::work(Client& client) {
     if (plan_.session.needs_lease && !ending_) watch_lease();
     if (!commands_.acks.empty()) apply_acks(client);
     if (plan_.session.forwards && !ending_ && !commands_.close) run_forwarder(client);
-    if (awaits_drain_ && output_bytes() == 0) {
-        awaits_drain_ = false;
+    count_memory();
+    if ((awaits_drain_ && output_bytes() == 0) || (awaits_room_ && memory_.room() > 0)) {
+        awaits_drain_ = awaits_room_ = false;
         front_end_.on_drained(client);
     }
     if (!ending_ && !commands_.close) {
@@ -350,14 +371,13 @@ void LoopClient::apply_acks(Client& client) {
     std::vector<mqtt::Ack> acks;
     acks.reserve(commands_.acks.size());
     for (const auto& [packet_id, kind] : commands_.acks) {
-        Unacknowledged& held = unacknowledged_[packet_id];
-        unacknowledged_bytes_ -= std::exchange(held.bytes, 0);
+        const QoS qos = memory_.settle(packet_id, front_end_.now());
         mqtt::Ack& ack = acks.emplace_back();
         ack.packet_id = PacketId(packet_id);
         if (kind == Ack::Discarded) ack.reason = ReasonCode::UnspecifiedError;
         if (kind == Ack::Completed) {
             ack.type = PacketType::Pubcomp;
-        } else if (kind == Ack::Received || held.qos == QoS::ExactlyOnce) {
+        } else if (kind == Ack::Received || qos == QoS::ExactlyOnce) {
             ack.type = PacketType::Pubrec;
         }
     }
@@ -371,8 +391,7 @@ void LoopClient::run_forwarder(Client& client) {
         forwarder_.add(std::move(inputs));
     commands_.forwards.clear();
     for (const mqtt::Ack& admitted : forwarder_.work(client, events_))
-        unacknowledged_bytes_ -=
-            std::exchange(unacknowledged_[admitted.packet_id.value()].bytes, 0);
+        memory_.settle(admitted.packet_id.value(), front_end_.now());
 }
 
 void LoopClient::send_fences(Client& client) {

@@ -12,9 +12,11 @@
 #include <string>
 #include <vector>
 
+#include "broker/connector/api/reporter.h"
 #include "broker/connector/runtime/forwarder.h"
 #include "broker/connector/runtime/inbound_redrive.h"
 #include "broker/connector/runtime/letter_keeper.h"
+#include "broker/connector/runtime/partition_memory.h"
 #include "broker/connector/runtime/session_pipe.h"
 #include "broker/frontend/front_end.h"
 
@@ -29,6 +31,8 @@ struct AttachPlan {
     std::string dead_letter;  // the topic
     DeadLetterLimits dead_letter_queue;
     bool remove = false;  // ends the session instead of resuming it
+    std::shared_ptr<MemoryPool> memory;
+    std::shared_ptr<Reporter> reporter;
 };
 
 class LoopClient final : public InternalClient {
@@ -57,16 +61,12 @@ class LoopClient final : public InternalClient {
     bool obeys_content_rules() const override { return !dead_letter_; }
     void on_attached(ShardId shard, const cluster::AttachResult& result) override;
     void on_message(const DirectMessage& direct) override;
+    [[nodiscard]] uint64_t grant(uint64_t bytes) override;
     void on_fenced(uint64_t token, FenceResult result) override;
     void on_stored(uint64_t token, const cluster::Answer& stored) override;
     bool work(Client& client) override;
 
   private:
-    struct Unacknowledged {
-        uint32_t bytes = 0;
-        mqtt::QoS qos = mqtt::QoS::AtMostOnce;
-    };
-
     struct Unanswered {
         uint64_t token = 0;
         std::unique_ptr<Outgoing> dead_letter;  // null: it is another publish
@@ -84,6 +84,8 @@ class LoopClient final : public InternalClient {
     void run_forwarder(Client& client);
     void send_fences(Client& client);
     void watch_lease();
+    void count_memory();
+    [[nodiscard]] bool has_live_room(bool retained) const;
     void feed(Client& client);
     // Puts the next packet into input_. False: there is none, or it has to wait.
     [[nodiscard]] bool next_packet(Client& client);
@@ -111,8 +113,7 @@ class LoopClient final : public InternalClient {
     Forwarder forwarder_{front_end_};
     InboundRedrive redrive_{plan_.dead_letter};
     std::vector<SessionEvent> events_;
-    std::vector<Unacknowledged> unacknowledged_;  // by packet ID
-    std::size_t unacknowledged_bytes_ = 0;
+    PartitionMemory memory_{plan_.memory};
     std::size_t live_bytes_ = 0;  // in events_
     LoopTime fence_at_{0};
     std::optional<LoopTime> unleased_since_;
@@ -120,6 +121,7 @@ class LoopClient final : public InternalClient {
     bool input_due_ = true;
     bool reads_ = true;
     bool awaits_drain_ = false;
+    bool awaits_room_ = false;
     bool connected_ = false;
     bool ending_ = false;
     bool woken_ = false;

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "broker/connector/api/library_memory.h"
 #include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/partition_runner.h"
 #include "broker/connector/runtime/placement.h"
@@ -39,6 +40,10 @@ std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_of(const StoredConn
         }
     }
     return filters->empty() ? nullptr : filters;
+}
+
+bool is_pinned(const Record& record) {
+    return record.pinned(static_cast<uint64_t>(SystemClock().wall().count()));
 }
 
 void log_definition_warnings(const Log& log, const StoredConnector& stored) {
@@ -81,7 +86,9 @@ Manager::Manager(Parts parts)
       store_(parts_.cluster, parts_.probe),
       writer_(store_, parts_.node, parts_.log),
       followed_(std::make_shared<StoredConnectors>()),
-      connectors_(followed_) {}
+      connectors_(followed_) {
+    LibraryMemory::set_budget(parts_.memory_bytes);
+}
 
 Manager::~Manager() {
     stop();
@@ -104,6 +111,8 @@ bool Manager::queues_qos0() const {
 }
 
 bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
+    writer_.restart();
+    start_thread();
     if (std::exchange(records_, records) == records)
         return histories_ != nullptr && histories_->cluster.empty() && follow_histories();
     const bool queued_qos0 = queues_qos0();
@@ -143,12 +152,50 @@ bool Manager::follow_histories() {
     return true;
 }
 
+// Only the main thread writes what this reads.
+void Manager::start_thread() {
+    if (thread_.joinable() || stopping_ || connectors_->empty()) return;
+    if (quarantine_ == nullptr)
+        quarantine_ = std::make_unique<Quarantine>(parts_.data_dir, *connectors_);
+    try {
+        thread_ = std::thread([this] { run(); });
+    } catch (const std::system_error& error) {
+        parts_.log.error({"connector_thread_failed", "cannot start a thread for connectors"},
+                         {{"error", error.what()}});
+    }
+}
+
+void Manager::watch_crashes() {
+    for (const Quarantine::Report& report : quarantine_->tick(parts_.memory_short())) {
+        parts_.log.error({"connector_crashed", "a connector has crashed this node"},
+                         {{"connector", report.crash.connector}, {"quarantined", report.repeated}});
+        writer_.change([this, report] {
+            Status noted = store_.note_crash(report.crash.connector, parts_.node,
+                                             report.crash.at_ms, report.repeated);
+            if (noted.ok()) quarantine_->reported(report.crash);
+            return noted;
+        });
+    }
+}
+
+std::string Manager::hold_of(const std::string& name, const StoredConnector& stored) const {
+    const Record& record = stored.record;
+    if (record.state != Record::State::Active || !stored.definition ||
+        stored.definition->is_history())
+        return {};
+    if (held_.load()) return "node.hold_connectors is set on node " + parts_.node;
+    if (is_pinned(record) && record.crashed_node != parts_.node)
+        return "it has crashed node " + record.crashed_node +
+               ", and waits up to five minutes for that node; `connector resume` starts it here";
+    return quarantine_->hold(name);
+}
+
 void Manager::run_them() {
     const std::lock_guard lock(mutex_);
     if (stopping_ || std::exchange(connectors_, followed_) == followed_) return;
     if (!thread_.joinable() && connectors_->empty()) return;
     reconciled_ = false;
-    if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    start_thread();
     changed_.notify_one();
 }
 
@@ -191,6 +238,7 @@ void Manager::run() {
     ::pthread_setname_np(::pthread_self(), "connectors");
     SteadyClock::time_point queues_due;
     for (;;) {
+        watch_crashes();
         const Members now = members();
         std::optional<std::vector<QueueStatus>> queues;
         if (SteadyClock::now() >= queues_due) {
@@ -267,6 +315,10 @@ void Manager::place(const std::string& name, const StoredConnector& stored,
         if (members.by_affinity) affinity = stored.definition->driver->affinity();
         placed.affinity = affinity;
         placed.allowed = stored.definition->settings.nodes;
+        const std::string& crashed = stored.record.crashed_node;
+        if (is_pinned(stored.record) && placed.allows(crashed) &&
+            std::ranges::count(members.serving, crashed) > 0)
+            placed.allowed = {&crashed, 1};
     }
     const bool may_run = (removing || stored.definition) &&
                          std::ranges::count(members.serving, parts_.node) > 0 &&
@@ -286,10 +338,11 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
     Slot& slot = slots_[key];
     const auto looping = cycles_.find(key.first);
     const std::string cycle = looping != cycles_.end() ? looping->second : std::string();
+    const std::string hold = hold_of(key.first, stored);
     if (PartitionRunner* runner = slot.runner.get()) {
         runner->set_preferred(preferred);
-        const bool outdated =
-            claim == Claim::None || runner->record() != stored.record || runner->cycle() != cycle;
+        const bool outdated = claim == Claim::None || runner->record() != stored.record ||
+                              runner->cycle() != cycle || runner->hold() != hold;
         if (outdated && !runner->stopping()) {
             runner->stop();
             slot.stop_deadline = SteadyClock::now() + kStopPatience;
@@ -299,14 +352,21 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
         if (!runner->finished() && !overdue) return;
         retire(slot);
     }
-    if (!preferred) return;
+    if (!preferred) slot.retry_at = {};
+    if (!preferred || SteadyClock::now() < slot.retry_at) return;
     if (slot.reporter == nullptr)
         slot.reporter = std::make_shared<StatusReporter>(key.first, key.second, parts_.log);
-    slot.reporter->set_state(RunState::Starting);
-    slot.runner = std::make_unique<PartitionRunner>(
-        PartitionRunner::Job{key.first, key.second, stored, members.cluster,
-                             parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()],
-                             &secrets_, &parts_.cluster, slot.reporter, cycle});
+    if (std::exchange(slot.retry_at, {}) == SteadyClock::time_point())
+        slot.reporter->set_state(RunState::Starting);
+    try {
+        slot.runner = std::make_unique<PartitionRunner>(PartitionRunner::Job{
+            key.first, key.second, stored, members.cluster,
+            parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()], &secrets_,
+            &parts_.cluster, slot.reporter, cycle, hold, memory_});
+    } catch (const std::exception& error) {
+        slot.reporter->failed(std::string("cannot start a thread: ") + error.what());
+        slot.retry_at = SteadyClock::now() + kStopPatience;
+    }
 }
 
 void Manager::skip(const std::string& name, uint32_t partition, const SkipRequest& request) const {
@@ -337,7 +397,7 @@ std::vector<RunStatus> Manager::runs() const {
     for (const auto& [key, slot] : slots_) {
         RunStatus& run = out.emplace_back(slot.reporter->status());
         if (slot.runner == nullptr || slot.runner->finished()) {
-            run.state = RunState::Elsewhere;
+            if (slot.retry_at == SteadyClock::time_point()) run.state = RunState::Elsewhere;
             continue;
         }
         run.revision = slot.runner->record().revision;
@@ -403,7 +463,7 @@ LocalStatus Manager::status() const {
 
 std::string Manager::metrics_page() const {
     const std::lock_guard lock(mutex_);
-    LocalStatus local{runs(), queues_};
+    LocalStatus local{runs(), queues_, {}, memory_->used(), memory_->limit()};
     for (const auto& [name, stored] : *connectors_)
         local.partitions[name] = stored.record.partitions;
     return metrics_text(local);

@@ -4,8 +4,10 @@
 // Thread: the main thread, unless a method says otherwise. Owner: the broker.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -15,9 +17,11 @@
 #include <vector>
 
 #include "broker/connector/runtime/head_skipper.h"
+#include "broker/connector/runtime/quarantine.h"
 #include "broker/connector/runtime/saturation_watch.h"
 #include "broker/connector/runtime/status.h"
 #include "broker/connector/runtime/store_writer.h"
+#include "proto/base/memory_pool.h"
 #include "proto/mqtt/filter_tree.h"
 
 namespace quorate::broker {
@@ -38,6 +42,9 @@ class Manager {
         std::string secrets_directory;
         Log log;
         StartBarrier::Probe probe;
+        std::string data_dir;
+        uint64_t memory_bytes = 0;           // see MemoryPlan
+        std::function<bool()> memory_short;  // the process is above its limit
     };
 
     explicit Manager(Parts parts);
@@ -49,6 +56,8 @@ class Manager {
     // queues_qos0() has changed. Call run_them() once the loops have those.
     [[nodiscard]] bool follow(const std::shared_ptr<const cluster::MetaTexts>& records);
     void run_them();
+    // node.hold_connectors
+    void hold_all(bool held) { held_.store(held); }
     [[nodiscard]] const std::shared_ptr<const mqtt::FilterTree<bool>>& origin_filters() const {
         return origin_filters_;
     }
@@ -94,12 +103,14 @@ class Manager {
         std::shared_ptr<StatusReporter> reporter;
         std::unique_ptr<PartitionRunner> runner;
         std::chrono::steady_clock::time_point stop_deadline{};
+        std::chrono::steady_clock::time_point retry_at{};  // set while it cannot be started
     };
 
     // Of this node on a partition. One that it may run stays here until another node takes it.
     enum class Claim : uint8_t { None, MayRun, Preferred };
 
     [[nodiscard]] bool follow_histories();
+    void start_thread();
     void run();
     // Requires: the lock, which it gives up while it searches.
     void find_cycles(std::unique_lock<std::mutex>& lock);
@@ -109,6 +120,8 @@ class Manager {
     void run_or_stop(const Key& key, const StoredConnector& stored, const Members& members,
                      Claim claim);
     void watch_queues(std::vector<QueueStatus> queues);
+    void watch_crashes();
+    [[nodiscard]] std::string hold_of(const std::string& name, const StoredConnector& stored) const;
     void retire(Slot& slot);
     void finish_removal(const std::string& name, const Record& record);
     [[nodiscard]] std::vector<RunStatus> runs() const;
@@ -117,7 +130,10 @@ class Manager {
     const Parts parts_;
     const Secrets secrets_;
     Store store_;
+    std::unique_ptr<Quarantine> quarantine_;  // from the first connector on
     StoreWriter writer_;
+    const std::shared_ptr<MemoryPool> memory_ = std::make_shared<MemoryPool>(parts_.memory_bytes);
+    std::atomic<bool> held_{false};
     std::shared_ptr<const cluster::MetaTexts> records_;
     std::shared_ptr<const StoredConnectors> followed_;  // of records_
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_;

@@ -78,6 +78,7 @@ bool admit_output(FrontEnd& front_end, Client& client, mqtt::Message& output) {
     mqtt::MessageView view = output.view();
     front_end.stamp_origin(client, view);
     front_end.admission().limit_expiry(view);
+    if (view.retain) front_end.watch_retained(client, view);
     output.origin = view.origin;
     output.message_expiry_s = view.message_expiry_s;
     show_output(front_end, client, output);

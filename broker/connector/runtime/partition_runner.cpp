@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <pthread.h>
 
+#include "broker/connector/api/crash_scope.h"
 #include "broker/connector/runtime/placement.h"
 #include "proto/base/environment.h"
 
@@ -70,6 +71,8 @@ AttachPlan PartitionRunner::attach_plan() const {
     plan.client_id = client_id_of(job_.name, job_.partition);
     plan.user = "connector:" + job_.name;
     plan.cluster = job_.cluster;
+    plan.memory = job_.memory;
+    plan.reporter = job_.reporter;
     plan.queue = {1, 1, cluster::QueuePolicy::DropOldest};
     plan.remove = record().state == Record::State::Removing;
     const std::optional<Definition>& definition = job_.connector.definition;
@@ -77,7 +80,7 @@ AttachPlan PartitionRunner::attach_plan() const {
     const Settings& settings = definition->settings;
     plan.session = definition->driver->plan();
     plan.session.needs_origin = plan.session.needs_origin || settings.where.needs_origin();
-    if (paused() || !cycle().empty()) plan.session.window = 1;
+    if (paused() || !cycle().empty() || !hold().empty()) plan.session.window = 1;
     plan.queue = settings.queue;
     plan.queue.messages_max = std::max(1U, settings.queue.messages_max / settings.partitions);
     plan.queue.bytes_max /= settings.partitions;
@@ -141,20 +144,40 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
     } else if (attached && skip && definition) {
         run_skip(*pipe, definition->settings, skip->through);
     } else if (attached && paused()) {
-        job_.reporter->set_state(RunState::Paused);
+        job_.reporter->set_state(record().quarantined ? RunState::Quarantined : RunState::Paused);
+        if (record().quarantined)
+            job_.reporter->warn("it has crashed node " + record().crashed_node +
+                                " twice; remove the cause, then run `connector resume`");
+        idle(*pipe);
+    } else if (attached && !hold().empty()) {
+        job_.reporter->set_state(RunState::Held);
+        job_.reporter->warn(hold());
         idle(*pipe);
     } else if (attached && !cycle().empty()) {
         job_.reporter->failed(cycle());
         idle(*pipe);
     } else if (attached && definition && await_release(*pipe)) {
         job_.reporter->set_state(RunState::Connecting);
-        definition->driver->run({definition->settings, job_.partition, *pipe, pipe->interrupt(),
-                                 *job_.secrets, *job_.reporter, record().retired_filters});
+        run_driver(*definition, *pipe);
     }
     pipe->on_ended({});
     pipe->close();
     job_.reporter->set_state(RunState::Starting);
     return attached;
+}
+
+void PartitionRunner::run_driver(const Definition& definition, SessionPipe& pipe) {
+    try {
+        const CrashScope scope(definition.is_history() ? std::string() : job_.name);
+        definition.driver->run({definition.settings, job_.partition, pipe, pipe.interrupt(),
+                                *job_.secrets, *job_.reporter, record().retired_filters});
+        return;
+    } catch (const std::exception& error) {
+        job_.reporter->failed(std::string("the connector has failed: ") + error.what());
+    } catch (...) {
+        job_.reporter->failed("the connector has failed with an unknown exception");
+    }
+    (void)pipe.interrupt().wait(-1, 0, std::chrono::seconds(5));
 }
 
 std::vector<SessionEvent> PartitionRunner::take_events(SessionPipe& pipe, bool& marked) const {

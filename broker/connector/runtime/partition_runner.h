@@ -31,8 +31,11 @@ class PartitionRunner {
         const cluster::Cluster* records = nullptr;
         std::shared_ptr<StatusReporter> reporter;
         std::string cycle{};  // not empty: it is a rule on this loop, and only queues
+        std::string hold{};   // not empty: why it only queues for now
+        std::shared_ptr<MemoryPool> memory{};
     };
 
+    // Throws std::system_error if the process may have no more threads.
     explicit PartitionRunner(Job job);
     // Waits for the thread.
     ~PartitionRunner();
@@ -52,12 +55,14 @@ class PartitionRunner {
     [[nodiscard]] bool subscribed() const;
     [[nodiscard]] const Record& record() const { return job_.connector.record; }
     [[nodiscard]] const std::string& cycle() const { return job_.cycle; }
+    [[nodiscard]] const std::string& hold() const { return job_.hold; }
 
   private:
     void run();
     // Whether the session was attached.
     bool attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
                         const std::optional<SkipRequest>& skip);
+    void run_driver(const Definition& definition, SessionPipe& pipe);
     void idle(SessionPipe& pipe);
     void run_skip(SessionPipe& pipe, const Settings& settings, uint64_t through);
     // For an attachment without a driver, where QoS 0 is lost. `marked`: see Session::mark().

@@ -8,12 +8,19 @@ namespace {
 
 constexpr uint8_t kRecordVersion = 1;
 constexpr uint8_t kHeldRecordVersion = 2;
+constexpr uint8_t kCrashPrefix = 3;  // before one of those
 
 }  // namespace
 
 std::string encode_record(const Record& record) {
     std::string bytes;
     RecordWriter out(bytes);
+    if (record.crashed_at_ms != 0) {
+        out.u8(kCrashPrefix);
+        out.u64(record.crashed_at_ms);
+        out.text(record.crashed_node);
+        out.u8(record.quarantined ? 1 : 0);
+    }
     out.u8(record.held_until_ms != 0 ? kHeldRecordVersion : kRecordVersion);
     if (record.held_until_ms != 0) out.u64(record.held_until_ms);
     out.u8(static_cast<uint8_t>(record.state));
@@ -30,7 +37,15 @@ std::string encode_record(const Record& record) {
 std::optional<Record> decode_record(std::string_view bytes) {
     RecordReader in(bytes);
     Record record;
-    const uint8_t version = in.u8();
+    uint8_t version = in.u8();
+    if (version == kCrashPrefix) {
+        record.crashed_at_ms = in.u64();
+        record.crashed_node = in.text();
+        const uint8_t quarantined = in.u8();
+        if (quarantined > 1 || record.crashed_at_ms == 0) in.fail();
+        record.quarantined = quarantined == 1;
+        version = in.u8();
+    }
     if (version == kHeldRecordVersion) record.held_until_ms = in.u64();
     const uint8_t state = in.u8();
     const uint8_t withdrawn = in.u8();

@@ -25,7 +25,18 @@ struct Record {
     // Until this Unix time it subscribes, but its driver waits for the other connectors of its
     // file. Their `put` resets it within the same revision. Needs Feature::HeldConnectors.
     uint64_t held_until_ms = 0;
+    // Its last crash of a node, until `resume`; see Quarantine. They need Feature::Isolation.
+    uint64_t crashed_at_ms = 0;
+    std::string crashed_node{};
+    bool quarantined = false;  // which is why it is paused
     static constexpr uint64_t kHoldMaxMs = 60'000;
+    static constexpr uint64_t kPinnedMs = 300'000;
+
+    // Whether only `crashed_node` may run it. The clocks of nodes may differ either way.
+    [[nodiscard]] bool pinned(uint64_t now_ms) const {
+        return state == State::Active && !crashed_node.empty() &&
+               now_ms < crashed_at_ms + kPinnedMs && crashed_at_ms < now_ms + kPinnedMs;
+    }
 
     bool operator==(const Record&) const = default;
 };

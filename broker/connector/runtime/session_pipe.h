@@ -52,6 +52,7 @@ class SessionPipe final : public SessionLink {
     void resubscribe(const Resubscription& request) override;
     void mark(bool marked) override;
     void hold_live(std::size_t bytes) override;
+    [[nodiscard]] std::size_t allowance() const override { return allowance_.load(); }
     [[nodiscard]] int fd() const override { return signal_.fd(); }
     void take(std::vector<SessionEvent>& events) override;
     void flush() override;
@@ -71,6 +72,8 @@ class SessionPipe final : public SessionLink {
     void deliver(std::vector<SessionEvent>& events, std::size_t live_bytes);
     // Of QoS 0 that the connector has not taken yet, or holds.
     [[nodiscard]] std::size_t live_bytes() const { return live_bytes_.load() + held_live_.load(); }
+    [[nodiscard]] std::size_t untaken_live_bytes() const { return live_bytes_.load(); }
+    void set_allowance(std::size_t bytes) { allowance_.store(bytes, std::memory_order_relaxed); }
     void on_attached(SessionInfo info);
     void on_subscribed() { subscribed_.store(true); }
     void on_input_taken(std::size_t cost);
@@ -88,6 +91,7 @@ class SessionPipe final : public SessionLink {
     std::atomic<std::size_t> backlog_{0};
     std::atomic<std::size_t> live_bytes_{0};
     std::atomic<std::size_t> held_live_{0};
+    std::atomic<std::size_t> allowance_{0};
 
     mutable std::mutex mutex_;
     SessionCommands commands_;

@@ -123,8 +123,9 @@ void add_histories(Families& out, const std::vector<QueueStatus>& queues) {
 }  // namespace
 
 const char* to_string(RunState state) {
-    constexpr std::array<const char*, kRunStates> kNames{"elsewhere", "starting", "connecting",
-                                                         "running",   "retrying", "paused"};
+    constexpr std::array<const char*, kRunStates> kNames{"elsewhere", "starting",   "connecting",
+                                                         "running",   "retrying",   "paused",
+                                                         "held",      "quarantined"};
     return kNames[static_cast<std::size_t>(state)];
 }
 
@@ -134,6 +135,13 @@ std::string metrics_text(const LocalStatus& status) {
         out.begin("quorate_connector_partitions", "Partitions in the connector's definition.");
     for (const auto& [name, partitions] : status.partitions)
         out.add({{"connector", name}}, partitions);
+    if (!status.partitions.empty()) {
+        out.begin("quorate_connector_memory_bytes",
+                  "Bytes of messages that this node's connectors hold in memory.");
+        out.add({}, static_cast<double>(status.memory_bytes));
+        out.begin("quorate_connector_memory_limit_bytes", "The node's budget for those messages.");
+        out.add({}, static_cast<double>(status.memory_bytes_max));
+    }
     if (!status.runs.empty()) add_runs(out, status.runs);
     if (!status.queues.empty()) add_queues(out, status.queues);
     add_histories(out, status.queues);

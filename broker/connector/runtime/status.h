@@ -20,8 +20,10 @@ enum class RunState : uint8_t {
     Running,
     Retrying,
     Paused,
+    Held,  // as paused, by this node
+    Quarantined,
 };
-inline constexpr std::size_t kRunStates = 6;
+inline constexpr std::size_t kRunStates = 8;
 [[nodiscard]] const char* to_string(RunState state);
 
 // Of the node that runs the partition.
@@ -62,6 +64,8 @@ struct LocalStatus {
     std::vector<RunStatus> runs;
     std::vector<QueueStatus> queues;
     std::map<std::string, uint32_t> partitions{};  // of every stored connector; for the metrics
+    uint64_t memory_bytes = 0;                     // these two as well
+    uint64_t memory_bytes_max = 0;
 };
 
 // Prometheus text; empty without connectors.

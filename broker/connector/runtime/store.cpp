@@ -369,6 +369,24 @@ std::vector<std::string> Store::warnings_of(const std::vector<Definition>& defin
     return warnings;
 }
 
+Status Store::note_crash(const std::string& name, const std::string& node, uint64_t at_ms,
+                         bool quarantine) {
+    const auto summary = cluster_.summary();
+    if (!summary.ok()) return summary.error();
+    const auto entry = update(name, [&](std::optional<Record>& record) -> Status {
+        if (!record || record->state != Record::State::Active || record->crashed_at_ms == at_ms)
+            return {};
+        if (!quarantine && record->pinned(at_ms)) return {};  // another partition's node was first
+        if (quarantine) record->state = Record::State::Paused;
+        if (!allows(summary->feature_level, cluster::Feature::Isolation)) return {};
+        record->crashed_at_ms = at_ms;
+        record->crashed_node = node;
+        record->quarantined = quarantine;
+        return {};
+    });
+    return entry.ok() ? Status() : entry.error();
+}
+
 Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
     const auto entry = update(name, [&](std::optional<Record>& record) -> Status {
         if (!record || record->state == Record::State::Removing) return not_found(name);
@@ -380,6 +398,10 @@ Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
             paused && defined.ok() && defined->is_history())
             return invalid(name, "a history cannot be paused; change its `from`, or remove it");
         record->state = paused ? Record::State::Paused : Record::State::Active;
+        if (!paused) {
+            record->crashed_node.clear();
+            record->quarantined = false;
+        }
         return {};
     });
     if (!entry.ok()) return entry.error();

@@ -62,6 +62,9 @@ class Store {
     [[nodiscard]] Status check_loops(const std::vector<Definition>& definitions) const;
     // Both return the revision that has the change.
     [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused);
+    // It may be repeated. Below Feature::Isolation a quarantine is a plain pause.
+    [[nodiscard]] Status note_crash(const std::string& name, const std::string& node,
+                                    uint64_t at_ms, bool quarantine);
     // A manager then ends the sessions and calls finish_removal().
     [[nodiscard]] Result<uint64_t> begin_removal(const std::string& name);
     [[nodiscard]] Status finish_removal(const std::string& name, uint64_t revision);

@@ -1,5 +1,6 @@
 #include "broker/connector/runtime/store_writer.h"
 
+#include <system_error>
 #include <utility>
 
 namespace quorate::broker::connector {
@@ -14,6 +15,17 @@ void StoreWriter::finish_removal(const std::string& name, uint64_t revision) {
     const std::lock_guard lock(mutex_);
     removals_[name] = revision;
     start();
+}
+
+void StoreWriter::change(std::function<Status()> attempt) {
+    const std::lock_guard lock(mutex_);
+    changes_.push_back(std::move(attempt));
+    start();
+}
+
+void StoreWriter::restart() {
+    const std::lock_guard lock(mutex_);
+    if (file_ || !changes_.empty()) start();
 }
 
 bool StoreWriter::busy() const {
@@ -35,21 +47,30 @@ void StoreWriter::join() {
 void StoreWriter::start() {
     if (stopping_ || std::exchange(running_, true)) return;
     if (thread_.joinable()) thread_.join();
-    thread_ = std::thread([this] { run(); });
+    try {
+        thread_ = std::thread([this] { run(); });
+    } catch (const std::system_error& error) {
+        running_ = false;
+        log_.error({"connector_thread_failed", "cannot start a thread for connectors"},
+                   {{"error", error.what()}});
+    }
 }
 
 void StoreWriter::run() {
     std::unique_lock lock(mutex_);
-    while (!stopping_ && (file_ || !removals_.empty())) {
+    while (!stopping_ && (file_ || !removals_.empty() || !changes_.empty())) {
         auto file = std::exchange(file_, std::nullopt);
         auto removals = std::exchange(removals_, {});
+        auto changes = std::exchange(changes_, {});
         lock.unlock();
+        std::erase_if(changes, [](const auto& attempt) { return attempt().ok(); });
         std::erase_if(removals, [this](const auto& each) {
             return store_.finish_removal(each.first, each.second).ok();
         });
         if (file && write_file(*file)) file.reset();
         lock.lock();
-        if (!file && removals.empty()) continue;
+        if (!file && removals.empty() && changes.empty()) continue;
+        changes_.insert(changes_.begin(), changes.begin(), changes.end());
         if (!file_) file_ = std::move(file);
         removals_.merge(removals);
         stopped_.wait_for(lock, std::chrono::seconds(1), [this] { return stopping_; });

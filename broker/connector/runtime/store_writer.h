@@ -1,12 +1,13 @@
 // Makes the changes to the store that this node owes: the definitions of its configuration file,
-// and the end of removals. They may wait for a quorum, so they have a thread of their own, which
-// runs only while there is work.
+// crashes, and the end of removals. They may wait for a quorum, so they have a thread of their own,
+// which runs only while there is work.
 //
 // Thread: any. Owner: the manager.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -27,9 +28,12 @@ class StoreWriter {
     StoreWriter(const StoreWriter&) = delete;
     StoreWriter& operator=(const StoreWriter&) = delete;
 
-    // Both are tried until they succeed or are refused for good.
+    // All are tried until they succeed or are refused for good.
     void put_from_file(std::vector<Definition> definitions);
     void finish_removal(const std::string& name, uint64_t revision);
+    void change(std::function<Status()> attempt);
+    // If the process had no thread to spare.
+    void restart();
     [[nodiscard]] bool busy() const;
 
     // Starts nothing more.
@@ -53,6 +57,7 @@ class StoreWriter {
     std::condition_variable stopped_;
     std::optional<std::vector<Definition>> file_;
     std::map<std::string, uint64_t> removals_;
+    std::vector<std::function<Status()>> changes_;
     bool running_ = false;
     bool stopping_ = false;
     std::thread thread_;

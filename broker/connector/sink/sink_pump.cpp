@@ -88,7 +88,7 @@ void SinkPump::take(Time now, Message message) {
         if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
         return;
     }
-    if (message.number == 0 && live_bytes_ > kLiveBytesMax)
+    if (message.number == 0 && live_bytes_ > std::min(kLiveBytesMax, session_.allowance()))
         return reporter_.count(Counter::Dropped, 1);
     if (mutated(SinkMutant::AckOnReceipt)) session_.acknowledge(message.packet_id, Ack::Done);
     if (queue_.empty()) batch_due_ = now + options_.batch.delay;
@@ -138,6 +138,7 @@ bool SinkPump::is_stored(const Message& message) const {
 }
 
 SinkPump::Step SinkPump::next(Time now) {
+    session_.hold_live(live_bytes_);
     const Time resend = dead_letters_.resend(now, kIdleWait);
     switch (state_) {
         case State::Stopped:
@@ -161,7 +162,8 @@ SinkPump::Step SinkPump::next(Time now) {
 }
 
 SinkPump::Step SinkPump::next_batch(Time now) {
-    const bool full = queue_.size() >= limit_.messages() || queue_.bytes() >= limit_.bytes();
+    const bool full = queue_.size() >= limit_.messages() ||
+                      queue_.bytes() >= std::min(limit_.bytes(), session_.allowance() / 2);
     if (!full && now < batch_due_) return {Step::Kind::Wait, batch_due_ - now};
     std::size_t bytes = 0;
     const std::chrono::nanoseconds sql_until = maker_.sql_time() + kSqlTimeEnough;

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <ctime>
 
+#include "broker/connector/api/library_memory.h"
 #include "broker/connector/sql/sql_limits.h"
 
 namespace quorate::broker::connector::sqlite {
@@ -50,7 +51,8 @@ bool Budget::take_heap(std::size_t bytes) {
         return false;
     }
     const std::size_t before = node_heap_bytes.fetch_add(bytes, std::memory_order_relaxed);
-    if (before + bytes > kNodeHeapBytesMax && node_limit_ == NodeLimit::Applies) {
+    if (before + bytes > std::min<uint64_t>(kNodeHeapBytesMax, LibraryMemory::sql_heap_bytes()) &&
+        node_limit_ == NodeLimit::Applies) {
         node_heap_bytes.fetch_sub(bytes, std::memory_order_relaxed);
         exceeded_ = Exceeded::NodeHeap;
         return false;

@@ -66,7 +66,8 @@ bool BirthCache::put(ClientKey who, const sparkplug::Topic& topic, sparkplug::Bi
         births.bytes -= replaced.mapped().bytes;
         bytes_ -= replaced.mapped().bytes;
     }
-    if (births.bytes + bytes > kConnectionBytesMax || bytes_ + bytes > kBytesMax) {
+    if (births.bytes + bytes > std::min(kConnectionBytesMax, bytes_max_ / 2) ||
+        bytes_ + bytes > bytes_max_) {
         if (births.by_source.empty()) connections_.erase(who);
         return false;
     }

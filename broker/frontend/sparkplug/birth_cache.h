@@ -7,6 +7,7 @@
 // its aliases stay unresolved.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -25,6 +26,9 @@ class BirthCache {
   public:
     static constexpr std::size_t kConnectionBytesMax = std::size_t{32} << 20U;
     static constexpr std::size_t kBytesMax = std::size_t{128} << 20U;
+
+    // Lowers both limits.
+    void set_share(uint64_t bytes) { bytes_max_ = std::min<uint64_t>(bytes, kBytesMax); }
 
     // The state of a birth that comes from a certificate.
     struct Loan {
@@ -67,6 +71,7 @@ class BirthCache {
 
     std::map<ClientKey, Births> connections_;
     std::size_t bytes_ = 0;
+    std::size_t bytes_max_ = kBytesMax;
 };
 
 }  // namespace quorate::broker

@@ -17,6 +17,7 @@ void SparkplugDesk::reconfigure() {
     active_ = loop_.options.sparkplug_aware || loop_.options.sparkplug_decoded;
     // Births that are missed meanwhile would leave wrong names here.
     if (!active_) births_.clear();
+    births_.set_share(loop_.options.birth_cache_bytes);
     loop_.status.death_times.enable(loop_.options.sparkplug_death_time);
 }
 

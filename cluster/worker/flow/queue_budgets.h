@@ -4,15 +4,12 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <cstdint>
-#include <mutex>
 #include <optional>
-#include <vector>
 
 #include "cluster/shard/shard_state.h"
-#include "cluster/worker/flow/history_budget.h"
-#include "cluster/worker/flow/trim_plan.h"
+#include "cluster/worker/flow/trim_rounds.h"
+#include "proto/base/memory_pool.h"
 
 namespace quorate::cluster {
 
@@ -21,22 +18,21 @@ struct QueueBudgetLimits {
     uint64_t index = UINT64_MAX;
     uint64_t cache = uint64_t{64} << 20U;  // of the tail caches
     uint64_t group_memory = UINT64_MAX;    // of shared groups' messages that are not committed
+    uint64_t qos0 = UINT64_MAX;            // of KeptQos0, and again of PromotionBudget
 };
 
 class QueueBudgets {
   public:
     QueueBudgets(const QueueBudgetLimits& limits, std::size_t workers)
-        : limits_(limits), reports_(workers), histories_(workers) {}
+        : limits_(limits), rounds_(*this, workers) {}
 
     // One shard used `before` and uses `now`.
     void change(const QueueUsage& before, const QueueUsage& now);
 
     [[nodiscard]] const QueueBudgetLimits& limits() const { return limits_; }
     [[nodiscard]] uint64_t used(QueueBudget budget) const;
-    // The same without what histories would give up. Queues are trimmed only for this.
-    [[nodiscard]] uint64_t needed(QueueBudget budget) const;
+    [[nodiscard]] uint64_t metered() const { return metered_.load(kRelaxed); }
     [[nodiscard]] uint64_t history_spare() const { return history_spare_.load(kRelaxed); }
-    // By needed().
     [[nodiscard]] std::optional<QueueBudget> exceeded() const;
     // The budget of which connected queues use half or more: they pace then.
     [[nodiscard]] std::optional<QueueBudget> pressure() const;
@@ -50,25 +46,15 @@ class QueueBudgets {
         return group_memory_.load(kRelaxed) > limits_.group_memory;
     }
 
-    // Takes a worker's census of its own queues and answers the plan for all of them. Nothing until
-    // every worker has reported recently: the largest queues may be another worker's.
-    [[nodiscard]] std::optional<TrimPlan> plan(std::size_t worker, QueueBudget budget,
-                                               const QueueCensus& census,
-                                               std::chrono::milliseconds now);
-    // The spare bytes that each history may keep; UINT64_MAX: all.
-    [[nodiscard]] uint64_t history_level(const HistoryBudget::Report& report);
+    [[nodiscard]] TrimRounds& rounds() { return rounds_; }
+    [[nodiscard]] MemoryPool& kept_qos0() { return kept_qos0_; }
+    [[nodiscard]] MemoryPool& promotions() { return promotions_; }
 
   private:
     static constexpr std::memory_order kRelaxed = std::memory_order_relaxed;
 
-    struct Report {
-        QueueCensus census;
-        QueueBudget budget = QueueBudget::Disk;
-        std::optional<std::chrono::milliseconds> at;
-    };
-
     const QueueBudgetLimits limits_;
-    std::atomic<uint64_t> disk_{0};  // without history_spare_
+    std::atomic<uint64_t> disk_{0};
     std::atomic<uint64_t> index_{0};
     std::atomic<uint64_t> connected_disk_{0};
     std::atomic<uint64_t> connected_index_{0};
@@ -77,9 +63,10 @@ class QueueBudgets {
     std::atomic<uint64_t> history_spare_{0};
     std::atomic<uint64_t> cache_{0};
     std::atomic<uint64_t> group_memory_{0};
-    std::mutex mutex_;
-    std::vector<Report> reports_;  // by worker; guarded by mutex_
-    HistoryBudget histories_;      // guarded by mutex_
+    std::atomic<uint64_t> metered_{0};
+    MemoryPool kept_qos0_{limits_.qos0};
+    MemoryPool promotions_{limits_.qos0};
+    TrimRounds rounds_;
 };
 
 }  // namespace quorate::cluster

@@ -16,6 +16,18 @@ std::chrono::milliseconds millis_of(ClusterTime time) {
     return std::chrono::milliseconds(static_cast<int64_t>(time.value()));
 }
 
+// A rule cannot slow its own publishers. So it waits only while its queue is far from any limit,
+// and then lets the slow subscriber be evicted (G17).
+uint16_t rule_hold_max(const QueueStatus& rule, const QueueBudgets* budgets) {
+    const QueueBudgetLimits node = budgets != nullptr ? budgets->limits() : QueueBudgetLimits();
+    const bool has_room =
+        rule.bytes < std::min(rule.limits.bytes_max, node.disk / 2) / 4 &&
+        rule.messages <
+            std::min<uint64_t>(rule.limits.messages_max, node.index / 2 / QueueUsage::kIndexBytes) /
+                4;
+    return has_room ? 1000 : 0;
+}
+
 LogMessage text_of(LimitAction::Kind kind) {
     switch (kind) {
         case LimitAction::Kind::Dropped:
@@ -71,6 +83,8 @@ std::string_view option_of(QueueLimit limit) {
             return "65,536 sources of QoS 2 messages and wills per shard, below feature level 16";
         case QueueLimit::Timelines:
             return "1,024 timelines (not configurable)";
+        case QueueLimit::Total:
+            return "max_total_queued_bytes in mqtt.queue_rules";
         case QueueLimit::Qos0:
             break;
     }
@@ -78,6 +92,7 @@ std::string_view option_of(QueueLimit limit) {
 }
 
 std::string_view option_of(QueueBudget budget) {
+    if (budget == QueueBudget::Total) return option_of(QueueLimit::Total);
     return option_of(budget == QueueBudget::Disk ? QueueLimit::DiskBudget
                                                  : QueueLimit::IndexBudget);
 }
@@ -112,7 +127,10 @@ void QueueSupervisor::applied(const ShardState& state, Actions& actions, Cluster
     for (Answer& answer : actions.answers) {
         auto* put = std::get_if<OutboxPutResult>(&answer.result);
         const auto held = put != nullptr ? publishers_.find(put->publisher) : publishers_.end();
-        if (held != publishers_.end()) put->hold_ms = held->second.hold_ms;
+        if (held == publishers_.end()) continue;
+        put->hold_ms = held->second.hold_ms;
+        if (const auto rule = state.queue_status(put->rule))
+            put->hold_ms = std::min(put->hold_ms, rule_hold_max(*rule, services_.budgets()));
     }
 }
 

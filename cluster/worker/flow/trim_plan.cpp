@@ -2,40 +2,10 @@
 
 #include <algorithm>
 #include <bit>
-#include <utility>
+
+#include "cluster/mutants.h"
 
 namespace quorate::cluster {
-namespace {
-
-constexpr unsigned kStepBits = 4;
-constexpr uint64_t kBucketsPerPower = 1U << kStepBits;
-// What an offline queue keeps while other queues are larger.
-constexpr uint64_t kFloorMessages = 10'000;
-constexpr uint64_t kFloorBytes = uint64_t{64} << 20U;
-
-std::size_t bucket_of(uint64_t value) {
-    if (value < kBucketsPerPower) return value;
-    const auto shift = static_cast<unsigned>(std::bit_width(value)) - kStepBits - 1;
-    return shift * kBucketsPerPower + (value >> shift);
-}
-
-uint64_t bucket_start(std::size_t bucket) {
-    if (bucket < kBucketsPerPower) return bucket;
-    return (kBucketsPerPower + bucket % kBucketsPerPower) << (bucket / kBucketsPerPower - 1);
-}
-
-// The highest of `buckets` for which `enough` holds; it holds for all lower ones. 0 if none.
-template <typename Enough>
-std::size_t highest_bucket(std::size_t buckets, const Enough& enough) {
-    std::size_t low = 0;
-    for (std::size_t high = buckets; high - low > 1;) {
-        const std::size_t middle = (low + high) / 2;
-        (enough(middle) ? low : high) = middle;
-    }
-    return low;
-}
-
-}  // namespace
 
 uint64_t share_of(uint64_t amount, uint64_t part, uint64_t whole) {
     if (part >= whole) return amount;
@@ -43,84 +13,67 @@ uint64_t share_of(uint64_t amount, uint64_t part, uint64_t whole) {
                                  static_cast<double>(whole));
 }
 
-QueueCost OfflineQueue::with_floor() const {
-    return {cost,
-            std::min(share_of(cost, kFloorMessages, messages), share_of(cost, kFloorBytes, bytes))};
+SizeHistogram::Bin& SizeHistogram::bin_of(uint64_t size) {
+    const auto shift = static_cast<uint32_t>(std::bit_width(size >> 5U));
+    const uint32_t key = shift * 16 + static_cast<uint32_t>(size >> shift);
+    const auto at = std::ranges::lower_bound(bins_, key, {}, &Bin::key);
+    return at != bins_.end() && at->key == key ? *at : *bins_.insert(at, {key});
 }
 
-uint64_t TrimPlan::allowed(std::string_view group, uint64_t cost) const {
-    const auto sum = spread.find(group);
-    if (sum == spread.end()) return cost;
-    return share_of(cost, allowed(sum->second.with_floor()), sum->second.cost);
+void SizeHistogram::add(uint64_t size) {
+    Bin& bin = bin_of(size);
+    ++bin.count;
+    bin.sum += size;
+    sum_ += size;
 }
 
-uint64_t TrimPlan::allowed(const QueueCost& queue) const {
-    return std::min({queue.cost, std::max(queue.floor, offline_level), level});
+void SizeHistogram::remove(uint64_t size) {
+    Bin& bin = bin_of(size);
+    --bin.count;
+    bin.sum -= size;
+    sum_ -= size;
 }
 
-void QueueCensus::Histogram::add(uint64_t value) {
-    ++count[bucket_of(value)];
-    sum[bucket_of(value)] += value;
-}
-
-uint64_t QueueCensus::Histogram::above(std::size_t bucket) const {
-    const uint64_t level = bucket_start(bucket);
-    uint64_t excess = 0;
-    for (std::size_t at = bucket; at < kBuckets; ++at)
-        excess += sum[at] - count[at] * level;
-    return excess;
-}
-
-void QueueCensus::add(const QueueCost& queue) {
-    costs_.add(queue.cost);
-    floors_.add(std::min(queue.floor, queue.cost));
-}
-
-void QueueCensus::add(std::string_view group, const OfflineQueue& queue) {
-    OfflineQueue& sum = spread_[std::string(group)];
-    sum = {sum.cost + queue.cost, sum.messages + queue.messages, sum.bytes + queue.bytes};
-}
-
-void QueueCensus::add(const QueueCensus& other) {
-    for (const auto& [group, sum] : other.spread_)
-        add(group, sum);
-    for (std::size_t at = 0; at < kBuckets; ++at) {
-        costs_.count[at] += other.costs_.count[at];
-        costs_.sum[at] += other.costs_.sum[at];
-        floors_.count[at] += other.floors_.count[at];
-        floors_.sum[at] += other.floors_.sum[at];
+uint64_t SizeHistogram::level(uint64_t keep) const {
+    uint64_t above = 0;
+    for (const Bin& bin : bins_)
+        above += bin.count;
+    uint64_t left = keep;
+    for (const Bin& bin : bins_) {
+        if (bin.count == 0) continue;
+        if (bin.sum > left / above * bin.count && sum_ > keep) return left / above;
+        left -= bin.sum;
+        above -= bin.count;
     }
+    return keep;
 }
 
-uint64_t QueueCensus::total() const {
-    uint64_t cost = costs_.above(0);
-    for (const auto& [group, sum] : spread_)
-        cost += sum.cost;
-    return cost;
+void TrimPlan::add(uint64_t holder, uint64_t cost, uint64_t limit) {
+    if (cost == 0) return;
+    if (holder == 0) return sums_.add(cost);
+    Holder& known = holders_[holder];
+    if (known.queues.sum() != 0) sums_.remove(known.queues.sum());
+    known.queues.add(cost);
+    known.limit = std::max(known.limit, limit);
+    sums_.add(known.queues.sum());
 }
 
-TrimPlan QueueCensus::plan(uint64_t excess) const {
-    QueueCensus all = *this;
-    for (const auto& [group, sum] : spread_)
-        all.add(sum.with_floor());
-    TrimPlan levels = all.levels_for(excess);
-    levels.spread = std::move(all.spread_);
-    return levels;
+const TrimPlan::Holder* TrimPlan::find(uint64_t holder) const {
+    const auto found = holders_.find(holder);
+    return found != holders_.end() ? &found->second : nullptr;
 }
 
-TrimPlan QueueCensus::levels_for(uint64_t excess) const {
-    TrimPlan levels;
-    if (excess == 0) return levels;
-    const auto freed_offline = [this](std::size_t bucket) {
-        return costs_.above(bucket) - floors_.above(bucket);
-    };
-    levels.offline_level = bucket_start(highest_bucket(
-        kBuckets, [&](std::size_t bucket) { return freed_offline(bucket) >= excess; }));
-    if (freed_offline(0) >= excess) return levels;
-    const uint64_t rest = excess - freed_offline(0);
-    levels.level = bucket_start(highest_bucket(
-        kBuckets, [&](std::size_t bucket) { return floors_.above(bucket) >= rest; }));
-    return levels;
+uint64_t TrimPlan::allowed(uint64_t holder, uint64_t level) const {
+    if (mutated(RuleMutant::SmallHolderPays)) return 0;
+    const Holder* known = find(holder);
+    return known != nullptr ? known->queues.level(level) : level;
+}
+
+bool TrimPlan::clear_some(std::size_t holders) {
+    sums_ = {};
+    for (; holders > 0 && !holders_.empty(); --holders)
+        holders_.erase(holders_.begin());
+    return holders_.empty();
 }
 
 }  // namespace quorate::cluster

@@ -1,19 +1,30 @@
 #include "cluster/worker/history/history_thread.h"
 
+#include <system_error>
 #include <utility>
 
 #include <pthread.h>
+#include <sys/resource.h>
 
 namespace quorate::cluster {
 
+bool HistoryThread::start() {
+    try {
+        if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    } catch (const std::system_error&) {
+        return false;
+    }
+    return true;
+}
+
 void HistoryThread::submit(Job job) {
     std::unique_lock lock(mutex_);
-    if (stopped_) {
+    if (stopped_ || !start()) {
         lock.unlock();
         return job.done({.code = HistoryCode::Unavailable});
     }
     waiting_.push_back(std::move(job));
-    if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+
     changed_.notify_all();
 }
 
@@ -49,6 +60,7 @@ void HistoryThread::stop() {
 void HistoryThread::run() {
     using Steady = std::chrono::steady_clock;
     ::pthread_setname_np(::pthread_self(), "history");
+    ::setpriority(PRIO_PROCESS, 0, 10);  // of this thread: scans yield to loops and workers
     for (;;) {
         std::unique_lock lock(mutex_);
         changed_.wait(lock, [this] { return stopped_ || !waiting_.empty(); });

@@ -28,6 +28,8 @@ class HistoryThread final : public HistoryExecutor {
     void stop();
 
   private:
+    // False: the process may have no more threads.
+    [[nodiscard]] bool start();
     void run();
 
     std::atomic<bool> interrupted_{false};  // the running scan

@@ -17,14 +17,14 @@ void KeptQos0::drop_oldest(Queue& queue) {
     ++dropped_;
 }
 
-void KeptQos0::keep(SessionId session, Message message) {
+void KeptQos0::keep(SessionId session, Message message, bool may_grow) {
+    const uint64_t bytes_max = may_grow ? limits_.bytes_max : bytes_;
     const uint64_t bytes = cost(message);
     Queue& queue = queues_[session];
-    while (!queue.empty() &&
-           (queue.size() >= limits_.messages_max || bytes_ + bytes > limits_.bytes_max)) {
+    while (!queue.empty() && (queue.size() >= limits_.messages_max || bytes_ + bytes > bytes_max)) {
         drop_oldest(queue);
     }
-    const bool room = limits_.messages_max > 0 && bytes_ + bytes <= limits_.bytes_max;
+    const bool room = limits_.messages_max > 0 && bytes_ + bytes <= bytes_max;
     if (room) {
         queue.push_back(std::move(message));
         bytes_ += bytes;

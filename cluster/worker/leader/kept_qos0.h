@@ -35,7 +35,8 @@ class KeptQos0 {
 
     explicit KeptQos0(const Limits& limits) : limits_(limits) {}
 
-    void keep(SessionId session, Message message);
+    // `may_grow`: the node has memory for more.
+    void keep(SessionId session, Message message, bool may_grow = true);
     // Newer messages must wait behind what is kept.
     [[nodiscard]] bool holds(SessionId session) const { return queues_.contains(session); }
     // Everything of the session, oldest first; it has nothing here afterwards.

@@ -22,15 +22,16 @@ class PromotionBudget {
     explicit PromotionBudget(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
     // The token for a message of this size; nothing if there is no room. One message always fits.
-    [[nodiscard]] std::optional<uint64_t> take(uint64_t message_bytes) {
+    [[nodiscard]] std::optional<uint64_t> take(uint64_t message_bytes, bool may_grow = true) {
         const uint64_t cost = message_bytes + kCommandBytes;
-        if (messages_ > 0 && bytes_ + cost > bytes_max_) return std::nullopt;
+        if (messages_ > 0 && (!may_grow || bytes_ + cost > bytes_max_)) return std::nullopt;
         ++messages_;
         ++taken_;
         bytes_ += cost;
         return kTokenTag << kTagShift | cost;
     }
 
+    [[nodiscard]] uint64_t bytes() const { return bytes_; }
     // The sleepers of the message that was taken last.
     void name(std::span<const SessionId> sleepers) {
         for (const SessionId session : sleepers)

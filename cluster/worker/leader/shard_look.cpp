@@ -130,7 +130,8 @@ Result<uint64_t> ShardLook::commit(std::span<const CommandBody> bodies) const {
             }
         };
         if (shard_.order(bodies, done)) return {};
-        return Error{ErrorCode::NotLeader, "another change to the shard is in progress; try again"};
+        return Error{ErrorCode::NotLeader,
+                     "too many changes to the shard are in progress; try again"};
     });
     if (!asked.ok()) return asked.error();
     if (answer.wait_until(deadline_) != std::future_status::ready) return undecided();

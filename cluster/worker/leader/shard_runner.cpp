@@ -87,25 +87,57 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
           },
           [this] { return group_->time(); }),
       kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}),
+      kept_memory_(services.budgets() != nullptr ? &services.budgets()->kept_qos0() : nullptr),
+      promoted_memory_(services.budgets() != nullptr ? &services.budgets()->promotions() : nullptr),
       supervisor_(services, log, options.pace_delay_max) {
     shared_.set_supervisor(supervisor_);
 }
 
 ShardRunner::~ShardRunner() = default;
 
-Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
-    stop_counting(counted_, before_term_, state_.get());
-    // What a replica that stopped in the middle of a turn had not told yet.
-    actions_.clear();
-    waiting_.clear();
+class ShardRunner::Staged final : public StagedState {
+  public:
+    Staged(ShardRunner& runner, const ShardOptions& options)
+        : runner_(runner),
+          state_(std::make_unique<ShardState>(
+              ShardState::Identity{runner.shard_, runner.services_.layout()}, options)) {}
+
+    void read(const storage::StateStore& store) override { status_ = state_->load(store); }
+
+    Status install(storage::StateStore& store) override {
+        stop_counting(runner_.counted_, runner_.before_term_, runner_.state_.get());
+        // What a replica that stopped in the middle of a turn had not told yet.
+        runner_.actions_.clear();
+        runner_.waiting_.clear();
+        runner_.state_ = std::move(state_);
+        runner_.store_ = &store;
+        runner_.report_usage(runner_.state_->usage());
+        return status_;
+    }
+
+  private:
+    ShardRunner& runner_;
+    std::unique_ptr<ShardState> state_;
+    Status status_;
+};
+
+std::unique_ptr<StagedState> ShardRunner::stage() {
     // Not the limits of this node: another node, or the last start of this one, may have others.
     ShardOptions alike = options_;
     static_cast<ShardLimits&>(alike) = {};
-    state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, services_.layout()}, alike);
-    store_ = &store;
-    const Status status = state_->load(store);
-    report_usage(state_->usage());
-    return status;
+    return std::make_unique<Staged>(*this, alike);
+}
+
+Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
+    const std::unique_ptr<StagedState> staged = stage();
+    staged->read(store);
+    return staged->install(store);
+}
+
+void ShardRunner::report_qos0() {
+    constexpr uint64_t kStepBytes = 16U << 10U;  // all workers share the sums
+    kept_memory_.hold(kept_qos0_.bytes() / kStepBytes * kStepBytes);
+    promoted_memory_.hold(promotions_.bytes() / kStepBytes * kStepBytes);
 }
 
 void ShardRunner::unloaded() {
@@ -184,6 +216,8 @@ void ShardRunner::applied(LogIndex) {
         schedule_work();
         if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
             supervisor_.applied(*state_, actions_, group_->time());
+        if (!actions_.crowded.empty() || !actions_.rule_holds.empty())
+            rule_holds_.applied(actions_, group_->time());
         gate_.acknowledged(actions_.acknowledged);
         if (actions_.acknowledged > 0) feed_.windows_moved();  // also by a Forward
         if (forwards_.in_use() && !disk_full() && !majority_lacks_space(*group_)) forwards_.reset();
@@ -276,7 +310,7 @@ void ShardRunner::keep_qos0(SessionId session, const SharedBytes& flat, bool ret
         message.expires_at = ClusterTime(group_->time().value() + uint64_t{*expiry_s} * 1000);
     }
     const uint64_t dropped = kept_qos0_.dropped();
-    kept_qos0_.keep(session, std::move(message));
+    kept_qos0_.keep(session, std::move(message), !kept_memory_.full());
     if (kept_qos0_.dropped() == dropped) return;
     supervisor_.note(*state_,
                      {LimitAction::Kind::Dropped,
@@ -345,7 +379,10 @@ void ShardRunner::send_answers() {
         const bool own = answer.lane.lane_class == LaneClass::Leader &&
                          answer.lane.incarnation == services_.incarnation();
         if (own && answer.token == kOrderToken) {
-            if (order_done_) std::exchange(order_done_, nullptr)(answer.code);
+            if (!orders_.empty()) {
+                orders_.front()(answer.code);
+                orders_.pop_front();
+            }
         } else if (own && answer.token == ClientAnnouncer::kToken) {
             announcer_.answered();
         } else if (own && PromotionBudget::owns(answer.token)) {
@@ -432,7 +469,8 @@ void ShardRunner::tables_shown(Term term) {
 }
 
 void ShardRunner::end_leading() {
-    if (order_done_) std::exchange(order_done_, nullptr)(std::nullopt);
+    for (const OrderDone& done : std::exchange(orders_, {}))
+        done(std::nullopt);
     announced_ = !policy().announces;
     if (policy().announces && state_ != nullptr) hide_all();
     routes_.stop();
@@ -445,6 +483,8 @@ void ShardRunner::end_leading() {
     let_gos_.clear();
     if (policy().lanes_resend) claims_.clear();  // alone, what waits is still proposed
     supervisor_.clear();
+    rule_holds_.clear();
+    report_qos0();
     // Among other nodes the lanes send them to the next leader.
     for (const std::string& command : gate_.take_all()) {
         if (!policy().lanes_resend) propose_now(command);
@@ -521,6 +561,7 @@ void ShardRunner::work() {
         presence_dirty_ = true;
     }
     if (!gate_.open()) open_gate();
+    report_qos0();
     schedule_flow();
     if (!held_) deal_with_others();
     if (announcer_.has_work(*state_)) announce_clients();
@@ -569,8 +610,9 @@ void ShardRunner::settle_expired() {
 }
 
 bool ShardRunner::order(std::span<const CommandBody> bodies, OrderDone done) {
-    if (order_done_) return false;
-    order_done_ = std::move(done);
+    constexpr std::size_t kOrdersMax = 64;
+    if (orders_.size() >= kOrdersMax) return false;
+    orders_.push_back(std::move(done));
     for (const CommandBody& body : bodies)
         propose_own(body, &body == &bodies.back() ? kOrderToken : 0);
     return true;
@@ -678,7 +720,8 @@ void ShardRunner::report_unpromoted(const mqtt::MessageView& message,
 bool ShardRunner::promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
                           std::vector<SessionId> sleepers) {
     const auto token =
-        promotions_.take(mqtt::encoded_message_size(message) + sleepers.size() * sizeof(SessionId));
+        promotions_.take(mqtt::encoded_message_size(message) + sleepers.size() * sizeof(SessionId),
+                         !promoted_memory_.full());
     if (!token) {
         counted_.offline_qos0 += sessions.size();
         for (const SessionId session : sessions) {
@@ -783,11 +826,12 @@ bool ShardRunner::may_refuse(const Command& command) const {
 
 bool ShardRunner::defers(std::string_view command) {
     if (is_attach(command) && loaded()) {
-        if (refuse_will(command)) return true;
+        if (state_->outbox().full_of_wills() && refuse_for_now(command)) return true;
         const auto adopting = claims_.claim(command, *state_);
         if (adopting) propose_now(*adopting);
         return adopting.has_value();
     }
+    if (rule_holds_.active() && is_forward(command) && refuse_for_now(command)) return true;
     if (defer_ack(command)) return true;
     if (gate_.open()) return false;
     const bool publishes = lane_class_of(command) == LaneClass::Publish || is_enqueue(command) ||
@@ -795,10 +839,11 @@ bool ShardRunner::defers(std::string_view command) {
     return publishes && !gate_.admit(command);
 }
 
-bool ShardRunner::refuse_will(std::string_view command) {
-    if (!state_->outbox().full_of_wills()) return false;
+bool ShardRunner::refuse_for_now(std::string_view command) {
     const auto decoded = decode_command(command);
-    if (!decoded.ok() || !state_->lacks_room_for_will(*decoded)) return false;
+    if (!decoded.ok() ||
+        !(state_->lacks_room_for_will(*decoded) || rule_holds_.refuses(*state_, *decoded)))
+        return false;
     std::string refusal;
     encode_command(refusal, decoded->header, Void{true});
     propose_now(refusal);
@@ -829,7 +874,8 @@ void ShardRunner::open_gate() {
 
 void ShardRunner::schedule_flow() {
     if (flow_scheduled_ || worker_ == nullptr ||
-        !(supervisor_.active() || shared_.waits() || rooms_.waits() || home_reports_.waits()))
+        !(supervisor_.active() || rule_holds_.active() || shared_.waits() || rooms_.waits() ||
+          home_reports_.waits()))
         return;
     flow_scheduled_ =
         worker_
@@ -839,6 +885,7 @@ void ShardRunner::schedule_flow() {
                              if (!serving()) return;
                              schedule_work();
                              supervisor_.tick(*state_, group_->time());
+                             rule_holds_.tick(*state_, group_->time());
                              shared_.retry();
                              for (const SessionId member : rooms_.stalled(group_->time()))
                                  tell_presence(member);
@@ -849,7 +896,7 @@ void ShardRunner::schedule_flow() {
 }
 
 bool ShardRunner::limits_unsettled() const {
-    return (options_.flow_control && !limits_.level16) ||
+    return (options_.flow_control && !limits_.isolation) ||
            options_.client_events != limits_.client_events ||
            (options_.client_events && options_.online_events != limits_.online_events);
 }
@@ -867,6 +914,7 @@ ShardLimits ShardRunner::wanted_limits() const {
         wanted.level9 && (limits_.level12 || services_.mode().has(Feature::RouteSelectors));
     wanted.level16 =
         wanted.level12 && (limits_.level16 || services_.mode().has(Feature::LayoutBounds));
+    wanted.isolation = wanted.level16;
     return wanted;
 }
 

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -25,6 +26,7 @@
 #include "cluster/worker/flow/forward_allowance.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/flow/rule_holds.h"
 #include "cluster/worker/leader/client_announcer.h"
 #include "cluster/worker/leader/downtime_meter.h"
 #include "cluster/worker/leader/group_runner_base.h"
@@ -38,6 +40,7 @@
 #include "cluster/worker/leader/route_driver.h"
 #include "cluster/worker/leader/session_feed.h"
 #include "cluster/worker/leader/shared_leader.h"
+#include "proto/base/memory_pool.h"
 
 namespace quorate::cluster {
 
@@ -52,6 +55,7 @@ class ShardRunner final : public GroupRunnerBase {
     ~ShardRunner() override;
 
     Status load(storage::StateStore& store, LogIndex applied, ClusterTime time) override;
+    [[nodiscard]] std::unique_ptr<StagedState> stage() override;
     Status apply(const CommandEntry& entry, storage::StateBatch& batch) override;
     void applied(LogIndex index) override;
     void unloaded() override;
@@ -126,6 +130,9 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] const SharedLeader& shared() const { return shared_; }
 
   private:
+    class Staged;
+
+    void report_qos0();
     void begin_leading() override;
     void end_leading() override;
     void work() override;
@@ -144,8 +151,9 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] bool limits_unsettled() const;
     void announce_clients();
     void set_clock();
-    // True when the command is a CONNECT whose will has no room, and its refusal was proposed.
-    [[nodiscard]] bool refuse_will(std::string_view command);
+    // True when the command is a CONNECT whose will has no room, or of a rule that is held, and its
+    // refusal was proposed.
+    [[nodiscard]] bool refuse_for_now(std::string_view command);
     void report_usage(const QueueUsage& now);
     void open_gate();
     void schedule_flow();
@@ -198,6 +206,9 @@ class ShardRunner final : public GroupRunnerBase {
     HomeReports home_reports_;
     KeptQos0 kept_qos0_;
     PromotionBudget promotions_{options_.promoted_bytes_max};
+    MemoryPool::Account kept_memory_;
+    MemoryPool::Account promoted_memory_;
+    RuleHolds rule_holds_{shard_, services_};
     QueueSupervisor supervisor_;
     PublishGate gate_;
     mutable ForwardAllowance forwards_;  // may_refuse() begins its use
@@ -209,7 +220,7 @@ class ShardRunner final : public GroupRunnerBase {
     bool feed_scheduled_ = false;
     ShardCounters counted_;                     // in earlier terms
     std::optional<ShardCounters> before_term_;  // the state's; nothing after the term's entries
-    OrderDone order_done_;                      // null: no order is under way
+    std::deque<OrderDone> orders_;              // under way, in the order of their answers
     // Positions in actions_.answers of those that wait for routes, and for which.
     std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
     std::vector<SessionFeed::Expired> expired_;

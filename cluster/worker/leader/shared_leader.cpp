@@ -156,8 +156,10 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     });
     group.any_durable = view && view->any_durable;
     group.queued = view && view->queued > 0;
-    const QueuePolicy policy = state.limits().queue_full;
-    group.drops_oldest = policy == QueuePolicy::Pace || policy == QueuePolicy::DropOldest;
+    const ShardState::GroupQueue queue = state.group_queue(group.name);
+    group.limits = queue.limits;
+    group.own_limits =
+        state.limits().isolation && (queue.has_rules || queue.limits.policy != QueuePolicy::Pace);
     group.any_acknowledges = std::ranges::any_of(
         members, [](const GroupMember& member) { return member.qos != mqtt::QoS::AtMostOnce; });
     group.dispatcher.set_members(members);
@@ -189,7 +191,13 @@ bool SharedLeader::spills(Group& group, const ShardState& state) const {
         const auto [oldest, next] = state.picked_bodies(group.name);
         return oldest < next;
     };
-    group.spilling = (services_.budgets() != nullptr && services_.budgets()->group_memory_full()) ||
+    // The queue is what applies the limits and policies of members.
+    const bool backlog =
+        group.own_limits &&
+        (group.waiting.size() > std::min(group.limits.messages_max, options_.waiting_max) / 8 ||
+         group.waiting_bytes > std::min(group.limits.bytes_max, options_.waiting_bytes_max) / 8);
+    group.spilling = backlog ||
+                     (services_.budgets() != nullptr && services_.budgets()->group_memory_full()) ||
                      !group.denied.empty() ||
                      (group.queued && state.group_queue(group.name).last > group.picked) ||
                      (group.spilling && keeps_order(group) && would_overtake());
@@ -308,9 +316,10 @@ void SharedLeader::retry() {
 uint16_t SharedLeader::hold_of(const GroupPublish& publish, const ShardState& state) {
     const std::string& name = publish.group.group;
     constexpr uint64_t kShortMessages = 256;
-    if (supervisor_ == nullptr || state.limits().queue_full != QueuePolicy::Pace) return 0;
     const auto found = groups_.find(name);
-    if (found == groups_.end()) return 0;
+    if (supervisor_ == nullptr || found == groups_.end() ||
+        found->second->limits.policy != QueuePolicy::Pace)
+        return 0;
     const Group& led = *found->second;
     QueuePacer::Sample sample{{led.waiting.size(), led.waiting_bytes},
                               {options_.waiting_max, options_.waiting_bytes_max},
@@ -343,7 +352,7 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
     body.always = !group.any_durable && state.limits().level9;
     body.for_part = publish.for_part.has_value();
     body.drop_oldest =
-        group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
+        group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest();
     const auto ahead = ahead_.find(message.publisher);
     const bool own = (publish.ticket != 0 || publish.to_outbox) && group.dispatcher.bounded() &&
                      (ahead == ahead_.end() || ahead->second.in_lane == 0) &&
@@ -794,6 +803,24 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
     }
 }
 
+// A capped group pays like an offline queue once its members are known to be away. That takes
+// time, since a new leader has yet to hear of them.
+void SharedLeader::trim(Group& group, const ShardState& state, ClusterTime now) {
+    constexpr uint64_t kAwayMs = 10'000;
+    const ClusterTime due = std::exchange(group.trim_at, {});
+    if (!group.queued || group.dispatcher.any_connected() || !state.limits().isolation) return;
+    const ShardState::GroupQueue queue = state.group_queue(group.name);
+    if (queue.cap == 0 || queue.messages <= queue.cap || queue.role == GroupRole::Part ||
+        queue.limits.policy == QueuePolicy::Reject)
+        return;
+    group.trim_at = due != ClusterTime() ? due : ClusterTime(now.value() + kAwayMs);
+    waits_ = group.waits = true;
+    if (now < group.trim_at || group.dropping > 0) return;
+    ++group.dropping;
+    dropping_[next_pick_] = &group;
+    propose_(TrimGroup{group.name}, next_pick_++);
+}
+
 // Only the home knows whether any member is connected. If none is, messages keep their place.
 void SharedLeader::recall_from_absent(Group& group, ClusterTime now) {
     if (options_.handover_delay_ms == 0 || group.spread.role() == GroupRole::Part ||
@@ -818,6 +845,7 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
             load(*to, state);
         drain(*to, state);
+        trim(*to, state, leader_now);
         if (to->dispatcher.watches_absences()) recall_from_absent(*to, leader_now);
         if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
         if (!to->barriers.empty()) answer_barriers(*to, state);
@@ -860,7 +888,7 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
         const Denials denials(bytes);
         const bool nobody = denials.full() || group.dispatcher.all_in(denials);
         // As in the queue of an offline session, and before publishers are paced for it.
-        const bool yields = group.drops_oldest && group.dispatcher.any_connected() &&
+        const bool yields = group.drops_oldest() && group.dispatcher.any_connected() &&
                             group.dispatcher.all_in(denials, true);
         const auto ends = [&] {
             return nobody || (yields && queue.beyond_half() > group.dropping);

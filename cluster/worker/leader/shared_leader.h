@@ -78,6 +78,11 @@ struct WaitingShared {
 struct LedSharedGroup {
     LedSharedGroup(std::string_view text, SharedStrategy strategy, ShardId shard,
                    WorkerServices& services);
+    // When it is full and no member is connected.
+    [[nodiscard]] bool drops_oldest() const {
+        return limits.policy == QueuePolicy::Pace || limits.policy == QueuePolicy::DropOldest;
+    }
+
     std::string name;
     uint64_t hash = 0;
     SharedDispatcher dispatcher;
@@ -85,10 +90,12 @@ struct LedSharedGroup {
     bool loaded = false;   // the members are those of the state
     bool touched = false;  // has a place in SharedLeader::touched_
     bool any_durable = false;
-    bool queued = false;                // its replicated queue had messages when it was loaded
-    bool any_acknowledges = false;      // a member has QoS 1 or 2
-    bool waits = false;                 // see SharedLeader::waits()
-    bool drops_oldest = false;          // when it is full and no member is connected
+    bool queued = false;            // its replicated queue had messages when it was loaded
+    bool any_acknowledges = false;  // a member has QoS 1 or 2
+    bool waits = false;             // see SharedLeader::waits()
+    QueueLimits limits;
+    bool own_limits = false;            // they or the policy are not those of a group in memory
+    ClusterTime trim_at;                // see SharedLeader::trim(); 0: not due
     std::deque<WaitingShared> waiting;  // memory only
     uint64_t waiting_bytes = 0;
     uint64_t queue_id = 0;            // GroupView::id of the queue that `picked` is about
@@ -101,7 +108,7 @@ struct LedSharedGroup {
     // Queued messages by their Denials. They wait aside, so that they hold up no others.
     std::map<std::string, std::set<MessageNumber>> denied;
     HomeBarriers barriers;
-    uint32_t dropping = 0;     // DropDenied on their way through the log
+    uint32_t dropping = 0;     // DropDenied and TrimGroup on their way through the log
     bool spilling = false;     // see SharedLeader::spills()
     bool only_choice = false;  // of a part: owners would send here even if it stalled
 };
@@ -197,6 +204,7 @@ class SharedLeader {
     [[nodiscard]] bool stores(const Group& group, const ShardState& state) const;
     [[nodiscard]] bool spills(Group& group, const ShardState& state) const;
     void report_memory();
+    void trim(Group& group, const ShardState& state, ClusterTime now);
     void recall_from_absent(Group& group, ClusterTime now);
     [[nodiscard]] std::optional<GroupMember> pick_member(Group& group,
                                                          const mqtt::MessageView& message,

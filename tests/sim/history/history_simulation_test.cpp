@@ -31,7 +31,7 @@ MUTANT_CASE("the checks of a history notice each mutant", "[R-16][mutants]") {
          {std::pair{HistoryAgeByWallTime, "M17: a message is deleted for its age"},
           {HistorySkipsDeleted, "M17: a read passes over"},
           {HistoryCutNotLoaded, "R4: replicas differ"},
-          {HistoryAfterQueues, "M17: a queue gives way"}}) {
+          {SmallHolderPays, "M17: a queue gives way"}}) {
         INFO("mutant " << static_cast<int>(mutant));
         cluster::rule_mutant = mutant;
         HistoryWorld::Counts counts;

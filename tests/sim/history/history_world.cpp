@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "cluster/history/histories.h"
-#include "cluster/worker/flow/queue_budgets.h"
+#include "cluster/worker/flow/trim_plan.h"
 
 namespace quorate::sim::histories {
 namespace {
@@ -187,16 +187,19 @@ void HistoryWorld::purge() {
         complain("M17: a purge leaves messages visible");
 }
 
-// As a node does whose budget has room for the queue, but not for all of the history.
+// As a node does whose budget is too small, beside a holder that is no larger than the history.
 void HistoryWorld::keep_budget() {
     Replica& node = any_replica();
     const cluster::QueueUsage used = node.state->usage();
     if (used.history_spare == 0) return;
     const uint64_t limit = used.disk - 1 - random_.below(used.history_spare);
-    cluster::QueueBudgets budgets({limit, UINT64_MAX}, 1);
-    budgets.change({}, used);
-    if (budgets.exceeded()) complain("M17: a queue gives way before a history");
-    const uint64_t level = budgets.history_level({.histories = {used.history_spare}});
+    const uint64_t fits = used.history_spare - (used.disk - limit);
+    cluster::TrimPlan plan;
+    plan.add(1, used.history_spare);
+    plan.add(2, fits / 2);
+    const uint64_t common = plan.holders().level(fits + fits / 2);
+    if (plan.allowed(2, common) < fits / 2) complain("M17: a queue gives way to a larger history");
+    const uint64_t level = plan.allowed(1, common);
     const bool current = node.applied == log_.size();
     commit({encode(cluster::TrimHistory{kHistory, log_of(node).trim_point(level),
                                         cluster::HistoryTrim::Budget})});

@@ -16,30 +16,32 @@ class CgroupUnavailable(Exception):
     """This process cannot make a memory cgroup; the text says why."""
 
 
-def _parent() -> tuple[Path, bool]:
+def _parent(controller: str) -> tuple[Path, bool]:
     """Where a new group goes, and whether that is version 2."""
     own = {name: path for line in Path("/proc/self/cgroup").read_text("utf-8").splitlines()
            for _, names, path in [line.split(":", 2)] for name in names.split(",")}
     for line in Path("/proc/self/mounts").read_text("utf-8").splitlines():
         _, place, kind, options = line.split()[:4]
-        if kind == "cgroup" and "memory" in options.split(","):
-            group = Path(place + own["memory"])
+        if kind == "cgroup" and controller in options.split(","):
+            group = Path(place + own[controller])
             return (group if group.is_dir() else Path(place)), False  # a container sees its own
-        if kind == "cgroup2" and "memory" not in own:
+        if kind == "cgroup2" and controller not in own:
             # A group with processes cannot pass a controller on, so an ancestor has to.
             group = Path(place + own[""])
             for each in (group, *group.parents):
                 control = each / "cgroup.subtree_control"
-                if control.exists() and "memory" in control.read_text("ascii").split():
+                if control.exists() and controller in control.read_text("ascii").split():
                     return each, True
-    raise CgroupUnavailable("no cgroup offers the memory controller")
+    raise CgroupUnavailable(f"no cgroup offers the {controller} controller")
 
 
 class MemoryCgroup:
     """Without swap. Use it in a `with`, or call remove() when its processes have ended."""
 
+    controller = "memory"
+
     def __init__(self, limit_bytes: int) -> None:
-        parent, self.unified = _parent()
+        parent, self.unified = _parent(self.controller)
         self.limit_bytes = limit_bytes
         self.path = parent / f"quorate-test-{os.getpid()}-{next(_serial)}"
         try:
@@ -110,3 +112,18 @@ class MemoryCgroup:
                     raise
             return not self.path.exists()
         wait_until(removed, f"the processes of {self.path} have ended")
+
+
+class ThreadCgroup(MemoryCgroup):
+    """Limits threads instead, once allow() is called."""
+
+    controller = "pids"
+
+    def __init__(self) -> None:
+        super().__init__(0)
+
+    def _set_limits(self) -> None:
+        pass
+
+    def allow(self, more: int) -> None:
+        (self.path / "pids.max").write_text(str(self._number("pids.current") + more))

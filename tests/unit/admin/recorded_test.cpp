@@ -1,3 +1,5 @@
+#include <deque>
+
 #include <quorate/v1/histories.pb.h>
 #include <quorate/v1/inspect.pb.h>
 
@@ -64,9 +66,11 @@ TEST_CASE("only a page that continues an audited read goes without an entry, for
     CHECK(reads.needs_entry({"ann", "20", "30"}, start + AuditedReads::kEvery));
 }
 
-TEST_CASE("a third call may not wait, and takes no slot from the next") {
+TEST_CASE("one call too many may not wait, and takes no slot from the next") {
     WaitSlots slots;
-    const WaitSlots::Slot first(slots);
+    std::deque<WaitSlots::Slot> first;
+    while (std::ssize(first) + 1 < WaitSlots::kSlots)
+        first.emplace_back(slots);
     std::optional<WaitSlots::Slot> second(slots);
     const WaitSlots::Slot third(slots);
     CHECK(second->granted());

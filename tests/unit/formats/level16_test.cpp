@@ -4,6 +4,7 @@
 #include "cluster/sessions/denials.h"
 #include "cluster/sessions/repeat_filter.h"
 #include "cluster/shard/answer_codec.h"
+#include "proto/mqtt/origin.h"
 #include "tests/unit/formats/recorded_shard.h"
 
 namespace quorate::cluster::formats {
@@ -28,6 +29,35 @@ TEST_CASE("Commands and records of level 16 keep their bytes", "[formats]") {
     check_golden("level16/connector_records.txt", {{"held", encode_record(held)}});
     CHECK(broker::connector::decode_record(golden_bytes("level16/connector_records.txt", "held")) ==
           held);
+}
+
+TEST_CASE("Totals, terms, holds and crashes of level 16 keep their bytes", "[formats]") {
+    RecordedShard shard;
+    SetLimits limits = limits_of_level16();
+    limits.limits.isolation = true;
+    shard.add("SetLimits", limits);
+    Route member{"$share/g/t", Destination::to_session(ShardId(0), SessionId(1)),
+                 mqtt::QoS::AtLeastOnce, false, RouteSerial(1)};
+    member.terms = {
+        7, QueueLimits{.messages_max = 5, .bytes_max = 2048, .total_bytes = 4096, .account = 9}};
+    shard.add("Route", member);
+    shard.add("CapQueue", CapQueue{{}, "g/t", 1, QueueBudget::Total});
+    shard.add("TrimGroup", TrimGroup{"g/t"});
+    shard.add("HoldRule", HoldRule{1, 2, true});
+    check_golden("level16/isolation_commands.txt", shard.lines);
+    check_golden("level16/isolation_records.txt", dump_records(shard.store));
+
+    broker::connector::Record crashed;
+    crashed.crashed_at_ms = 1'800'000'000'000;
+    crashed.crashed_node = "n1";
+    crashed.quarantined = true;
+    const mqtt::Origin output{1, "client", "user", {}, {}, true, 3};
+    std::string origin;
+    mqtt::encode_origin(origin, output);
+    const std::string file = "level16/isolation_values.txt";
+    check_golden(file, {{"crashed", encode_record(crashed)}, {"output", origin}});
+    CHECK(broker::connector::decode_record(golden_bytes(file, "crashed")) == crashed);
+    CHECK(mqtt::decode_origin(origin) == output);
 }
 
 template <typename Item>

@@ -38,6 +38,24 @@ std::optional<QueueLimits> limits_for(const QueueRules& rules, std::string_view 
 
 }  // namespace
 
+TEST_CASE("A total belongs to the group that a rule names, else to the user or the client") {
+    const QueueRules rules = rules_of(
+        "rules: [{group: 'org-*', max_total_queued_bytes: 2KiB}, {client_id: '*', "
+        "max_total_queued_bytes: 1MiB}]");
+    const auto account = [&](std::string_view user, std::string_view id, const std::string& group) {
+        return limits_for(rules, user, id, {group}).value_or(kDefaults).account;
+    };
+    CHECK(account("ann", "1", "org-a") == account("bob", "2", "org-a"));
+    CHECK(account("ann", "1", "org-a") != account("bob", "2", "org-b"));
+    CHECK(account("ann", "1", "x") == account("ann", "2", "x"));
+    CHECK(account("ann", "1", "x") != account("", "ann", "x"));
+    CHECK(account("", "1", "x") != account("", "2", "x"));
+    CHECK(limits_for(rules, "ann", "1", {"org-a"}).value_or(kDefaults).bytes_max == 2048);
+    for (const std::string key : {"publish_rate", "publish_bytes", "history_readers"})
+        CHECK(error_of("rules: [{user: a, " + key + ": -1}]").find(key + ": expected") !=
+              std::string::npos);
+}
+
 TEST_CASE("The first matching queue rule decides, and the options fill in the rest", "[G11]") {
     const QueueRules rules = rules_of(
         "rules:\n"

@@ -1,9 +1,11 @@
+#include <deque>
 #include <string>
 #include <vector>
 
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/flow/trim_plan.h"
+#include "proto/base/environment.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster {
@@ -43,100 +45,79 @@ TEST_CASE("While a subscriber waits, publishes pass as fast as it acknowledges",
     }
 }
 
-TEST_CASE("Offline queues are cut first, the largest first, down to their floor", "[G11]") {
-    const std::vector<QueueCost> queues{
-        {1'000'000, 100'000}, {600'000, 100'000}, {50'000, 50'000}, {800'000, 800'000}};
-    QueueCensus census;
-    for (const QueueCost& queue : queues)
-        census.add(queue);
-    CHECK(census.total() == 2'450'000);
-    const auto kept = [&](uint64_t excess) {
-        std::vector<uint64_t> allowed;
-        uint64_t freed = 0;
-        for (const QueueCost& queue : queues) {
-            allowed.push_back(census.plan(excess).allowed(queue));
-            freed += queue.cost - allowed.back();
+TEST_CASE("The largest holders pay, each with its largest queues, and no more than is short",
+          "[G17]") {
+    for (uint64_t seed = 1; seed <= 200; ++seed) {
+        Random random(seed);
+        TrimPlan plan;
+        std::vector<std::pair<uint64_t, uint64_t>> queues;
+        for (uint64_t left = 1 + random.below(60); left > 0; --left) {
+            const auto& [holder, cost] = queues.emplace_back(
+                random.below(8), 10'000 + random.below(uint64_t{1} << random.below(32)));
+            plan.add(holder, cost);
         }
-        CHECK(freed >= excess);
-        CHECK(freed <= excess + 100'000);
-        return allowed;
-    };
-    CHECK(kept(0)[0] == 1'000'000);
-    CHECK(kept(300'000)[1] == 600'000);
-    const std::vector<uint64_t> both = kept(1'000'000);
-    CHECK(both[0] == both[1]);
-    CHECK(both[3] == 800'000);
-    const std::vector<uint64_t> all = kept(1'700'000);
-    CHECK(all[0] == 100'000);
-    CHECK(all[2] == 50'000);
-    CHECK(all[3] <= 500'000);
-}
-
-TEST_CASE("A spread group ranks as one queue, so no smaller one is trimmed for it", "[G11]") {
-    const OfflineQueue part{5'000'000, 40'000, 400'000};
-    const QueueCost session = OfflineQueue{12'000'000, 300'000, 3'000'000}.with_floor();
-    QueueCensus census;
-    census.add(session);
-    for (int worker = 0; worker < 4; ++worker) {
-        QueueCensus own;
-        for (int shard = 0; shard < 4; ++shard)
-            own.add("large/t", part);
-        own.add("small/t", {1'000, 8, 80});
-        census.add(own);
+        const uint64_t keep = plan.holders().sum() / 100 * (10 + random.below(90));
+        const uint64_t level = plan.holders().level(keep);
+        uint64_t kept = 0;
+        for (const auto& [holder, cost] : queues) {
+            kept += std::min(cost, plan.allowed(holder, level));
+            const uint64_t sum = holder != 0 ? plan.find(holder)->queues.sum() : cost;
+            if (sum <= level || cost <= level / queues.size())
+                REQUIRE(plan.allowed(holder, level) >= cost);
+        }
+        REQUIRE(kept <= keep);
+        REQUIRE(kept >= keep - keep / 20);
     }
-    CHECK(census.total() == 92'004'000);
-    const TrimPlan plan = census.plan(8'000'000);
-    CHECK(plan.allowed(session) == session.cost);
-    CHECK(plan.allowed("small/t", 1'000) == 1'000);
-    CHECK(plan.allowed("large/t", part.cost) <= 4'500'000);
-    CHECK(plan.allowed("large/t", part.cost) >= 4'000'000);
 }
 
-TEST_CASE("The largest history gives way to the budget, and no queue does", "[G13]") {
-    QueueBudgets budgets({1'000'000, UINT64_MAX}, 2);
-    budgets.change({}, {.disk = 1'100'000, .history_spare = 800'000});
-    CHECK(budgets.used(QueueBudget::Disk) == 1'100'000);
-    CHECK_FALSE(budgets.exceeded());
-    CHECK(budgets.history_level({0, {100'000}}) == 550'000);
-    CHECK(budgets.history_level({1, {400'000, 300'000}}) == 275'000);
-    budgets.change({}, {.disk = 800'000});
-    CHECK(budgets.exceeded() == QueueBudget::Disk);
-    CHECK(budgets.history_level({0, {100'000}}) == 0);
-}
-
-TEST_CASE("Near a full disk a history is cut in steps, which wait for the space", "[G13]") {
+TEST_CASE("Near a full disk the ceiling falls in steps, which wait for the space", "[G13]") {
     constexpr uint64_t kUnit = uint64_t{1} << 20U;
-    HistoryBudget budget(1);
+    DiskCeiling ceiling;
     const auto level = [&](uint64_t units, uint64_t headroom, int64_t at_ms) {
-        return budget.level({0, {units * kUnit}, headroom * kUnit, kUnit, GateTime(at_ms)},
-                            units * kUnit, 0);
+        return ceiling.update({headroom * kUnit, kUnit}, units * kUnit, GateTime(at_ms));
     };
     CHECK(level(100, 8, 0) == UINT64_MAX);
     CHECK(level(100, 7, 1000) == 97 * kUnit);
-    CHECK(level(97, 7, 5000) == UINT64_MAX);
-    CHECK(level(98, 7, 6000) == 97 * kUnit);
+    CHECK(level(97, 7, 5000) == 97 * kUnit);
     CHECK(level(97, 0, 7000) == 87 * kUnit);
-    CHECK(level(87, 0, 8000) == UINT64_MAX);
+    CHECK(level(87, 0, 8000) == 87 * kUnit);
     CHECK(level(95, 20, 11'000) == UINT64_MAX);
 }
 
-TEST_CASE("No worker trims before all have said how large their queues are", "[G11]") {
+TEST_CASE("No worker trims before all have said how large their queues are", "[G17]") {
     QueueBudgets budgets({1'000'000, UINT64_MAX}, 2);
+    TrimRounds& rounds = budgets.rounds();
+    CHECK_FALSE(rounds.has_work());
     budgets.change({}, {1'200'000, 0, 600'000, 0, 0});
-    CHECK(budgets.exceeded() == QueueBudget::Disk);
     CHECK(budgets.pressure() == QueueBudget::Disk);
-    const QueueCost small{200'000, 0};
-    const QueueCost large{1'000'000, 0};
-    QueueCensus first;
-    QueueCensus second;
-    first.add(small);
-    second.add(large);
-    CHECK(!budgets.plan(0, QueueBudget::Disk, first, GateTime(0)));
-    const TrimPlan plan =
-        budgets.plan(1, QueueBudget::Disk, second, GateTime(100)).value_or(TrimPlan{});
-    CHECK(plan.allowed(small) == small.cost);
-    CHECK(plan.allowed(large) <= 750'000);
-    CHECK(!budgets.plan(1, QueueBudget::Disk, second, GateTime(5000)));
+    const std::vector<Holding> small{{.kind = Holding::Kind::History, .disk = 200'000}};
+    const std::vector<Holding> large{{.holder = 1, .disk = 500'000},
+                                     {.holder = 1, .disk = 500'000}};
+    REQUIRE(rounds.begin(GateTime(0), {}));
+    rounds.count(small, 1, 200'000);
+    REQUIRE(rounds.finish(GateTime(0)));
+    CHECK(TrimRounds::phase_of(rounds.step()) == TrimRounds::Phase::Count);
+    rounds.count(large, 2, 1'000'000);
+    REQUIRE(rounds.finish(GateTime(0)));
+    CHECK(TrimRounds::phase_of(rounds.step()) == TrimRounds::Phase::Cut);
+    CHECK(rounds.judge(small).at(0).allowed >= 200'000);
+    CHECK(rounds.judge(large).at(0).allowed == 375'000);
+}
+
+TEST_CASE("Buffers that take all they may stay within their pool, and leave room for another",
+          "[G17]") {
+    MemoryPool pool(1'000'000);
+    std::deque<MemoryPool::Account> accounts;
+    for (int i = 0; i < 200; ++i)
+        accounts.emplace_back(&pool);
+    for (MemoryPool::Account& each : accounts) {
+        CHECK(each.allowance() >= 1'250);
+        for (uint64_t bytes = 0; !each.full(); bytes += 10)
+            each.hold(bytes);
+    }
+    CHECK(pool.used() <= pool.limit());
+    accounts.clear();
+    CHECK(pool.used() == 0);
 }
 
 }  // namespace

@@ -91,7 +91,9 @@ std::vector<CommandBody> examples() {
             Requeue{SessionId(1), {"one", "two"}},
             RecallShared{SessionId(1), "g/t"},
             DropDenied{"g/t", MessageNumber(3)},
-            BeginTimeline{7}};
+            BeginTimeline{7},
+            TrimGroup{"g/t"},
+            HoldRule{1, 2, true}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

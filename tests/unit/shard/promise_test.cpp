@@ -100,6 +100,37 @@ TEST_CASE("An outbox entry that a shard refuses for any reason is counted and lo
     CHECK(shard.state().counters().dropped.total() == 1);
 }
 
+TEST_CASE("A group has the widest terms of its members, and keeps its length when one leaves",
+          "[G17]") {
+    ShardOptions options;
+    options.flow_control = options.level9 = options.level12 = options.level16 = options.isolation =
+        true;
+    Harness shard(options);
+    const auto change = [&](uint64_t id, const std::optional<QueueLimits>& limits) {
+        Route route{"$share/g/t", Destination::to_session(ShardId(0), SessionId(id)),
+                    mqtt::QoS::AtLeastOnce, !limits, RouteSerial(limits ? 1 : 2)};
+        route.terms.limits = limits;
+        shard.apply(shard.header(), route);
+        shard.restart();
+    };
+    const auto publish = [&] {
+        shard.apply(shard.header(), EnqueueGroup{"g/t", flat("t", "x"), {}});
+        return shard.actions.answers.at(0).code;
+    };
+    change(1, QueueLimits{10, 9999, QueuePolicy::Reject});
+    change(2, QueueLimits{2, 9999, QueuePolicy::DropOldest});
+    for (int i = 0; i < 20; ++i)
+        REQUIRE(publish() == AnswerCode::Applied);
+    CHECK(publish() == AnswerCode::LimitExceeded);
+    change(1, std::nullopt);
+    CHECK(publish() == AnswerCode::Applied);
+    CHECK(shard.state().group_queue("g/t").messages == 20);
+    change(3, QueueLimits{2, 9999, QueuePolicy::DropNewest});
+    CHECK(publish() == AnswerCode::Applied);
+    CHECK(shard.state().group_queue("g/t").last == MessageNumber(21));
+    CHECK(shard.state().counters().dropped[DropReason::QueueMessages] == 1);
+}
+
 TEST_CASE("A message for a large group does not rewrite its members", "[R-13]") {
     ShardOptions options;
     options.flow_control = options.level9 = options.level12 = options.level16 = true;

@@ -309,6 +309,8 @@ class RandomCommands {
             body = DropDenied{group(), MessageNumber(1 + below_(4))};
         } else if (choice == 5) {
             body = BeginTimeline{below_(4)};
+        } else if (choice == 6) {
+            body = TrimGroup{group()};
         } else if (choice == 2) {
             body = Forward{session(), epoch(), {MessageNumber(1 + below_(4))}, copies(message())};
         }

@@ -22,8 +22,8 @@ Inbound::Inbound(Parts& parts)
       backoff_(parts.options.retry, parts.options.seed) {}
 
 bool Inbound::full() const {
-    return bytes_ > kInboundBytesMax || releases_.size() > kReleasesMax ||
-           parts_.session.publish_backlog() > Session::kPublishBacklogMax;
+    return bytes_ > std::min(kInboundBytesMax, parts_.session.allowance()) ||
+           releases_.size() > kReleasesMax || parts_.session.backlog_full();
 }
 
 void Inbound::on_connected(bool session_present) {

@@ -76,7 +76,10 @@ bool Outbound::has_room(const Entry& entry) const {
 }
 
 bool Outbound::has_live_room(const Message& message) const {
-    return live_bytes_ <= (message.content.retain ? kLiveRetainedBytesMax : kLiveBytesMax);
+    const std::size_t allowance = parts_.session.allowance();
+    return live_bytes_ <= (message.content.retain
+                               ? std::min(kLiveRetainedBytesMax, 2 * allowance + kLiveBytesMax / 2)
+                               : std::min(kLiveBytesMax, allowance));
 }
 
 void Outbound::on_delivered(Time now, Message message, Admit admit) {

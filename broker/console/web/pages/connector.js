@@ -37,6 +37,8 @@ function notices(connector, rows) {
     saturated && notice("warning", "This connector cannot keep up although its far side takes " +
       "messages. Replace it with one that has more partitions. ",
     advice("QuorateConnectorSaturated")),
+    ["held", "quarantined"].includes(state) && notice("critical", `This connector is ${state}: `,
+      literal(error), " ", advice("QuorateConnectorQuarantined")),
     state === "paused" && notice("info", "This connector is paused. Its queue goes on filling."),
     state === "withdrawn" && notice("warning",
       `The configuration file of ${source} does not define this connector any more, so it is ` +

@@ -126,7 +126,7 @@ export function editButton(stored, done) {
 
 /** Pause, or resume if it is paused. @param {v1.Connector} connector @param {() => void} done */
 export function pauseButton({ name, state }, done) {
-  const paused = state === "paused";
+  const paused = state === "paused" || state === "quarantined";
   const label = paused ? "Resume" : "Pause";
   const change = (dry_run = false) =>
     call(paused ? "Connectors/ConnectorResume" : "Connectors/ConnectorPause", { name, dry_run });

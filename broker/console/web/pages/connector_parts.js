@@ -9,6 +9,7 @@ import { muted } from "./client_parts.js";
 
 /** @type {Map<string, import("../lib/widgets.js").Tone>} */
 const TONES = new Map([["running", "ok"], ["starting", "info"], ["connecting", "info"],
+  ["held", "critical"], ["quarantined", "critical"],
   ["paused", "neutral"], ["removing", "neutral"], ["retrying", "critical"],
   ["stopped", "critical"]]);
 const KINDS = new Map([["mqtt", "MQTT bridge"], ["postgres", "PostgreSQL"], ["kafka", "Kafka"],

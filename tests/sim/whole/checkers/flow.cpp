@@ -28,6 +28,7 @@ class FlowStories {
         world_.stage.budgets_enforced = true;
         if (!world_.stage.broken()) exceed_budgets();
         world_.stage.budgets_enforced = false;
+        if (!world_.stage.broken()) hang_in_group();
         writer_.leave();
         (void)world_.until([this] { return writer_.idle(); });
     }
@@ -88,6 +89,12 @@ class FlowStories {
     }
 
     void exceed_budgets() {
+        Guest bystander(world_.stage, world_.lines, "flow-bystander");
+        if (!begin(bystander, "$aside")) return;
+        bystander.leave();
+        if (!world_.until([&] { return bystander.idle(); })) return;
+        write("$aside", 20);
+        if (!world_.until([&] { return writer_.idle(); })) return;
         Guest away(world_.stage, world_.lines, "flow-away");
         if (!begin(away, "$budget")) return;
         away.leave();
@@ -102,6 +109,23 @@ class FlowStories {
         if (!world_.until([&] { return writer_.idle() && away.idle(); })) return;
         finish(away, "$budget");
         if (away.told_dropped() > 0) ++world_.stage.counts[Count::Trimmed];
+        first_ = written_ + 1;
+        finish(bystander, "$aside");
+        if (!world_.stage.broken() && bystander.heard().size() <= 20)
+            world_.stage.violate("G17: a small queue has paid for a large one");
+    }
+
+    void hang_in_group() {
+        Guest hung(world_.stage, world_.lines, "guest-hung");
+        if (!begin(hung, "$share/guests/$jobs")) return;
+        hung.set_acknowledging(false);
+        write("$jobs", kLimit);
+        crash("guest-hung");
+        if (!world_.until([&] { return writer_.idle(); })) return;
+        first_ = written_ + 1;
+        finish(hung, "$jobs");
+        if (hung.heard().size() >= kLimit)
+            world_.stage.violate("G17: a group ignores the queue rule of its member");
     }
 
     [[nodiscard]] bool begin(Guest& reader, const std::string& topic) {
@@ -175,7 +199,9 @@ std::shared_ptr<const broker::QueueRules> flow_rules(const Plan& plan) {
     const bool drops = plan.flow_mistake == FlowMistake::DropsWhileConnected;
     rule.limits = {FlowStories::kLimit, uint64_t{1} << 30U,
                    drops ? cluster::QueuePolicy::DropOldest : cluster::QueuePolicy::Pace};
-    return std::make_shared<const broker::QueueRules>(std::vector{rule});
+    const broker::QueueRule guests{
+        {}, {}, {"guest-*"}, {40, uint64_t{1} << 30U, cluster::QueuePolicy::DropOldest}};
+    return std::make_shared<const broker::QueueRules>(std::vector{rule, guests});
 }
 
 void check_flow(const Epilogue& world) {

@@ -148,9 +148,10 @@ void Process::make_threads() {
         cluster::Worker& worker = workers_[w]->worker();
         routers_.back()->strategy().serve_histories(worker, scans_);
         worker.on_turn_end([this, w, router = routers_.back().get(), &worker] {
-            if (world_.stage.budgets_enforced && router->incarnation() != Incarnation())
-                enforcers_[w]->enforce(
-                    std::chrono::duration_cast<std::chrono::milliseconds>(world_.clock.now()));
+            if (world_.stage.budgets_enforced && router->incarnation() != Incarnation() &&
+                enforcers_[w]->enforce(std::chrono::duration_cast<std::chrono::milliseconds>(
+                    world_.clock.now())) != cluster::BudgetEnforcer::Wake::Nobody)
+                worker.post_reserved([] {});
             if (router->end_turn()) worker.post_reserved([] {});
         });
     }

@@ -1,0 +1,58 @@
+// What a node may store while its disk is nearly full. Deleted messages give their space back only
+// when they are compacted, so the ceiling is lowered in steps with time between them.
+//
+// Pure. Thread: one at a time. Owner: TrimRounds. Errors: none. Spec: G13.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+namespace quorate::cluster {
+
+class DiskCeiling {
+  public:
+    struct Reading {
+        uint64_t headroom = UINT64_MAX;  // see DiskReading::headroom
+        uint64_t unit = 0;               // see DiskPlan::unit
+    };
+
+    // UINT64_MAX: there is none.
+    [[nodiscard]] uint64_t update(const Reading& disk, uint64_t stored,
+                                  std::chrono::milliseconds now) {
+        const uint64_t margin = std::clamp(kMarginUnits * disk.unit, kMarginMin, kMarginMax);
+        if (disk.headroom >= margin) {
+            // It is kept for the time of a step, or each dip during a compaction would be a new
+            // one.
+            if (step_ && now - step_->at >= kUrgentStepAfter) step_.reset();
+            return UINT64_MAX;
+        }
+        const uint64_t slack = margin / 4;
+        const bool urgent =
+            step_ && (disk.headroom == 0 || disk.headroom + slack <= step_->headroom);
+        if (!step_ || now - step_->at >= (urgent ? kUrgentStepAfter : kCalmStepAfter))
+            step_ =
+                Step{stored - std::min(stored, margin + slack - disk.headroom), disk.headroom, now};
+        return step_->bytes;
+    }
+
+  private:
+    // It applies so far before the disk is full.
+    static constexpr uint64_t kMarginUnits = 8;
+    static constexpr uint64_t kMarginMin = uint64_t{1} << 20U;
+    static constexpr uint64_t kMarginMax = uint64_t{256} << 20U;
+    // Between two steps: while the disk goes on filling, and otherwise.
+    static constexpr std::chrono::milliseconds kUrgentStepAfter{3'000};
+    static constexpr std::chrono::milliseconds kCalmStepAfter{15'000};
+
+    struct Step {
+        uint64_t bytes = 0;
+        uint64_t headroom = 0;
+        std::chrono::milliseconds at{0};
+    };
+
+    std::optional<Step> step_;
+};
+
+}  // namespace quorate::cluster

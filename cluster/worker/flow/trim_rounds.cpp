@@ -1,0 +1,113 @@
+#include "cluster/worker/flow/trim_rounds.h"
+
+#include <algorithm>
+
+#include "cluster/worker/flow/queue_budgets.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::chrono::milliseconds kTrimPause{100};
+// The pause grows with the sessions, so that rounds take a small part of a worker's time.
+constexpr std::size_t kSessionsPerPauseMs = 100;
+constexpr std::size_t kHoldersFreedPerTurn = 4096;
+
+// A round frees a twentieth too, so that not every new message needs a trim.
+uint64_t trim_goal(uint64_t limit) {
+    return limit - limit / 20;
+}
+
+}  // namespace
+
+uint64_t TrimRounds::Round::cost(const Holding& holding) const {
+    if (budget == QueueBudget::Total) return holding.total_bytes != 0 ? holding.bytes : 0;
+    return budget == QueueBudget::Disk ? holding.disk : holding.index;
+}
+
+bool TrimRounds::has_work() const {
+    return phase_of(step()) != Phase::Idle || budgets_.exceeded() || budgets_.history_spare() > 0 ||
+           recount_ || metered_ != budgets_.metered();
+}
+
+bool TrimRounds::begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk) {
+    const std::lock_guard lock(mutex_);
+    if (phase_of(step()) != Phase::Idle || now < next_round_) return false;
+    const QueueBudgetLimits& limits = budgets_.limits();
+    const uint64_t stored = budgets_.used(QueueBudget::Disk);
+    const uint64_t ceiling = ceiling_.update(disk, stored, now);
+    const std::array<std::pair<bool, Round>, 4> kinds{{
+        {recount_ || metered_ != budgets_.metered(), {QueueBudget::Total}},
+        {budgets_.used(QueueBudget::Index) > limits.index,
+         {QueueBudget::Index, trim_goal(limits.index)}},
+        {stored > limits.disk, {QueueBudget::Disk, trim_goal(limits.disk)}},
+        {stored > ceiling && budgets_.history_spare() > 0, {QueueBudget::Disk, ceiling, true}},
+    }};
+    // In turns: a capped queue can keep one budget exceeded for good.
+    for (std::size_t tried = 0; tried < kinds.size(); ++tried) {
+        const auto& [due, round] = kinds.at(turn_++ % kinds.size());
+        if (!due) continue;
+        if (round.budget == QueueBudget::Total) {
+            recount_ = false;
+            metered_ = budgets_.metered();
+        }
+        round_ = round;
+        used_ = walked_ = 0;
+        ++step_;
+        return true;
+    }
+    return false;
+}
+
+void TrimRounds::count(std::span<const Holding> holdings, std::size_t steps, uint64_t used) {
+    const std::lock_guard lock(mutex_);
+    for (const Holding& each : holdings)
+        plan_.add(round_.budget == QueueBudget::Total ? each.account : each.holder,
+                  round_.cost(each), each.total_bytes);
+    walked_ += steps;
+    used_ += used;
+}
+
+std::vector<TrimRounds::Verdict> TrimRounds::judge(std::span<const Holding> holdings) {
+    const std::lock_guard lock(mutex_);
+    std::vector<Verdict> verdicts;
+    for (const Holding& each : holdings) {
+        Verdict& verdict = verdicts.emplace_back();
+        if (round_.budget != QueueBudget::Total) {
+            const bool spared = round_.disk_short && each.kind != Holding::Kind::History;
+            if (!spared && budgets_.used(round_.budget) > round_.goal)
+                verdict.allowed = plan_.allowed(each.holder, level_);
+            continue;
+        }
+        const TrimPlan::Holder* account = plan_.find(each.account);
+        verdict.has_room =
+            account == nullptr || account->queues.sum() <= account->limit - account->limit / 10;
+        if (account != nullptr && account->queues.sum() > account->limit)
+            verdict.allowed = account->queues.level(trim_goal(account->limit));
+    }
+    return verdicts;
+}
+
+bool TrimRounds::finish(std::chrono::milliseconds now) {
+    const std::lock_guard lock(mutex_);
+    if (finished_ + 1 < workers_) {
+        ++finished_;
+        return true;
+    }
+    if (phase_of(step()) == Phase::Count) {
+        const uint64_t held = plan_.holders().sum();
+        const uint64_t excess = used_ - std::min(used_, round_.goal);
+        // Outboxes and wills count too. If they fill the budget, emptying the queues would not
+        // help.
+        level_ = plan_.holders().level(std::max(held - std::min(held, excess), round_.goal / 4));
+        if (excess == 0) level_ = UINT64_MAX;
+    } else if (!plan_.clear_some(kHoldersFreedPerTurn)) {
+        return false;
+    }
+    next_round_ =
+        now + kTrimPause + std::chrono::milliseconds(walked_ / workers_ / kSessionsPerPauseMs);
+    finished_ = 0;
+    ++step_;
+    return true;
+}
+
+}  // namespace quorate::cluster

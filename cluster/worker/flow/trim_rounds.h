@@ -1,0 +1,82 @@
+// Takes the workers of a node through the rounds that keep its budgets. Nobody cuts before all
+// have counted, since the largest holder may be another worker's.
+//
+//   Idle ──something is short──► Count ──all workers──► Cut ──all workers──► Idle
+//
+// Thread: the workers'. Owner: QueueBudgets. Errors: none. Spec: G17.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <span>
+#include <vector>
+
+#include "cluster/shard/command.h"
+#include "cluster/shard/holding.h"
+#include "cluster/worker/flow/disk_ceiling.h"
+#include "cluster/worker/flow/trim_plan.h"
+
+namespace quorate::cluster {
+
+class QueueBudgets;
+
+class TrimRounds {
+  public:
+    enum class Phase : uint8_t { Idle, Count, Cut };
+    struct Round {
+        QueueBudget budget = QueueBudget::Disk;
+        uint64_t goal = 0;  // of the node's use; not of Total
+        // The disk itself is short. That caps all queues by refusing publishes, so only histories
+        // are cut.
+        bool disk_short = false;
+
+        [[nodiscard]] uint64_t cost(const Holding& holding) const;
+    };
+    struct Verdict {
+        uint64_t allowed = UINT64_MAX;  // of its cost
+        bool has_room = false;          // of Total: a tenth of it is free
+    };
+
+    TrimRounds(const QueueBudgets& budgets, std::size_t workers)
+        : budgets_(budgets), workers_(workers) {}
+
+    // Rises with each phase.
+    [[nodiscard]] uint64_t step() const { return step_.load(); }
+    [[nodiscard]] static Phase phase_of(uint64_t step) { return static_cast<Phase>(step % 3); }
+    // False: no round is under way, and begin() would start none.
+    [[nodiscard]] bool has_work() const;
+    // True: a round has begun.
+    [[nodiscard]] bool begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk);
+    // Totals get another round, also if no queue grows.
+    void recount() { recount_ = true; }
+
+    // The rest is for a worker that has not finished the phase.
+    [[nodiscard]] const Round& round() const { return round_; }
+    // `used`: by the shards that the worker has now walked to their end.
+    void count(std::span<const Holding> holdings, std::size_t steps, uint64_t used);
+    [[nodiscard]] std::vector<Verdict> judge(std::span<const Holding> holdings);
+    // False: to be called again, since the last worker frees the plan in steps.
+    [[nodiscard]] bool finish(std::chrono::milliseconds now);
+
+  private:
+    const QueueBudgets& budgets_;
+    const std::size_t workers_;
+    std::atomic<uint64_t> step_{0};
+    std::atomic<uint64_t> metered_{0};  // as of the last round for totals
+    std::atomic<bool> recount_{false};
+    std::mutex mutex_;  // guards the rest
+    Round round_;
+    TrimPlan plan_;
+    DiskCeiling ceiling_;
+    std::size_t turn_ = 0;  // among the kinds of round
+    std::size_t finished_ = 0;
+    std::size_t walked_ = 0;
+    uint64_t used_ = 0;
+    uint64_t level_ = 0;
+    std::chrono::milliseconds next_round_{0};
+};
+
+}  // namespace quorate::cluster
