@@ -11,10 +11,13 @@ Exit code: 1 if the bystander's PUBACK p99 reaches 100 ms in the part sinks, or 
 
 import argparse
 import contextlib
+import multiprocessing
+import signal
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from typing import Any
 
 import lib.mqtt_wire as wire
 from lib.history import history
@@ -47,18 +50,27 @@ def fill(site: Neighbourhood, topic: str, mib: float) -> int:
     return count
 
 
+def serve(status: Any, urls: Any) -> None:
+    """In a process of its own, or its threads would delay the bystander's."""
+    urls.put(Webhook(lambda _: status.value).start().url)
+    signal.pause()
+
+
 def sinks(site: Neighbourhood, bystander: Bystander, scale: float) -> bool:
-    status = [503]
-    hook = Webhook(lambda _: status[0]).start()
-    site.stack.callback(hook.stop)
+    status = multiprocessing.RawValue("i", 503)
+    urls: Any = multiprocessing.SimpleQueue()
+    far_side = multiprocessing.Process(target=serve, args=(status, urls))
+    far_side.start()
+    site.stack.callback(far_side.kill)
+    url = urls.get()
     sql = "SELECT topic FROM message"  # whole payloads would measure this process
-    site.put(**{f"s{number}": sink(hook.url, f"s{number}/#", partitions=50, sql=sql)
+    site.put(**{f"s{number}": sink(url, f"s{number}/#", partitions=50, sql=sql)
                 for number in range(4)})
     with phase("filling", bystander) as filling:
         count = sum(fill(site, f"s{number}/{{}}", 512 * scale) for number in range(4))
     with phase("down", bystander) as down:
         time.sleep(10 * scale)
-    status[0] = 200
+    status.value = 200
     with phase("catching up", bystander):
         while site.metric("quorate_connector_sent_total") < count and bystander.is_alive():
             time.sleep(1)

@@ -177,6 +177,10 @@ class AccessReader final : public RuleReader {
                 fail(node,
                      "share_name: applies only to rules that allow or deny subscribe, and not with "
                      "shared: false");
+            if (rule_.allow && !has("topic"))
+                fail(node,
+                     "share_name: a rule that allows it needs a topic, since it also grants the "
+                     "right to read");
             conditions_.shared = true;
         }
         if (rule_.topics.empty()) rule_.topics.emplace_back();

@@ -601,7 +601,9 @@ void AdminServer::stop() {
     if (impl_->server == nullptr) return;
     if (impl_->listener) impl_->listener->stop();
     const auto deadline = std::chrono::system_clock::now() + kStopWithin;
-    const auto down = std::async(std::launch::async, [&] { impl_->server->Shutdown(deadline); });
+    // Deferred at a limit of threads.
+    const auto down = std::async(std::launch::async | std::launch::deferred,
+                                 [&] { impl_->server->Shutdown(deadline); });
     down.wait_until(deadline);
     impl_->listener.reset();
     down.wait();

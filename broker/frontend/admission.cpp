@@ -166,7 +166,11 @@ SharedBudgets::Publish Admission::share_of(Client& client, std::size_t bytes) {
     if (client.transport() != nullptr) publish.listener = client.transport()->listener();
     publish.bytes = bytes;
     if (const auto [rule, account] = client.quota(); rule != nullptr) {
-        publish.account = account;
+        // A bucket holds time, which means nothing at another rate.
+        const std::array<uint64_t, 3> rates{rule->publishes,
+                                            static_cast<uint64_t>(rule->publish_period.count()),
+                                            rule->publish_bytes_per_second};
+        publish.account = hash64(as_text(std::as_bytes(std::span(rates))), account);
         publish.rates = {
             {}, {rule->publishes, rule->publish_period}, rule->publish_bytes_per_second};
     }

@@ -612,6 +612,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     sampler_.adapt(loop_.now);
     loop_.channels.until_sampled = sampler_.gap();
     internal_context_.until_sampled = sampler_.gap();
+    subscriptions_.tell_terms();
     if (auto full = retained_watch_.look_again(loop_.options.retained)) log_limit(*full);
     loop_.limit_log.tick(loop_.now);
     update_metrics();

@@ -11,8 +11,12 @@ namespace {
 
 // A PUBLISH, a SUBSCRIBE, and the first message of the queues in memory and in the shard.
 constexpr std::size_t kOpenPerClient = 4;
-constexpr std::size_t kFailedChecksMax = 128;
 constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
+
+bool has_parked(const Client& client) {
+    const SubscriberFlow* flow = client.channel().flow();
+    return flow != nullptr && flow->parked != nullptr;
+}
 
 bool has_wildcard_level(std::string_view name) {
     for (std::size_t at = 0; (at = name.find_first_of("+#", at)) != name.npos; ++at) {
@@ -43,7 +47,15 @@ bool HookAcl::fails(const Client& client, std::string_view topic) {
     if (!may_be_asked_about(client)) return false;
     set_key(client, HookAct::Receive, topic);
     const auto found = open_.find(key_);
-    return found != open_.end() && found->second.failures > 1;
+    // One failure may be chance, but a client does not wait for that with each further topic.
+    if (found == open_.end() || found->second.failures < (has_parked(client) ? 1U : 2U))
+        return false;
+    if (!std::exchange(found->second.parked, true)) ++parked_;
+    return true;
+}
+
+void HookAcl::close(const std::string& key) {
+    if (open_.extract(key).mapped().parked) --parked_;
 }
 
 Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic, Need need) {
@@ -51,8 +63,7 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     const AuthHook& hook = *loop_.options.hook;
     set_key(client, act, topic);
     // Checks that keep failing must not use up the room of the others.
-    const std::size_t failed = std::min(retries_.size() + repeats_.size(), kFailedChecksMax);
-    const bool has_room = open_.size() - (hook.failing() ? 0 : failed) < kUnderWayMax;
+    const bool has_room = open_.size() - parked_ < kUnderWayMax;
     if (const auto found = by_key_.find(key_); found != by_key_.end()) {
         const Answer& answer = *found->second;
         const LoopTime age = loop_.now - answer.at;
@@ -69,7 +80,7 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     if (need != Need::Now) return Clearance::Unknown;
     // A queue that drops its oldest message leaves a question behind for each. Beyond the bound,
     // the empty key stands for all that were not asked; see tick().
-    if (open_.size() - failed >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
+    if (open_.size() - parked_ >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
         !open_.contains(key_) && act == HookAct::Receive) {
         if (open_.try_emplace("").second) retries_.emplace_back(loop_.now + kRetryAfter, "");
         return Clearance::Unknown;
@@ -103,7 +114,7 @@ void HookAcl::send_next() {
         const auto gone = [this](const Waiter& each) { return loop_.find(each.client) == nullptr; };
         std::vector<Waiter>& waiters = found->second.waiters;
         if (std::erase_if(waiters, gone) > 0 && waiters.empty()) {
-            open_.erase(found);
+            close(line_.front());
             continue;
         }
         ++under_way_;
@@ -120,15 +131,14 @@ void HookAcl::on_failure(const std::string& key) {
     retries_.emplace_back(loop_.now + kRetryAfter, key);
     send_next();
     Open& check = open_.at(key);
-    if (++check.failures < 2) return;
-    const uint32_t round = check.failures - 2;
-    if (round % 60 == 0) {
+    const uint32_t failures = ++check.failures;
+    if (failures % 60 == 2) {
         loop_.log.warn({"auth_hook_acl_failing",
                         "the auth hook keeps failing the ACL check of a topic; its messages wait"},
                        {{"client", check.question.client_id}, {"topic", check.question.topic}});
     }
     // To park the topic, and later to see whether the rules decide it by now.
-    if (check.question.act != HookAct::Receive || round % 10 != 0) return;
+    if (check.question.act != HookAct::Receive || (failures > 2 && failures % 10 != 0)) return;
     for (const Waiter& waiter : std::vector(check.waiters)) {
         if (Client* client = loop_.find(waiter.client)) resume_(*client);
     }
@@ -143,7 +153,7 @@ void HookAcl::on_answer(const std::string& key, uint64_t generation, HookAclAnsw
                                                    : HookAclResult::Denied);
     keep(key, generation, allowed);
     const std::vector<Waiter> waiters = std::move(found->second.waiters);
-    open_.erase(found);
+    close(key);
     send_next();
     for (const Waiter& waiter : waiters) {
         if (Client* client = loop_.find(waiter.client)) resume_(*client);
@@ -178,7 +188,7 @@ void HookAcl::tick() {
             repeats_.push_back(std::move(key));
             continue;
         }
-        open_.erase(key);
+        close(key);
         for (uint32_t slot = 0; key.empty() && slot < loop_.clients.size(); ++slot) {
             Client* const client = loop_.client(slot);
             if (client != nullptr && client->channel().state() == Channel::State::Connected)
@@ -206,8 +216,7 @@ void HookAcl::end_late() {
             if (client == nullptr || client->lifecycle.closed) return true;
             if (delivery || loop_.now - waiter.since < loop_.options.publish_timeout) return false;
             if (!client->session.durable &&
-                (client->channel().queued_messages() > 0 ||
-                 (client->channel().flow() != nullptr && client->channel().flow()->parked)))
+                (client->channel().queued_messages() > 0 || has_parked(*client)))
                 return false;
             loop_.log_limit({{"auth_hook_acl_timeout",
                               "connection closed: the auth hook did not answer an ACL check"},

@@ -49,7 +49,7 @@ class HookAcl {
     // Requires: FrontEndOptions::hook.
     [[nodiscard]] Clearance ask(const Client& client, HookAct act, std::string_view topic,
                                 Need need);
-    // Whether the check of a delivery has failed more than once.
+    // Whether the check of a delivery has failed so often that its topic is to be parked.
     [[nodiscard]] bool fails(const Client& client, std::string_view topic);
     // Ten times a second.
     void tick();
@@ -69,12 +69,14 @@ class HookAcl {
         HookAclQuestion question;
         std::vector<Waiter> waiters;
         uint32_t failures = 0;
+        bool parked = false;
     };
 
     void set_key(const Client& client, HookAct act, std::string_view topic);
     void on_failure(const std::string& key);
     // Of key_.
     Open& open(const Client& client, HookAct act, std::string_view topic);
+    void close(const std::string& key);
     void send_next();
     void on_answer(const std::string& key, uint64_t generation, HookAclAnswer answer);
     void keep(const std::string& key, uint64_t generation, bool allowed);
@@ -93,7 +95,8 @@ class HookAcl {
     std::deque<std::string> repeats_;  // retries that are due; they yield to line_
     std::deque<std::pair<LoopTime, std::string>> retries_;  // by the time they are due
     std::size_t under_way_ = 0;
-    LoopTime looked_at_{0};  // by end_late()
+    std::size_t parked_ = 0;  // of open_; ParkedMessages bounds them
+    LoopTime looked_at_{0};   // by end_late()
 };
 
 }  // namespace quorate::broker

@@ -140,8 +140,11 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     const Clearance clearance = clearance_of(front_end_.access(), client, view, true);
     const bool parks = client.channel().checks_deliveries() && !view.pubrec_known &&
                        !client.channel().retained_waits() &&
-                       client.channel().must_park(view.message.topic, clearance);
-    if (parks ? !client.channel().may_park(view.message.topic)
+                       client.channel().must_park(view.message, clearance);
+    // It would count as sent, and a group takes no such message of QoS 2 back.
+    const bool stays = parks && view.message.qos == mqtt::QoS::ExactlyOnce &&
+                       front_end_.subscriptions().holds_shared(client);
+    if (parks ? stays || !client.channel().may_park(view.message)
               : clearance == Clearance::Unknown || !output_takes(client, view)) [[unlikely]] {
         // Those that follow leave a gap, and must not ask before there is an answer, or room.
         client.session.want_again = true;

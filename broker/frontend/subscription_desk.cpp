@@ -352,6 +352,24 @@ cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_
     return body;
 }
 
+void SubscriptionDesk::tell_terms() {
+    if (!loop_.port->has(cluster::Feature::Isolation) || std::exchange(terms_told_, true)) return;
+    for (const auto& client : loop_.clients) {
+        if (client == nullptr || client->lifecycle.closed || client->memberships().empty())
+            continue;
+        for (Client::SharedMembership& member : client->extras().memberships)
+            member.window = 0;
+        tell_window(*client);
+    }
+}
+
+bool SubscriptionDesk::holds_shared(const Client& client) const {
+    const auto held = held_.find(client.slot());
+    return held != held_.end() && std::ranges::any_of(held->second, [](const auto& each) {
+               return std::string_view(each.first).starts_with("$share/");
+           });
+}
+
 void SubscriptionDesk::tell_window(Client& client) {
     if (client.memberships().empty() || !loop_.port->has(cluster::Feature::StoredGroups)) return;
     for (Client::SharedMembership& member : client.extras().memberships) {

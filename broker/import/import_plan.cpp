@@ -183,6 +183,8 @@ void Planner::add_session(const MosquittoSession& source) {
         who.username = session.identity;
         who.client_id = session.client_id;
         session.queue_limits = rules_->resolve(who);
+        // The feature level may not allow it yet. It applies from the first CONNECT.
+        if (session.queue_limits) session.queue_limits->total_bytes = 0;
     }
     add_subscriptions(source, session);
     add_queue(source, session);

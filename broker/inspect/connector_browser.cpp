@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/connector/api/crash_scope.h"
 #include "broker/connector/api/dead_letter.h"
 #include "broker/connector/definition/definition.h"
 #include "broker/inspect/browse_reply.h"
@@ -116,6 +117,7 @@ Result<std::string> ConnectorBrowser::browse(const v1::ConnectorBrowseQuestion& 
     const connector::Driver& driver = *read->front().driver;
     connector::Listing listing(
         std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now()));
+    const connector::CrashScope scope(read->front().settings.name);
     const Status browsed =
         driver.browse({question.from(), question.depth(), secrets_, interrupt}, listing);
     std::string failure;

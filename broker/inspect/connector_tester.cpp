@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/connector/api/crash_scope.h"
 #include "broker/connector/api/dead_letter.h"
 #include "broker/connector/definition/definition.h"
 #include "broker/connector/kinds/kinds.h"
@@ -78,8 +79,10 @@ void ConnectorTester::run(const std::string& text, NodeId self, connector::Inter
     if (read->size() != 1)
         return reply(Error{ErrorCode::InvalidArgument, "expected one connector"});
     const connector::Definition& definition = read->front();
-    auto found = std::async(std::launch::async,
-                            [&] { return definition.driver->report_test(secrets_, interrupt); });
+    auto found = std::async(std::launch::async, [&] {
+        const connector::CrashScope scope(definition.settings.name);
+        return definition.driver->report_test(secrets_, interrupt);
+    });
     if (found.wait_for(kWithin) == std::future_status::ready)
         return reply(test_answer(definition, self, found.get()));
     // The driver may take another second, which the answer does not wait for.

@@ -187,8 +187,8 @@ class Channel {
     DeliverResult deliver(const Delivery& delivery);
     OfferResult offer(LoopTime now, const Offer& offer);
     // Whether a message with this clearance has to be parked instead of delivered.
-    [[nodiscard]] bool must_park(std::string_view topic, Clearance clearance) const;
-    [[nodiscard]] bool may_park(std::string_view topic) const;
+    [[nodiscard]] bool must_park(const mqtt::MessageView& message, Clearance clearance) const;
+    [[nodiscard]] bool may_park(const mqtt::MessageView& message) const;
     // As deliver(). Requires: may_park().
     DeliverResult park(LoopTime now, const Delivery& delivery);
     // A `reject` queue that is more than half full.

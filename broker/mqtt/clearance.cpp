@@ -19,7 +19,7 @@ std::optional<OfferResult> Channel::screen(LoopTime now, const Offer& offer) {
             return drop(DropCause::Denied, AckKind::Denied, offer.shared_ticket);
         return OfferResult::Dropped;
     }
-    const bool parks = next && must_park(offer.message->topic, clearance);
+    const bool parks = next && must_park(*offer.message, clearance);
     if (parks && park(now, offer)) return OfferResult::Sent;
     if (clearance == Clearance::Allowed && next && !parks) return std::nullopt;
     return offer.qos == mqtt::QoS::AtMostOnce ? keep_qos0(now, offer) : keep(now, offer);
@@ -71,7 +71,7 @@ void Channel::pump_checked(LoopTime now) {
         if (message.qos != mqtt::QoS::AtMostOnce && !window_.open()) return;
         if (output_full()) return host_.await_drain();
         const Clearance clearance = host_.clear(message.topic, true);
-        const bool parks = must_park(message.topic, clearance);
+        const bool parks = must_park(message, clearance);
         if (clearance == Clearance::Unknown && !parks) return;
         const bool expired = !entry.age(now);
         const Offer offer{&message, message.qos, message.retain, entry.subscription_ids,
@@ -86,18 +86,20 @@ void Channel::pump_checked(LoopTime now) {
     }
 }
 
-bool Channel::must_park(std::string_view topic, Clearance clearance) const {
-    if (flow_ && flow_->parked && flow_->parked->topics().contains(topic)) return true;
-    return clearance == Clearance::Unknown && host_.check_fails(topic);
+bool Channel::must_park(const mqtt::MessageView& message, Clearance clearance) const {
+    if (flow_ && flow_->parked && flow_->parked->topics().contains(message.topic)) return true;
+    return clearance == Clearance::Unknown && may_park(message) && host_.check_fails(message.topic);
 }
 
-bool Channel::may_park(std::string_view topic) const {
-    if (!flow_ || !flow_->parked) return !context_.queue_pressure;
+bool Channel::may_park(const mqtt::MessageView& message) const {
+    const uint64_t of_loop = context_.counters.parked_bytes + mqtt::encoded_message_size(message);
+    if (context_.queue_pressure || of_loop > context_.limits.queue_memory_bytes / 16) return false;
+    if (!flow_ || !flow_->parked) return true;
     const ParkedMessages& all = *flow_->parked;
     const MemoryQueueLimits limits = queue_limits();
-    return !context_.queue_pressure && all.size() < limits.messages_max / 4 &&
-           all.bytes() < std::min(limits.bytes_max / 4, context_.limits.queue_memory_bytes / 8) &&
-           (all.topics().size() < ParkedMessages::kTopicsMax || all.topics().contains(topic));
+    return all.size() < limits.messages_max / 4 && all.bytes() < limits.bytes_max / 4 &&
+           (all.topics().size() < ParkedMessages::kTopicsMax ||
+            all.topics().contains(message.topic));
 }
 
 ParkedMessages& Channel::parked() {
@@ -106,7 +108,7 @@ ParkedMessages& Channel::parked() {
 }
 
 bool Channel::park(LoopTime now, const Offer& offer) {
-    if (!may_park(offer.message->topic)) return false;
+    if (!may_park(*offer.message)) return false;
     ParkedMessages::Entry entry{mqtt::Message(*offer.message),
                                 {offer.subscription_ids.begin(), offer.subscription_ids.end()},
                                 now,

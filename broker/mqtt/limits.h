@@ -107,6 +107,7 @@ struct ChannelCounters {
     uint64_t payload_out = 0;         // bytes, of publish_out
     uint64_t in_flight = 0;           // QoS 1 and 2 out to clients now: the one that falls as well
     uint64_t queued_bytes = 0;        // in pending queues now; falls as well
+    uint64_t parked_bytes = 0;        // the same in ParkedMessages
     uint64_t queued_messages = 0;     // the same, in messages
     uint64_t burst_bytes = 0;         // copied into outputs that hold a burst of QoS 0; the same
     uint64_t paced_input_bytes = 0;   // unread input of publishers that were paced; the same
@@ -139,7 +140,7 @@ struct ChannelContext {
     QueuedBlocks queued;
     // Memory of the pending queues, and of the payloads that only outputs hold.
     [[nodiscard]] uint64_t queue_memory() const {
-        return counters.queued_bytes - queued.repeated_bytes();
+        return counters.queued_bytes + counters.parked_bytes - queued.repeated_bytes();
     }
     [[nodiscard]] uint64_t output_payload_bytes() const {
         return payloads.bytes() - queued.payload_bytes();

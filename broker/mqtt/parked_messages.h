@@ -32,9 +32,9 @@ class ParkedMessages {
     };
     using Topics = std::map<std::string, std::list<Entry>, std::less<>>;  // none is empty
 
-    // It keeps its part of `counters.queued_bytes`.
+    // It keeps its part of `counters.parked_bytes`.
     explicit ParkedMessages(ChannelCounters& counters) : counters_(counters) {}
-    ~ParkedMessages() { counters_.queued_bytes -= bytes_; }
+    ~ParkedMessages() { counters_.parked_bytes -= bytes_; }
     ParkedMessages(const ParkedMessages&) = delete;
     ParkedMessages& operator=(const ParkedMessages&) = delete;
 
@@ -44,7 +44,7 @@ class ParkedMessages {
 
     void push(Entry entry) {
         bytes_ += cost(entry);
-        counters_.queued_bytes += cost(entry);
+        counters_.parked_bytes += cost(entry);
         ++size_;
         entry.arrival = ++arrivals_;
         std::list<Entry>& line = topics_[entry.message.topic];
@@ -57,7 +57,7 @@ class ParkedMessages {
         line->second.pop_front();
         if (line->second.empty()) topics_.erase(line);
         bytes_ -= cost(entry);
-        counters_.queued_bytes -= cost(entry);
+        counters_.parked_bytes -= cost(entry);
         --size_;
         return entry;
     }

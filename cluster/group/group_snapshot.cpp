@@ -93,6 +93,7 @@ void Group::keep_part(const raft::SnapshotPart& part) {
 // What was received of this generation is on stable storage.
 void Group::stage(Generation generation) {
     if (health() != GroupHealth::Sound || !incoming_ || incoming_->generation != generation) return;
+    // style-exempt(shared_ptr): see Incoming.
     const auto staged = incoming_->staged = std::make_shared<Staged>();
     staged->view = std::make_unique<storage::StateView>(
         context_.state, storage::state_prefix(options_.id, generation));

@@ -13,10 +13,16 @@ bool has_ended(const std::future<Status>& job) {
 }
 
 std::future<Status> in_background(std::function<Status()> job) {
-    return std::async(std::launch::async, [job = std::move(job)] {
-        ::pthread_setname_np(::pthread_self(), "reclaim");
-        return job();
-    });
+    try {
+        return std::async(std::launch::async, [job = std::move(job)] {
+            ::pthread_setname_np(::pthread_self(), "reclaim");
+            return job();
+        });
+    } catch (const std::system_error&) {
+        std::promise<Status> failed;
+        failed.set_value(Error{ErrorCode::Unavailable, "cannot start a thread"});
+        return failed.get_future();
+    }
 }
 
 }  // namespace

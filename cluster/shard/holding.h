@@ -13,7 +13,7 @@
 namespace quorate::cluster {
 
 struct Holding {
-    enum class Kind : uint8_t { Queue, Group, DeadLetters, History };
+    enum class Kind : uint8_t { Queue, Group, DeadLetters, History, Will };  // a will is never cut
 
     Kind kind = Kind::Queue;
     SessionId session{};

@@ -68,7 +68,8 @@ QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
 
 MemberTerms ShardState::Impl::terms_of(const Session& session) {
     MemberTerms terms{session.identity.empty() ? 0 : hash64(session.identity)};
-    if (session.durable->flow.limits) terms.limits = session.durable->flow.limits.value_or({});
+    if (session.durable && session.durable->flow.limits)
+        terms.limits = session.durable->flow.limits.value_or({});
     return terms;
 }
 
@@ -192,11 +193,10 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
     const bool may_drop =
         policy == QueuePolicy::DropOldest || (body.drop_oldest && policy == QueuePolicy::Pace);
     // Limits fall when a member leaves. The queue then keeps its length.
-    const bool shrinks = !options_.isolation || (body.drop_oldest && limit == QueueLimit::Cap);
     const uint64_t bytes_max = std::max(group.bytes, limits.bytes_max);
     uint32_t dropped = 0;
     for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped) {
-        if (dropped > 0 && !shrinks && group.bytes + bytes <= bytes_max) break;
+        if (dropped > 0 && options_.isolation && group.bytes + bytes <= bytes_max) break;
         const auto spared =
             body.drop_oldest ? 0 : std::min(kGroupHeadMessages, std::ssize(group.messages) / 2);
         const MessageNumber oldest = std::next(group.messages.begin(), spared)->first;

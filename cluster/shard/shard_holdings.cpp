@@ -8,49 +8,52 @@
 namespace quorate::cluster {
 namespace {
 
-// A broadcast is stored once, so its receivers must not rank as if each had a copy. The share is
-// taken from a sample, since a queue may have millions of entries. `usual` is that of the shard.
-void add_body_shares(Holding& holding, const SessionQueue& queue, const MessageStore& bodies,
-                     double usual) {
-    constexpr uint64_t kSamples = 16;
-    if (queue.body_bytes() == 0) return;
-    const uint64_t samples = std::min(kSamples, queue.span());
-    double bytes = 0;
-    double own_bytes = 0;
-    double own_bodies = 0;
-    for (uint64_t i = 0; i < samples; ++i) {
-        const QueuedMessage* entry =
-            queue.find(MessageNumber(queue.next().value() - 1 - i * queue.span() / samples));
+// A broadcast is stored once, so its receivers must not rank as if each had a copy. One body is
+// looked up for each 64th of the bytes, and of a very long queue only some entries are looked at.
+// Returns their number.
+uint64_t add_body_shares(Holding& holding, const SessionQueue& queue, const MessageStore& bodies) {
+    constexpr uint64_t kEntriesMax = 65'536;
+    if (queue.body_bytes() == 0) return 0;
+    const uint64_t stride = queue.span() / kEntriesMax + 1;
+    uint64_t left = queue.body_bytes();
+    uint64_t bytes = 0;
+    uint64_t entries = 0;
+    uint64_t references = 1;
+    for (uint64_t back = 0; back < queue.span() && left > 0; back += stride) {
+        const QueuedMessage* entry = queue.find(MessageNumber(queue.next().value() - 1 - back));
         if (entry == nullptr || entry->body == BodyId()) continue;
-        const double share = 1.0 / bodies.references(entry->body);
-        bytes += entry->bytes;
-        own_bytes += share * entry->bytes;
-        own_bodies += share;
+        bytes = std::min(bytes + stride * entry->bytes, left);
+        entries += stride;
+        if (bytes < std::min(queue.body_bytes() / 64, left)) continue;
+        references = bodies.references(entry->body);
+        left -= bytes;
+        holding.disk += std::exchange(bytes, 0) / references;
+        holding.index += std::exchange(entries, 0) * QueueUsage::kBodyIndexBytes / references;
     }
-    const auto scaled = [](uint64_t amount, double factor) {
-        return static_cast<uint64_t>(static_cast<double>(amount) * factor);
-    };
-    holding.disk += scaled(queue.body_bytes(), bytes > 0 ? own_bytes / bytes : usual);
-    holding.index += scaled(queue.span() * QueueUsage::kBodyIndexBytes,
-                            own_bodies / static_cast<double>(samples));
+    holding.disk += left / references;
+    return queue.span() / stride;
 }
 
 }  // namespace
 
-void ShardState::Impl::add_holdings(const Session& session, std::vector<Holding>& out) const {
+std::size_t ShardState::Impl::add_holdings(const Session& session,
+                                           std::vector<Holding>& out) const {
+    constexpr uint64_t kEntriesPerStep = 16;
+    constexpr uint32_t kWillBytesMin = 1024;  // smaller ones would only make the plan large
     const auto add = [&](Holding::Kind kind, uint64_t messages, uint64_t bytes) -> Holding& {
         return out.emplace_back(
             Holding{kind, session.id, {}, terms_of(session).user, messages, bytes, bytes});
     };
+    std::size_t steps = 1;
+    if (session.will && session.will->bytes >= kWillBytesMin)
+        add(Holding::Kind::Will, 1, session.will->bytes);
+    if (!session.durable) return steps;
     const SessionQueue& queue = session.durable->queue;
-    if (queue.messages() > 0) {
+    if (queue.messages() > 0 || session.durable->flow.cap != 0) {
         Holding& holding = add(Holding::Kind::Queue, queue.messages(), queue.bytes());
         holding.disk -= queue.body_bytes();
         holding.index = queue.span() * QueueUsage::kIndexBytes;
-        const uint64_t referred =
-            std::max({queued_bytes_ - inline_bytes_, bodies_.bytes(), uint64_t{1}});
-        add_body_shares(holding, queue, bodies_,
-                        static_cast<double>(bodies_.bytes()) / static_cast<double>(referred));
+        steps += add_body_shares(holding, queue, bodies_) / kEntriesPerStep;
         const QueueLimits limits = limits_of(session);
         holding.account = limits.account;
         holding.total_bytes = limits.total_bytes;
@@ -62,6 +65,7 @@ void ShardState::Impl::add_holdings(const Session& session, std::vector<Holding>
     }
     if (const HistoryLog* log = histories_.find(session.id))
         add(Holding::Kind::History, 0, log->bytes());
+    return steps;
 }
 
 std::size_t ShardState::holdings(HoldingCursor& cursor, std::size_t steps_max,
@@ -69,9 +73,9 @@ std::size_t ShardState::holdings(HoldingCursor& cursor, std::size_t steps_max,
     std::size_t steps = 0;
     if (!cursor.group) {
         for (const Session* session : impl_->sessions_.ordered(cursor.session, steps_max)) {
-            ++steps;
             cursor.session = session->id;
-            if (session->durable) impl_->add_holdings(*session, out);
+            steps += impl_->add_holdings(*session, out);
+            if (steps >= steps_max) return steps;
         }
     }
     const auto& groups = impl_->groups_.all();
@@ -79,13 +83,15 @@ std::size_t ShardState::holdings(HoldingCursor& cursor, std::size_t steps_max,
          at != groups.end() && steps < steps_max; ++at, ++steps) {
         const SharedGroup& group = at->second;
         cursor.group = group.name;
-        if (group.messages.empty()) continue;
+        if (group.messages.empty() && group.cap == 0) continue;
         const QueueLimits limits = impl_->limits_of(group);
         const uint64_t messages = group.messages.size();
+        // A part knows only some of the members.
+        const bool of_user = group.terms.user != 0 && !group.is_spread();
         out.push_back({Holding::Kind::Group,
                        {},
                        group.name,
-                       group.terms.user != 0 ? group.terms.user : ~hash64(group.name),
+                       of_user ? group.terms.user : ~hash64(group.name),
                        messages,
                        group.bytes,
                        group.bytes,

@@ -114,8 +114,8 @@ class ShardState::Impl {
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
     [[nodiscard]] static MemberTerms terms_of(const Session& session);
 
-    // In shard_holdings.cpp. Requires: a durable session.
-    void add_holdings(const Session& session, std::vector<Holding>& out) const;
+    // In shard_holdings.cpp. Returns the steps that it has taken.
+    std::size_t add_holdings(const Session& session, std::vector<Holding>& out) const;
 
     // In shard_events.cpp.
     [[nodiscard]] bool has_room_for_events() const;

@@ -110,7 +110,7 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
             if (verdicts[at].has_room) send(shard, CapQueue{each.session, each.group, 0});
             if (!verdicts[at].has_room) walk.capped.insert(key());
         }
-        if (due == 0) continue;
+        if (due == 0 || each.kind == Holding::Kind::Will) continue;
         if (of_totals) {
             rounds.recount();
         } else {
@@ -166,6 +166,8 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
     }
     const auto status = state.queue_status(session);
     const bool never_trimmed = !status || status->limits.policy == QueuePolicy::Reject;
+    // A group can come under a total because a member leaves, which must not trim it.
+    if (!status && budget == QueueBudget::Total) keep = holding.messages;
     // What may have been sent cannot be dropped, and the window of a connector can hold gigabytes.
     const bool capped =
         never_trimmed || (status->limits.policy != QueuePolicy::Pace &&

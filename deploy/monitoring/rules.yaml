@@ -515,6 +515,16 @@ groups:
       summary: Connector {{ $labels.connector }} has a partition that no node runs
       description: None of its nodes is serving, or its session cannot be opened. Run quoratectl connector
         show.
+  - alert: QuorateConnectorQuarantined
+    expr: max by (namespace, job, cluster, connector) (quorate_connector_state{state=~"held|quarantined"})
+      == 1
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: Connector {{ $labels.connector }} is quarantined or held
+      description: It has crashed a node, or node.hold_connectors is set. Messages are queued. Run quoratectl
+        connector show.
   - alert: QuorateConnectorRetrying
     expr: max by (namespace, job, cluster, connector) (quorate_connector_state{state=~"connecting|retrying"})
       == 1

@@ -215,7 +215,8 @@ def with_rule_and_history(plan, dice, homes):
     flows = sorted({each.flow for each in plan.sources if each.flow in ("f1", "f2", "f3")})
     added = []
     # The hoard pays for a small volume. When another file fills it, a history does too.
-    for kind in ("rule",) if any(each.kind == "fill" for each in plan.events) else ("rule", "history"):
+    filled = any(each.kind == "fill" for each in plan.events)
+    for kind in ("rule",) if filled else ("rule", "history"):
         flow = dice.choice(flows)
         reader = Reader(f"{kind}r0", True, dice.weighted(HABITS), 2 if kind == "rule" else 1, 5,
                         dice.choice((100, DEFAULT_WINDOW)), dice.choice(homes), 0.05)

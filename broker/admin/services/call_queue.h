@@ -5,9 +5,13 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 
-#include <grpcpp/server_context.h>
+namespace grpc {
+class ServerContext;
+class Status;
+}  // namespace grpc
 
 namespace quorate::broker {
 
@@ -15,26 +19,7 @@ class CallQueue {
   public:
     explicit CallQueue(int running_max) : free_(running_max) {}
 
-    template <typename Call>
-    grpc::Status run(const grpc::ServerContext& context, const Call& call) {
-        const auto deadline = std::chrono::steady_clock::now() + kWaitMax;
-        std::unique_lock lock(mutex_);
-        const bool may_wait = ++waiting_ <= kWaitingMax;
-        while (free_ == 0 && may_wait && !context.IsCancelled() &&
-               std::chrono::steady_clock::now() < deadline)
-            freed_.wait_for(lock, std::chrono::milliseconds(100));
-        --waiting_;
-        if (free_ == 0 || context.IsCancelled())
-            return {grpc::StatusCode::RESOURCE_EXHAUSTED,
-                    "too many calls of this kind are waiting on this node; try again"};
-        --free_;
-        lock.unlock();
-        grpc::Status status = call();
-        lock.lock();
-        ++free_;
-        freed_.notify_one();
-        return status;
-    }
+    grpc::Status run(const grpc::ServerContext& context, const std::function<grpc::Status()>& call);
 
   private:
     static constexpr int kWaitingMax = 50;  // other kinds need threads too

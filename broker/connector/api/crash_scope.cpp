@@ -21,11 +21,11 @@ CrashScope::CrashScope(std::string connector)
         ::sigaddset(&fatal, each);
     ::pthread_sigmask(SIG_UNBLOCK, &fatal, nullptr);
     scope_connector = &connector_;
-    ++crash_scopes;
+    if (!connector_.empty()) ++crash_scopes;
 }
 
 CrashScope::~CrashScope() {
-    --crash_scopes;
+    if (!connector_.empty()) --crash_scopes;
     scope_connector = nullptr;
     ::sigaltstack(&earlier_stack_, nullptr);
 }

@@ -166,7 +166,14 @@ void Manager::start_thread() {
 }
 
 void Manager::watch_crashes() {
-    for (const Quarantine::Report& report : quarantine_->tick(parts_.memory_short())) {
+    const auto is_placed_here = [this](const std::string& name) {
+        const std::lock_guard lock(mutex_);
+        return std::ranges::any_of(slots_, [&](const auto& slot) {
+            return slot.first.first == name && slot.second.runner != nullptr;
+        });
+    };
+    for (const Quarantine::Report& report :
+         quarantine_->tick(parts_.memory_short(), is_placed_here)) {
         parts_.log.error({"connector_crashed", "a connector has crashed this node"},
                          {{"connector", report.crash.connector}, {"quarantined", report.repeated}});
         writer_.change([this, report] {

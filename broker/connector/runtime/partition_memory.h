@@ -34,25 +34,28 @@ class PartitionMemory {
         const auto entry = open_.extract(packet_id);
         if (!entry) return mqtt::QoS::AtMostOnce;
         bytes_ -= entry.mapped().bytes;
-        stalls_at_ = now + kStallAfter;
+        stalls_at_ = other_stalls_at_ = now + kStallAfter;
         return entry.mapped().qos;
     }
 
     // `other`: the bytes of QoS 0 and of publishes.
     void update(uint64_t other, Time now) {
-        if (std::exchange(other_, other) > 0 && other == 0 && open_.empty())
-            stalls_at_ = now + kStallAfter;
+        if (other == 0 || other < other_) other_stalls_at_ = now + kStallAfter;
+        other_ = other;
         account_.hold(bytes_ + other);
-        allowance_ = std::min(kBytesMax, account_.allowance());
-        if (now >= stalls_at_) allowance_ = std::min(allowance_, pool_->even_share() / 2);
+        const uint64_t most = std::min(kBytesMax, account_.allowance());
+        const uint64_t stalled = std::min(most, pool_->even_share() / 2);
+        queued_max_ = now < stalls_at_ ? most : stalled;
+        allowance_ = now < other_stalls_at_ ? most : stalled;
     }
+    // For each buffer of those.
     [[nodiscard]] uint64_t allowance() const { return allowance_; }
     // For more queued messages. It may always have two, by which a driver can tell whose fault a
     // refusal is.
     [[nodiscard]] uint64_t room() const {
-        if (bytes_ >= allowance_) return open_.size() < 2 ? 1 : 0;
+        if (bytes_ >= queued_max_) return open_.size() < 2 ? 1 : 0;
         // All idle partitions may use theirs at the same moment.
-        return std::min(allowance_ - bytes_, pool_->even_share() / 2);
+        return std::min(queued_max_ - bytes_, pool_->even_share() / 2);
     }
 
   private:
@@ -70,7 +73,9 @@ class PartitionMemory {
     uint64_t bytes_ = 0;                       // of those
     uint64_t other_ = 0;
     uint64_t allowance_ = 0;
+    uint64_t queued_max_ = 0;
     Time stalls_at_{0};
+    Time other_stalls_at_{0};
 };
 
 }  // namespace quorate::broker::connector

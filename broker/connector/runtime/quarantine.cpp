@@ -30,13 +30,19 @@ Quarantine::Quarantine(const std::string& data_dir, const StoredConnectors& all)
     }
 }
 
-std::vector<Quarantine::Report> Quarantine::tick(bool memory_short) {
+std::vector<Quarantine::Report> Quarantine::tick(
+    bool memory_short, const std::function<bool(const std::string&)>& is_placed_here) {
     using namespace std::chrono_literals;
     const uint64_t now_ms = crash_clock_ms();
     const auto now = std::chrono::steady_clock::now();
-    const auto turn = std::clamp(120'000ms / (std::ssize(suspects_) + 1), 1'000ms, 5'000ms);
+    // Longer with each further death, since a connector may take its time to cause one.
+    const auto deaths = std::clamp<int64_t>(std::ssize(crashes_) - 1, 1, 4);
+    const auto turn =
+        deaths * deaths * std::clamp(120'000ms / (std::ssize(suspects_) + 1), 1'000ms, 5'000ms);
     if (started_ <= suspects_.size() && now - started_at_ >= turn) {
         started_at_ = now;
+        while (started_ < suspects_.size() && !is_placed_here(suspects_[started_]))
+            ++started_;
         CrashJournal::suspect(started_ < suspects_.size() ? &suspects_[started_] : nullptr);
         ++started_;
         note_memory(false, now_ms);

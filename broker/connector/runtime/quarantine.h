@@ -11,6 +11,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,7 +34,8 @@ class Quarantine {
     Quarantine& operator=(const Quarantine&) = delete;
 
     // Returns the crashes that are to be stored, each once.
-    [[nodiscard]] std::vector<Report> tick(bool memory_short);
+    [[nodiscard]] std::vector<Report> tick(
+        bool memory_short, const std::function<bool(const std::string&)>& is_placed_here);
     // Thread: any.
     void reported(const Crash& crash) const { journal_.mark_reported(crash); }
     // Why the connector may not run here now; empty: it may.

@@ -21,6 +21,7 @@ uint64_t trim_goal(uint64_t limit) {
 
 uint64_t TrimRounds::Round::cost(const Holding& holding) const {
     if (budget == QueueBudget::Total) return holding.total_bytes != 0 ? holding.bytes : 0;
+    if (disk_short && holding.kind != Holding::Kind::History) return 0;
     return budget == QueueBudget::Disk ? holding.disk : holding.index;
 }
 
@@ -73,8 +74,7 @@ std::vector<TrimRounds::Verdict> TrimRounds::judge(std::span<const Holding> hold
     for (const Holding& each : holdings) {
         Verdict& verdict = verdicts.emplace_back();
         if (round_.budget != QueueBudget::Total) {
-            const bool spared = round_.disk_short && each.kind != Holding::Kind::History;
-            if (!spared && budgets_.used(round_.budget) > round_.goal)
+            if (budgets_.used(round_.budget) > round_.goal)
                 verdict.allowed = plan_.allowed(each.holder, level_);
             continue;
         }
@@ -96,9 +96,10 @@ bool TrimRounds::finish(std::chrono::milliseconds now) {
     if (phase_of(step()) == Phase::Count) {
         const uint64_t held = plan_.holders().sum();
         const uint64_t excess = used_ - std::min(used_, round_.goal);
-        // Outboxes and wills count too. If they fill the budget, emptying the queues would not
-        // help.
-        level_ = plan_.holders().level(std::max(held - std::min(held, excess), round_.goal / 4));
+        // If something else is the cause, such as outboxes, emptying the holders would not help.
+        const uint64_t least =
+            round_.disk_short ? (used_ - std::min(used_, held)) / 8 : round_.goal / 4;
+        level_ = plan_.holders().level(std::max(held - std::min(held, excess), least));
         if (excess == 0) level_ = UINT64_MAX;
     } else if (!plan_.clear_some(kHoldersFreedPerTurn)) {
         return false;

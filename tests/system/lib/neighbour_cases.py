@@ -5,6 +5,7 @@ import contextlib
 import subprocess
 import threading
 
+from lib import mqtt_wire as wire
 from lib.client import Closed
 from lib.go_auth import READ, UserStore
 from lib.neighbours import MIB, Bystander, Neighbourhood, read_through, send_all, sink
@@ -78,8 +79,12 @@ class BudgetCases(Beside):
     def test_a_sink_that_fills_the_disk_budget_pays_and_a_broadcast_counts_once(self):
         site = self.start({"limits.queue_disk_bytes": "16MiB", "cluster.shards": 4})
         for number in range(100):
-            site.subscriber("ann", f"device-{number}", "firmware").disconnect()
+            device = site.subscriber("ann", f"device-{number}", "firmware")
+            device.subscribe(f"room/{number // 2}", qos=1)
+            device.disconnect()
         self.send("firmware", range(2), 200_000)
+        for number in range(50):
+            self.send(f"room/{number}", range(2, 34))
         site.put(down=sink(self.far_side(503).url, "big/#", partitions=4))
         self.send("big/{}", range(900), 20_000)
         site.await_log("queue_capped", "$connector/down/")
@@ -187,7 +192,7 @@ class QuotaCases(Beside):
     def test_acl_rules_name_a_shared_group(self):
         site = self.start()
         rules = """rules:
-            - {allow: subscribe, user: ann, share_name: billing}
+            - {allow: subscribe, user: ann, topic: a, share_name: billing}
             - {deny: subscribe, share_name: billing}
             - {allow: all}"""
         subprocess.run([*site[0].ctl_command(), "acl", "put", "groups"], input=rules, text=True,
@@ -266,6 +271,27 @@ class PressureCases(Beside):
         self.send("devices/gone", [1200])
         for reader in readers:
             self.assertEqual(read_through(reader, 1200), list(range(1000, 1201, 40)))
+
+    def test_many_failing_checks_take_neither_the_memory_nor_the_checks_of_others(self):
+        store = UserStore().start()
+        self.addCleanup(store.stop)
+        site = self.start({**store.options(), "limits.queue_memory_bytes": "8MiB", "node.loops": 1})
+        store.broken |= {(READ, f"bad/{number}") for number in range(20)}
+        readers = [site.subscriber("bob", f"b{number}", "bad/#", False) for number in range(12)]
+        small = site.subscriber("ann", "small", "new/#", False, receive_maximum=1)
+        self.send("bad/{}", range(21))
+        for reader in readers:
+            read_through(reader, 20)
+        self.send("new/{}", range(5))
+        self.send("bad/0", [99], 900_000)
+        self.assertEqual(read_through(small, 4), list(range(5)))
+        self.assertLess(site.metric("quorate_queue_budget_used_bytes", budget="memory"), 4 * MIB)
+
+    def test_idle_partitions_take_no_room_from_a_burst_of_qos_0(self):
+        site, hook = self.start(), self.far_side(200)
+        site.put(idle=sink(hook.url, "none", partitions=64), busy=sink(hook.url, "burst"))
+        self.writer.send(wire.publish("burst", b"x" * 200) * 5000)
+        hook.await_records(5000)
 
     def test_fifty_admin_calls_at_once_succeed_beside_traces_and_followers(self):
         site = self.start({"auth.cluster_users": "true"})
