@@ -532,7 +532,7 @@ AdminServer::~AdminServer() {
 
 Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& options,
                                                        AdminTarget target, const Log& log) {
-    constexpr std::size_t kConnectionsMax = 256;
+    constexpr std::size_t kConnectionsMax = 96;
     std::optional<AdminTokens> tokens;
     if (!options.tokens_file.empty()) {
         auto read = AdminTokens::read(options.tokens_file);

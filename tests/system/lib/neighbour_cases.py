@@ -86,9 +86,9 @@ class BudgetCases(Beside):
         for number in range(50):
             self.send(f"room/{number}", range(2, 34))
         site.put(down=sink(self.far_side(503).url, "big/#", partitions=4))
-        self.send("big/{}", range(900), 20_000)
+        send_all(self.writer, "big/{}", range(900), 20_000)
         site.await_log("queue_capped", "$connector/down/")
-        self.send("big/{}", range(900), 20_000)
+        send_all(self.writer, "big/{}", range(900), 20_000)
         self.await_disk_below(24 * MIB)  # all of it is in the windows
         site.ask("connector", "pause", "down")
         self.await_disk_below(16 * MIB)
@@ -282,7 +282,7 @@ class PressureCases(Beside):
         self.send("bad/{}", range(21))
         for reader in readers:
             read_through(reader, 20)
-        self.send("new/{}", range(5))
+        self.send("new/topic", range(5))
         self.send("bad/0", [99], 900_000)
         self.assertEqual(read_through(small, 4), list(range(5)))
         self.assertLess(site.metric("quorate_queue_budget_used_bytes", budget="memory"), 4 * MIB)
