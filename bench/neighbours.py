@@ -6,7 +6,8 @@ walk:     one queue keeps the disk budget exceeded beside 200,000 offline sessio
 scan:     a history is read again and again, over MQTT.
 snapshot: a node of three gets a queue of 2 GiB by a snapshot.
 
-Exit code: 1 if the bystander's PUBACK p99 reaches 100 ms in the part sinks, or it loses anything.
+Exit code: 1 if the bystander's PUBACK p99 reaches 100 ms in the part sinks, or it loses anything,
+or if the part snapshot sends no snapshot or fences a node.
 """
 
 import argparse
@@ -127,8 +128,9 @@ def snapshot(site: Neighbourhood, bystander: Bystander, scale: float) -> bool:
             time.sleep(1)
         time.sleep(5 * scale)
     rejoins = site.metric("quorate_node_rejoins_total")
-    print(f"{node.metric('quorate_raft_snapshots_total'):.0f} snapshots, {rejoins:.0f} rejoins")
-    return not rejoins
+    snapshots = node.metric("quorate_raft_snapshot_total")
+    print(f"{snapshots:.0f} snapshots, {rejoins:.0f} rejoins")
+    return bool(snapshots) and not rejoins
 
 
 def main() -> int:

@@ -3,6 +3,7 @@
 import json
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from lib.bacnet_device import ANALOG_INPUT, analog
 from lib.browse_case import WithStations, floor
@@ -49,11 +50,13 @@ class Browsing(WithStations, ClusterCase):
 
     def test_listings_are_limited_and_those_of_callers_that_left_make_room(self):
         callers = [self.begin(self.station(), "n2") for _ in range(JOBS_MAX)]
-        self.assertIn("too many connectors are browsed through this node", self.browse("n3")[2])
+        waiting = self.enterContext(ThreadPoolExecutor()).submit(self.browse, "n3")
         self.assertIn("node n2 could not browse: too many", self.browse("n2", through=2)[2])
         self.assertEqual(self.nodes[0].ctl("connector", "list")[0], OK)
+        self.assertFalse(waiting.done())
         for caller in callers:
             caller.kill()
+        self.assertEqual(waiting.result()[0], OK)
         wait_until(lambda: self.browse("n2")[0] == OK, "there is room", 15)
 
     def test_a_node_that_stops_or_dies_meanwhile_is_named(self):
