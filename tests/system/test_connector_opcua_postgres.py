@@ -57,7 +57,11 @@ class Manual(OpcuaCase):
         self.assertEqual(database.sql("SELECT time FROM readings WHERE value = 14"),
                          "2026-03-02 08:15:00.12+00")
         self.server.stop()
-        await_rows("door||bad|f", "force||bad|f", "heat||bad|f")
+        # Not the latest rows: another error gives another row, with `gap`.
+        first_bad = ("SELECT point, value FROM readings WHERE quality = 'bad' AND gap IS NOT TRUE "
+                     "ORDER BY point")
+        wait_until(lambda: database.sql(first_bad).split() == ["door|", "force|", "heat|"],
+                   lambda: database.sql("TABLE readings"))
         self.assertEqual(self.metric("dead_lettered_total", "archive"), 0)
 
 

@@ -90,8 +90,9 @@ class BudgetCases(Beside):
         site.await_log("queue_capped", "$connector/down/")
         send_all(self.writer, "big/{}", range(900), 20_000)
         self.await_disk_below(24 * MIB)  # all of it is in the windows
-        site.ask("connector", "pause", "down")
-        self.await_disk_below(16 * MIB)
+        site.ask("connector", "pause", "down")  # it stays connected, so what it was sent stays
+        send_all(self.writer, "big/{}", range(900), 20_000)
+        self.await_disk_below(24 * MIB)
         for number in range(0, 100, 10):
             self.assertEqual(read_through(site.connect("ann", f"device-{number}", True), 1), [0, 1])
 
