@@ -31,7 +31,7 @@ class PartitionRunner {
         const cluster::Cluster* records = nullptr;
         std::shared_ptr<StatusReporter> reporter;
         std::string cycle{};  // not empty: it is a rule on this loop, and only queues
-        std::string hold{};   // not empty: why it only queues for now
+        std::string hold{};   // not empty: why it is held and only queues
         std::shared_ptr<MemoryPool> memory{};
     };
 
