@@ -124,6 +124,11 @@ enum class RuleMutant : uint8_t {
     HistorySkipsDeleted,     // G13: a read passes over a deleted range in silence
     HistoryCutNotLoaded,     // G13: a snapshot loses what a purge has hidden
     SmallHolderPays,         // G17: a budget trims every holder
+    StoredBeforeDurable,     // R5: a slow follower stores what its log does not hold yet
+    SnapshotHidesConflict,   // a snapshot replaces committed entries that it lacks
+    NumbersReused,    // G16: a shard that was down goes on with its outbox numbers and routes
+    DiskJudgedAlone,  // a disk is slow whatever those of the other nodes do
+    SlowDiskLeads,    // a slow disk does not make its node unfit
 };
 
 inline RuleMutant rule_mutant = RuleMutant::None;

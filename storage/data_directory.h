@@ -6,8 +6,10 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "proto/base/result.h"
+#include "proto/base/unique_fd.h"
 
 namespace quorate::storage {
 
@@ -16,6 +18,14 @@ namespace quorate::storage {
 
 // Why no start opens a directory that has the file RESTORING and no group.
 [[nodiscard]] Error interrupted_restore(const std::string& data_dir);
+
+// The path of a store's file with the highest number. Empty: there is none.
+[[nodiscard]] std::string newest_file(const std::string& directory, std::string_view extension);
+// The file SECRET; empty if it is missing or damaged.
+[[nodiscard]] std::string read_wal_secret(const std::string& data_dir);
+
+// Keeps other processes out while it is open. Locked: one is there.
+[[nodiscard]] Result<UniqueFd> lock_directory(const std::string& data_dir);
 
 // These two empty a data directory, also if the process ends in between. Audit logs stay.
 // Requires: this process holds its lock, and its stores are closed.

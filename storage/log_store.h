@@ -114,6 +114,7 @@ struct GroupLog {
     std::vector<NotedEntry> noted;     // of kNotedKind, in order
     uint64_t bytes = 0;                // of payloads
     std::string amnesia;
+    LogIndex marked_commit;  // by the durable mark; the hard state may lag behind it
 };
 
 struct StoredEntry {

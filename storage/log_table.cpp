@@ -51,6 +51,7 @@ Result<std::optional<T>> read_record(const LogRecords& records, const std::strin
     const Result<bool> found = records.get(key, stored);
     if (!found) return found.error();
     if (!*found) return std::optional<T>();
+    if (stored.empty()) return Error{ErrorCode::Corrupt, "a repair has set its damaged log aside"};
     const Result<std::string_view> body = open_frame(key, stored);
     if (!body) return body.error();
     Result<T> value = decode(*body);
@@ -187,6 +188,8 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
     }
     log.amnesia = missing_promise(log, shortened, chain_at_mark, mark);
     const bool amnesic = !log.amnesia.empty();
+    if (!amnesic && mark && shortened / kLife == mark->truncations / kLife)
+        log.marked_commit = mark->commit;
     // An amnesic one writes nothing more, and whoever begins in its place counts on from the mark.
     const uint64_t count = amnesic && mark ? std::max(shortened, mark->truncations) : shortened;
     tails_[group] = Tail{log.meta, log.hard_state, log.last, log.last_chain, count, amnesic};
@@ -282,8 +285,8 @@ Status LogTable::translate(const LogCut& change, const LogRecords& records,
     const std::string key = entry_key(change.group, change.base.index);
     std::string stored;
     const Result<bool> found = records.get(key, stored);
-    if (!found) return found.error();
-    if (!*found) return {};
+    if (!found && found.error().code != ErrorCode::Corrupt) return found.error();
+    if (!found || !*found) return {};
     const Result<StoredEntry> entry = open_entry(change.base.index, key, stored);
     // Not to cut is always safe; the damage stops this group alone, when it is next loaded.
     if (!entry) return {};

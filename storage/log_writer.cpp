@@ -51,6 +51,11 @@ class LogWriter::Impl {
         if (first) wake_.notify_one();
     }
 
+    DiskPace pace() {
+        const std::lock_guard lock(mutex_);
+        return pace_.at(SteadyClock::now().time_since_epoch());
+    }
+
   private:
     void run() noexcept {
         ::pthread_setname_np(::pthread_self(), "log-writer");
@@ -113,10 +118,16 @@ class LogWriter::Impl {
     bool write(LogRound& round) {
         const bool buffered = options_.sync_interval.count() > 0;
         const auto started = SteadyClock::now();
+        std::unique_lock lock(mutex_);
+        pace_.began(started.time_since_epoch(), round.bytes);
+        lock.unlock();
         const Status written =
             store_.write(batches_, buffered ? Durability::Buffered : Durability::Synced);
         if (!written) return fail(written.error());
         round.write = SteadyClock::now() - started;
+        lock.lock();
+        pace_.ended(started.time_since_epoch() + round.write);
+        lock.unlock();
         if (buffered && !unsynced_) {
             unsynced_ = true;
             sync_due_ = started + options_.sync_interval;
@@ -143,6 +154,7 @@ class LogWriter::Impl {
     std::mutex mutex_;
     std::condition_variable wake_;
     std::vector<LogRequest> waiting_;
+    LogPace pace_;
     bool stopping_ = false;
     std::thread thread_;
 
@@ -163,6 +175,10 @@ void LogWriter::start() {
 void LogWriter::stop() {
     impl_->stop();
 }
+DiskPace LogWriter::pace() const {
+    return impl_->pace();
+}
+
 void LogWriter::submit(LogRequest request) {
     impl_->submit(std::move(request));
 }

@@ -40,48 +40,40 @@ class LogSink {
 // entries.
 inline constexpr std::size_t kLogRequestsInFlight = 2;
 
-// How long the disk lets the requests of one worker wait. A slow one is remembered for a while, or
-// a leader that has handed over for it would take the leadership back, only to wait again.
-// *Thread*, *Owner*: that worker's; time is an argument.
+// How fast the disk writes the log. Times leave out what the size of a write explains.
+struct DiskPace {
+    std::chrono::nanoseconds last{};     // of the last complete write
+    std::chrono::nanoseconds waiting{};  // of the one under way
+    std::chrono::nanoseconds idle{};     // since the last one, unless another is under way
+    uint64_t writes = 0;
+};
+
+// *Thread*: one at a time. *Owner*: who writes the log; time is an argument.
 class LogPace {
   public:
     using Time = std::chrono::nanoseconds;
-    static constexpr std::chrono::milliseconds kSlow{500};
-    static constexpr std::chrono::seconds kRemembered{10};
+    static constexpr Time kPerByte{20};  // 50 MB/s
 
-    // Writes end in the order in which they began.
-    void began(Time now) {
-        if (under_way_++ == 0) since_ = now;
+    void began(Time now, std::size_t bytes) {
+        writing_ = true;
+        since_ = now + kPerByte * static_cast<int64_t>(bytes);
     }
     void ended(Time now) {
-        const Time took = waited(now);
-        if (took >= kSlow) {
-            slowest_ = now < forget_at_ ? std::max(slowest_, took) : took;
-            forget_at_ = now + kRemembered;
-        }
-        --under_way_;
+        last_ = at(now).waiting;
+        ++writes_;
+        writing_ = false;
         since_ = now;
     }
-
-    // Time before `until` does not count: the disk is known to be writing a large entry.
-    void excuse(Time until) { excused_ = until; }
-
-    // Of the write under way, or of a slow one lately.
-    [[nodiscard]] Time delay(Time now) const {
-        const Time waits = under_way_ > 0 ? waited(now) : Time(0);
-        return now < forget_at_ ? std::max(slowest_, waits) : waits;
+    [[nodiscard]] DiskPace at(Time now) const {
+        const Time passed = std::max(now - since_, Time(0));
+        return {last_, writing_ ? passed : Time(0), writing_ ? Time(0) : passed, writes_};
     }
 
   private:
-    [[nodiscard]] Time waited(Time now) const {
-        return std::max(now - std::max(since_, excused_), Time(0));
-    }
-
-    std::size_t under_way_ = 0;
-    Time excused_{};
-    Time since_{};  // the oldest under way is alone with the disk
-    Time slowest_{};
-    Time forget_at_{};
+    bool writing_ = false;
+    Time since_{};
+    Time last_{};
+    uint64_t writes_ = 0;
 };
 
 // Figures of one round. `sync` is zero in interval mode unless this round synced.
@@ -118,6 +110,8 @@ class LogWriter final : public LogSink {
     void stop();
 
     void submit(LogRequest request) override;
+    // From any thread. An empty request measures the disk.
+    [[nodiscard]] DiskPace pace() const;
 
   private:
     class Impl;

@@ -16,8 +16,6 @@
 #include <rocksdb/file_system.h>
 
 #include "proto/base/bytes.h"
-#include "proto/base/hash.h"
-#include "proto/base/text_file.h"
 #include "storage/data_directory.h"
 #include "storage/files/durable_file.h"
 #include "storage/files/read_only_files.h"
@@ -37,23 +35,6 @@ bool may_exist(const std::string& path) {
     return ::stat(path.c_str(), &status) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
-// RocksDB numbers its files in the order in which it makes them. Empty: there is none.
-std::string newest_file(const std::string& directory, std::string_view extension) {
-    std::string newest;
-    std::error_code failure;
-    for (std::filesystem::directory_iterator at(directory, failure), end; !failure && at != end;
-         at.increment(failure)) {
-        const std::string stem = at->path().stem().string();
-        if (at->path().extension() != extension ||
-            stem.find_first_not_of("0123456789") != std::string::npos) {
-            continue;
-        }
-        const std::string path = at->path().string();
-        if (std::pair(path.size(), path) > std::pair(newest.size(), newest)) newest = path;
-    }
-    return newest;
-}
-
 Status check_store_present(const std::string& data_dir, const char* name, bool required) {
     const std::string path = data_dir + "/" + name;
     if (may_exist(path + "/CURRENT")) return {};
@@ -62,15 +43,6 @@ Status check_store_present(const std::string& data_dir, const char* name, bool r
                  fmt::format("{} is damaged: {}{} is missing; put it back, restore a backup, or "
                              "start with an empty data directory",
                              data_dir, path, may_exist(path) ? "/CURRENT" : "")};
-}
-
-// Empty if it is missing or damaged, as RocksEngine has it.
-std::string stored_secret(const std::string& data_dir) {
-    const Result<std::string> secret = read_file_bytes(data_dir + "/SECRET", kWalSecretBytes);
-    if (!secret || secret->size() != kWalSecretBytes) return {};
-    RecordReader in(*secret);
-    const uint32_t checksum = crc32c(in.raw(kWalSecretBytes - sizeof(uint32_t)));
-    return in.u32() == checksum ? *secret : std::string();
 }
 
 }  // namespace
@@ -142,7 +114,7 @@ class ReadOnlyEngine::Impl {
         std::string content;
         const rocksdb::Status read = rocksdb::ReadFileToString(files_.get(), path, &content);
         if (!read.ok()) return rocks_error(path.c_str(), read);
-        const std::string secret = stored_secret(options_.data_dir);
+        const std::string secret = read_wal_secret(options_.data_dir);
         const WalTail tail = inspect_wal(content, secret);
         if (tail.end == WalEnd::Damaged && skips_) {
             log_whole = false;
@@ -245,6 +217,12 @@ LogStore& ReadOnlyEngine::log() {
 StateStore& ReadOnlyEngine::state() {
     return *impl_->state;
 }
+void ReadOnlyEngine::scan_unverified(std::string_view from, std::string_view to,
+                                     const StateStore::ScanCallback& callback) const {
+    if (const auto* rocks = dynamic_cast<const RocksStateStore*>(impl_->state.get()))
+        rocks->scan_unverified(from, to, callback);
+}
+
 const std::string& ReadOnlyEngine::cluster_id() const {
     return impl_->cluster_id;
 }

@@ -41,6 +41,9 @@ class ReadOnlyEngine {
     [[nodiscard]] LogStore& log();
     // Empty if there is none: the log may still have all entries.
     [[nodiscard]] StateStore& state();
+    // As RocksStateStore's.
+    void scan_unverified(std::string_view from, std::string_view to,
+                         const StateStore::ScanCallback& callback) const;
     // Empty until it was set.
     [[nodiscard]] const std::string& cluster_id() const;
     // What OnDamage::Skip has skipped, a sentence each.

@@ -19,13 +19,10 @@
 #include <rocksdb/advanced_cache.h>  // has class Cache from RocksDB 8 on
 #endif
 #include <rocksdb/cache.h>
-#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
-#include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/table.h>
 
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
@@ -38,7 +35,6 @@
 #include "storage/files/wal_prefill.h"
 #include "storage/keys.h"
 #include "storage/manual_compaction.h"
-#include "storage/memtable/append_hints.h"
 #include "storage/records.h"
 #include "storage/rocks_log.h"
 #include "storage/rocks_open.h"
@@ -64,17 +60,6 @@ Status make_directory(const std::string& path) {
     return sync_directory(parent);
 }
 
-std::optional<std::string> read_small_file(const std::string& path) {
-    constexpr std::size_t kBytesMax = 4096;
-    const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    if (!file) return std::nullopt;
-    std::string content(kBytesMax, '\0');
-    const ssize_t size = ::read(file.get(), content.data(), content.size());
-    if (size < 0) return std::nullopt;
-    content.resize(static_cast<std::size_t>(size));
-    return content;
-}
-
 // A secret ends with its checksum: a damaged one would make every damage of the log look torn.
 constexpr std::size_t kSecretRandomBytes = kWalSecretBytes - sizeof(uint32_t);
 
@@ -91,21 +76,6 @@ Result<std::string> make_secret() {
     return with_checksum(std::move(secret));
 }
 
-// Whose records are in the file that RocksDB says is damaged; empty when it names none. All keys of
-// both instances begin with the group.
-std::string whose(rocksdb::DB& db, const std::string& complaint) {
-    std::vector<rocksdb::LiveFileMetaData> files;
-    db.GetLiveFilesMetaData(&files);
-    const auto damaged = std::ranges::find_if(
-        files, [&](const auto& file) { return complaint.find(file.name) != std::string::npos; });
-    if (damaged == files.end()) return {};
-    return fmt::format(
-        " The file has records of groups {} to {}. If other nodes have replicas of all groups on "
-        "this node, restart it with an empty data directory; otherwise restore a backup into an "
-        "empty one (quorate --restore FILE).",
-        KeyReader(damaged->smallestkey).u32(), KeyReader(damaged->largestkey).u32());
-}
-
 // Reports the first background error, and keeps `state` behind the log when that is not synced.
 class Listener final : public rocksdb::EventListener {
   public:
@@ -118,17 +88,18 @@ class Listener final : public rocksdb::EventListener {
 
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason,
                            rocksdb::Status* status) override {
-        if (reason == rocksdb::BackgroundErrorReason::kCompaction && status->IsNoSpace()) {
-            // What it read is untouched, and it is tried again.
-            counts_.count(StorageOp::Compact, rocks_error("storage", *status));
+        Error error = rocks_error("storage", *status);
+        // A bad sector, or a file system with checksums of its own.
+        if (is_damage(error) && error.message.find("While pread") != std::string::npos)
+            error.code = ErrorCode::Corrupt;
+        if (reason == rocksdb::BackgroundErrorReason::kCompaction &&
+            (status->IsNoSpace() || error.code == ErrorCode::Corrupt)) {
+            // What it read is untouched, and it is tried again. Damage is left to a repair.
+            counts_.count(StorageOp::Compact, error);
             *status = rocksdb::Status::OK();
             return;
         }
         if (reported_.exchange(true)) return;
-        Error error = rocks_error("storage", *status);
-        if (rocksdb::DB* db = compacted_; db != nullptr && status->IsCorruption()) {
-            error.message += whose(*db, error.message);
-        }
         // A failed write is counted by who asked for it.
         if (reason == rocksdb::BackgroundErrorReason::kFlush) {
             counts_.count(StorageOp::Flush, error);
@@ -140,9 +111,6 @@ class Listener final : public rocksdb::EventListener {
         } else {
             QUORATE_FATAL(error.message.c_str());
         }
-    }
-    void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& /*info*/) override {
-        compacted_ = db;
     }
     void OnCompactionCompleted(rocksdb::DB* /*db*/,
                                const rocksdb::CompactionJobInfo& info) override {
@@ -159,70 +127,7 @@ class Listener final : public rocksdb::EventListener {
     const decltype(StorageOptions::on_compaction) on_compaction_;
     std::function<void()> before_flush_;
     std::atomic<bool> reported_{false};
-    std::atomic<rocksdb::DB*> compacted_{nullptr};
 };
-
-rocksdb::BlockBasedTableOptions log_tables(const std::shared_ptr<rocksdb::Cache>& cache) {
-    rocksdb::BlockBasedTableOptions table;
-    table.block_cache = cache;
-    table.cache_index_and_filter_blocks = true;
-    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-    table.format_version = 5;
-    return table;
-}
-
-// The index and the filter of one file can take megabytes, and a large state has hundreds of files.
-// In partitions, a read that misses the cache loads a few kilobytes of them.
-rocksdb::BlockBasedTableOptions state_tables(const std::shared_ptr<rocksdb::Cache>& cache) {
-    rocksdb::BlockBasedTableOptions table = log_tables(cache);
-    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-    table.partition_filters = true;
-    table.pin_top_level_index_and_filter = false;
-    return table;
-}
-
-rocksdb::Options base_options(rocksdb::Env* env, const rocksdb::BlockBasedTableOptions& table,
-                              std::size_t memtable_bytes, const DiskPlan& plan) {
-    rocksdb::Options options;
-    // On a large volume these are RocksDB's defaults. On a small one they keep a compaction, which
-    // needs room for its output, to a small part of it.
-    options.target_file_size_base = plan.table_file;
-    options.max_bytes_for_level_base = std::min(plan.flush_log_max / 2, 4 * plan.unit);
-    options.max_compaction_bytes = std::min(25 * plan.table_file, plan.flush_log_max);
-    options.max_manifest_file_size = plan.unit / 2;
-    options.write_buffer_size = memtable_bytes;
-    // Small blocks, so that an idle node stays small.
-    options.arena_block_size = std::min(memtable_bytes / 8, std::size_t{256} << 10);
-    options.env = env;
-    options.create_if_missing = true;
-    options.paranoid_checks = true;
-    options.max_background_jobs = 2;
-    // A table goes to the disk in small steps, or a sync of the log would wait behind all of it.
-    options.bytes_per_sync = 1U << 20U;
-    options.strict_bytes_per_sync = true;
-    options.max_open_files = 512;
-    options.max_write_buffer_number = 3;
-    options.keep_log_file_num = 2;
-    options.max_log_file_size = plan.margin / 16;
-    options.info_log_level = rocksdb::WARN_LEVEL;
-    options.stats_dump_period_sec = 0;
-    options.stats_persist_period_sec = 0;
-    options.skip_stats_update_on_db_open = true;
-    // After a failed write nobody knows what the disk holds: no second try.
-    options.max_bgerror_resume_count = 0;
-    options.level_compaction_dynamic_level_bytes = true;
-    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-    return options;
-}
-
-// Level 0 is compacted whole, so on a small volume writes must wait before it outgrows the room.
-void limit_level_zero(rocksdb::Options& options, const DiskPlan& plan) {
-    const uint64_t files = plan.held_log_max / std::max<uint64_t>(options.write_buffer_size, 1);
-    if (files >= static_cast<uint64_t>(options.level0_stop_writes_trigger)) return;
-    options.level0_stop_writes_trigger = std::max(static_cast<int>(files), 8);
-    options.level0_slowdown_writes_trigger =
-        std::min(options.level0_slowdown_writes_trigger, options.level0_stop_writes_trigger - 1);
-}
 
 uint64_t property_of(rocksdb::DB& db, const std::string& name) {
     uint64_t value = 0;
@@ -239,13 +144,6 @@ uint64_t level_zero_compaction_bytes(rocksdb::DB& db) {
     return files.levels[0].size + (base < files.levels.size() ? files.levels[base].size : 0);
 }
 
-rocksdb::CompressionType deep_compression() {
-    for (const rocksdb::CompressionType type : rocksdb::GetSupportedCompressions()) {
-        if (type == rocksdb::kLZ4Compression) return type;
-    }
-    return rocksdb::kNoCompression;
-}
-
 }  // namespace
 
 class RocksEngine::Impl {
@@ -260,7 +158,9 @@ class RocksEngine::Impl {
 
     Status open() {
         if (Status made = make_directory(options_.data_dir); !made) return made;
-        if (Status locked = lock(); !locked) return locked;
+        Result<UniqueFd> lock = lock_directory(options_.data_dir);
+        if (!lock) return lock.error();
+        lock_ = std::move(*lock);
         if (Status known = check_format(); !known) return known;
         plan_space();
         // RocksDB syncs what it writes in its directories, not that they exist.
@@ -396,16 +296,6 @@ class RocksEngine::Impl {
         return interrupted_restore(options_.data_dir);
     }
 
-    Status lock() {
-        const std::string path = options_.data_dir + "/LOCK";
-        lock_.emplace(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-        if (!*lock_) return system_error(path);
-        if (::flock(lock_->get(), LOCK_EX | LOCK_NB) != 0) {
-            return Error{ErrorCode::Locked, options_.data_dir + " is used by another process"};
-        }
-        return {};
-    }
-
     Status check_format() {
         const Result<std::optional<std::string>> id = read_cluster_id(options_.data_dir);
         if (!id) return id.error();
@@ -425,21 +315,12 @@ class RocksEngine::Impl {
 
     Status open_log() {
         // RocksDB would forgive a damaged middle or refuse a torn end: judge before it does.
-        std::string secret =
-            read_small_file(options_.data_dir + "/" + kSecret).value_or(std::string());
-        if (secret != with_checksum(secret.substr(0, kSecretRandomBytes))) secret.clear();
+        std::string secret = read_wal_secret(options_.data_dir);
         const Result<bool> torn = repair_wal_tail(*files_, options_.data_dir + "/log", secret,
                                                   options_.log_sync_interval);
         if (!torn) return torn.error();
         log_torn_ = *torn;
-        rocksdb::Options options =
-            base_options(env_.get(), log_tables(cache_), plan_.log_buffer, plan_);
-        options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
-        options.track_and_verify_wals_in_manifest = true;
-        options.recycle_log_file_num = 0;
-        use_append_hints(options);
-        options.avoid_flush_during_shutdown = true;
-        options.compression = rocksdb::kNoCompression;
+        rocksdb::Options options = log_options(env_.get(), cache_, plan_);
         options.listeners.push_back(std::make_shared<Listener>(counts_, options_));
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log");
         if (!db) return db.error();
@@ -459,12 +340,7 @@ class RocksEngine::Impl {
     }
 
     Status open_state() {
-        // Three memtables and the write-back buffer share the memory of three write buffers.
-        const std::size_t share = plan_.state_buffer / 4 * 3;
-        rocksdb::Options options = base_options(env_.get(), state_tables(cache_), share, plan_);
-        limit_level_zero(options, plan_);
-        options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
-                                         deep_compression()};
+        rocksdb::Options options = state_options(env_.get(), cache_, plan_);
         auto listener = std::make_shared<Listener>(counts_, options_);
         if (options_.log_sync_interval) {
             listener->set_before_flush([this] {
@@ -477,7 +353,8 @@ class RocksEngine::Impl {
         options.listeners.push_back(std::move(listener));
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "state");
         if (!db) return db.error();
-        state_ = std::make_unique<RocksStateStore>(std::move(*db), counts_, share);
+        state_ =
+            std::make_unique<RocksStateStore>(std::move(*db), counts_, options.write_buffer_size);
         return {};
     }
 
@@ -558,6 +435,12 @@ StoreSizes RocksEngine::sizes() const {
     };
     return {bytes_of(impl_->log_db()), bytes_of(impl_->state_db()), impl_->state().churn_bytes()};
 }
+std::vector<TableFile> RocksEngine::tables() const {
+    std::vector<TableFile> all = tables_of(impl_->state_db());
+    std::ranges::move(tables_of(impl_->log_db()), std::back_inserter(all));
+    return all;
+}
+
 uint64_t RocksEngine::reserve_bytes() const {
     return impl_->reserve_bytes();
 }

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "proto/base/result.h"
+#include "storage/damage/checksums.h"
 #include "storage/disk_watch.h"
 #include "storage/log_store.h"
 #include "storage/state_store.h"
@@ -45,8 +46,8 @@ struct StorageOptions {
     // Instead of the operating system's, for tests of power loss and disk faults.
     std::shared_ptr<rocksdb::FileSystem> file_system;
     // Called once, from a RocksDB thread, when an instance meets an error in the background (failed
-    // flush or compaction): the node must stop. A compaction that finds no room is only counted.
-    // Default: fatal.
+    // flush or compaction): the node must stop. A compaction that finds no room, or damage, is only
+    // counted. Default: fatal.
     std::function<void(const Error&)> on_background_error;
     // Called after each compaction, from RocksDB's threads, also two at once. May be null.
     std::function<void(bool ok, std::chrono::nanoseconds took)> on_compaction{};
@@ -76,6 +77,8 @@ class StorageCounts {
         if (status.ok()) return;
         if (status.error().code == ErrorCode::Corrupt) {
             corrupt_records_.fetch_add(1, std::memory_order_relaxed);
+            if (op == StorageOp::Compact)
+                blocked_compactions_.fetch_add(1, std::memory_order_relaxed);
         } else {
             errors_[static_cast<std::size_t>(op)].fetch_add(1, std::memory_order_relaxed);
         }
@@ -87,8 +90,14 @@ class StorageCounts {
         return corrupt_records_.load(std::memory_order_relaxed);
     }
 
+    // By damage.
+    [[nodiscard]] uint64_t blocked_compactions() const {
+        return blocked_compactions_.load(std::memory_order_relaxed);
+    }
+
   private:
     std::array<std::atomic<uint64_t>, kStorageOps> errors_{};
+    std::atomic<uint64_t> blocked_compactions_{0};
     std::atomic<uint64_t> corrupt_records_{0};
 };
 
@@ -113,6 +122,8 @@ class RocksEngine {
     [[nodiscard]] const StorageCounts& counts() const;
     // Reads a directory. *Thread*: any.
     [[nodiscard]] StorageUsage usage() const;
+    // Of both stores. *Thread*: any.
+    [[nodiscard]] std::vector<TableFile> tables() const;
 
     // For the volume as it was when the engine was opened. *Thread*: any, as for the next six.
     [[nodiscard]] const DiskPlan& plan() const;

@@ -1,4 +1,4 @@
-// Opens a database with any version of RocksDB.
+// The options of both stores, and how to open one with any version of RocksDB.
 // Thread: any. Errors: those of rocks_error, with the path.
 #pragma once
 
@@ -7,13 +7,24 @@
 #include <string>
 
 #include "proto/base/result.h"
+#include "storage/disk_plan.h"
 
 namespace rocksdb {
+class Cache;
 class DB;
+class Env;
 struct Options;
 }  // namespace rocksdb
 
 namespace quorate::storage {
+
+// style-exempt(shared_ptr): RocksDB takes it so. Null: a small one of the store's own.
+using BlockCache = std::shared_ptr<rocksdb::Cache>;
+
+[[nodiscard]] rocksdb::Options log_options(rocksdb::Env* env, const BlockCache& cache,
+                                           const DiskPlan& plan);
+[[nodiscard]] rocksdb::Options state_options(rocksdb::Env* env, const BlockCache& cache,
+                                             const DiskPlan& plan);
 
 enum class RocksAccess : uint8_t { ReadWrite, ReadOnly };
 

@@ -187,6 +187,19 @@ std::unique_ptr<StateCursor> RocksStateStore::bulk_cursor(std::string_view from,
                                          std::move(options));
 }
 
+void RocksStateStore::scan_unverified(std::string_view from, std::string_view to,
+                                      const ScanCallback& callback) const {
+    rocksdb::ReadOptions options;
+    options.verify_checksums = false;
+    // No upper bound: a damaged key may lie beyond it.
+    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
+    for (at->Seek(from); at->Valid(); at->Next()) {
+        const std::string_view key = view(at->key());
+        const Result<std::string_view> body = open_frame(key, view(at->value()));
+        if (body && (key >= to || !callback(key, *body))) return;
+    }
+}
+
 // RocksDB blocks writers when all three memtables are full, and delays them from a number of files
 // in level 0. That number changes while compactions lack room.
 bool RocksStateStore::congested() const {

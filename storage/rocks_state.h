@@ -45,6 +45,10 @@ class RocksStateStore final : public StateStore {
     [[nodiscard]] bool congested() const override;
     [[nodiscard]] Status flush() override;
     [[nodiscard]] uint64_t approximate_bytes() const override;
+    // The records that pass their own checksum, also in blocks that fail RocksDB's. RocksDB trusts
+    // such a block, so this may crash or hang.
+    void scan_unverified(std::string_view from, std::string_view to,
+                         const ScanCallback& callback) const;
     // See RocksEngine::compact_soon.
     [[nodiscard]] Status compact_soon();
     // Written or dropped since it was opened: no more than that has become garbage unnoticed.

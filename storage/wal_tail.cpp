@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include <rocksdb/file_system.h>
@@ -119,8 +120,9 @@ bool has_secret(std::string_view bytes, std::size_t at, const Record& record,
     return begin.size() >= wanted && begin.compare(kBatchHeadBytes, marked.size(), marked) == 0;
 }
 
-// Whether a write begins anywhere behind `at`: its position is unknown once a header is damaged.
-bool has_later_write(std::string_view bytes, std::size_t at, std::string_view secret) {
+// Where the next write begins behind `at`, which is unknown once a header is damaged.
+std::optional<std::size_t> later_write(std::string_view bytes, std::size_t at,
+                                       std::string_view secret) {
     BlockChecksums checksums;
     for (std::size_t block = at - at % kBlockBytes; block < bytes.size(); block += kBlockBytes) {
         checksums.set_block(bytes.substr(block, kBlockBytes));
@@ -132,10 +134,10 @@ bool has_later_write(std::string_view bytes, std::size_t at, std::string_view se
             if (!record) continue;
             const std::size_t begin = i - block;
             if (masked(checksums.of(begin + 6, begin + record->bytes)) != record->crc) continue;
-            if (secret.empty() || has_secret(bytes, i, *record, secret)) return true;
+            if (secret.empty() || has_secret(bytes, i, *record, secret)) return i;
         }
     }
-    return false;
+    return std::nullopt;
 }
 
 Error io_error(const std::string& path, const rocksdb::IOStatus& status) {
@@ -174,12 +176,16 @@ std::string newest_log(const std::vector<std::string>& names) {
     return newest;
 }
 
-}  // namespace
+struct WalRun {
+    std::size_t whole = 0;  // the end of its last complete write
+    std::size_t stop = 0;   // of its last sound record
+};
 
-WalTail inspect_wal(std::string_view bytes, std::string_view secret) {
-    std::size_t at = 0;
+// Follows the records from `at` while they are sound. `writes` may be null.
+WalRun read_run(std::string_view bytes, std::size_t at, std::vector<std::string>* writes) {
     std::size_t write_begin = 0;
     bool inside = false;
+    std::string write;
     while (at < bytes.size()) {
         const std::size_t block_left = kBlockBytes - at % kBlockBytes;
         if (block_left < kHeaderBytes) {
@@ -187,21 +193,65 @@ WalTail inspect_wal(std::string_view bytes, std::string_view secret) {
             continue;
         }
         const std::optional<Record> record = record_at(bytes, at);
-        const bool expected = record && (inside ? record->type == kMiddle || record->type == kLast
-                                                : record->type == kFull || record->type == kFirst);
-        if (!expected) break;
-        if (record->type == kFirst) {
-            inside = true;
-            write_begin = at;
-        } else if (record->type == kLast) {
-            inside = false;
+        if (!record || inside != (record->type == kMiddle || record->type == kLast)) break;
+        if (!inside) write_begin = at;
+        inside = record->type == kFirst || record->type == kMiddle;
+        if (writes != nullptr) {
+            write += bytes.substr(at + kHeaderBytes, record->bytes - kHeaderBytes);
+            if (!inside) writes->push_back(std::exchange(write, {}));
         }
         at += record->bytes;
     }
-    const std::size_t whole = inside ? write_begin : at;
-    if (at >= bytes.size() && !inside) return WalTail{WalEnd::Whole, bytes.size()};
-    const WalEnd end = has_later_write(bytes, at, secret) ? WalEnd::Damaged : WalEnd::Torn;
-    return WalTail{end, whole};
+    return {inside ? write_begin : at, at};
+}
+
+}  // namespace
+
+WalTail inspect_wal(std::string_view bytes, std::string_view secret) {
+    const WalRun run = read_run(bytes, 0, nullptr);
+    if (run.whole == bytes.size()) return WalTail{WalEnd::Whole, run.whole};
+    return WalTail{later_write(bytes, run.stop, secret) ? WalEnd::Damaged : WalEnd::Torn,
+                   run.whole};
+}
+
+WalWrites readable_writes(std::string_view bytes, std::string_view secret) {
+    WalWrites found;
+    for (std::optional<std::size_t> at = 0; at;) {
+        found.before_damage = found.writes.size();
+        at = later_write(bytes, read_run(bytes, *at, &found.writes).stop, secret);
+    }
+    return found;
+}
+
+// Within a block, CRC-32C tells each single bit from every other one, and from every pair.
+bool correct_flipped_bit(std::string& bytes) {
+    const std::size_t at = read_run(bytes, 0, nullptr).stop;
+    if (at + kHeaderBytes > bytes.size()) return false;
+    const std::size_t size = header_at(bytes, at).value_or(Record{0, 0, kHeaderBytes}).bytes;
+    for (std::size_t bit = 0; bit < 8 * size; ++bit) {
+        char& byte = bytes[at + bit / 8];
+        const char found = std::exchange(byte, static_cast<char>(byte ^ (1 << (bit % 8))));
+        if (record_at(bytes, at)) return true;
+        byte = found;
+    }
+    return false;
+}
+
+void append_write(std::string& file, std::string_view write) {
+    for (bool first = true; first || !write.empty(); first = false) {
+        if (const std::size_t left = kBlockBytes - file.size() % kBlockBytes; left < kHeaderBytes)
+            file.append(left, '\0');
+        const std::string_view part =
+            write.substr(0, kBlockBytes - file.size() % kBlockBytes - kHeaderBytes);
+        write.remove_prefix(part.size());
+        const uint8_t ending = first ? kFull : kLast;
+        const uint8_t going_on = first ? kFirst : kMiddle;
+        const std::string type(1, static_cast<char>(write.empty() ? ending : going_on));
+        RecordWriter out(file);
+        out.u32(masked(crc32c(part, crc32c(type))));
+        out.u16(static_cast<uint16_t>(part.size()));
+        file.append(type).append(part);
+    }
 }
 
 Result<bool> repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,

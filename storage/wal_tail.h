@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "proto/base/result.h"
 
@@ -41,6 +42,17 @@ struct WalTail {
 // Judges the bytes of one log file. Takes a time linear in their number, whatever they are. An
 // empty secret is that of a directory whose writes have none yet: anything may be a later write.
 [[nodiscard]] WalTail inspect_wal(std::string_view bytes, std::string_view secret);
+
+// The complete writes of a log file, also those behind damage.
+struct WalWrites {
+    std::vector<std::string> writes;
+    std::size_t before_damage = 0;  // so many of them precede the last damage
+};
+[[nodiscard]] WalWrites readable_writes(std::string_view bytes, std::string_view secret);
+// If one flipped bit is all that is wrong with the first unreadable record, flips it back.
+[[nodiscard]] bool correct_flipped_bit(std::string& bytes);
+// Adds a write to the bytes of a whole log file. A MANIFEST has this format too.
+void append_write(std::string& file, std::string_view write);
 
 // Inspects the newest log file in the directory of a RocksDB instance and shortens it to its last
 // complete write when its end is torn. With `forgive_damage` (writes are not synced one by one)

@@ -10,7 +10,8 @@ target_sources(broker_admin PRIVATE
     histories/history_source.cpp histories/recorded_message.cpp histories/replay_step.cpp
     metrics_text.cpp node_asker.cpp node_views.cpp overview/certificate_problems.cpp
     overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
-    overview/node_problems.cpp overview/problems.cpp overview/top_lists.cpp rules_impact.cpp
+    overview/node_problems.cpp overview/outcome_watch.cpp
+    overview/problems.cpp overview/top_lists.cpp rules_impact.cpp
     services/browse_calls.cpp services/call_meter.cpp
     services/call_queue.cpp services/change_wait.cpp
     services/client_service.cpp services/connector_choice.cpp services/connector_service.cpp

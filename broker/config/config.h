@@ -283,6 +283,7 @@ struct StorageConfig {
     ByteSize block_cache = mib(32);
     ByteSize flush_log_bytes = mib(256);
     Milliseconds flush_interval{60'000};
+    ByteSize scrub_rate = mib(1);
     uint32_t disk_high_water = 90;
     uint32_t disk_stop = 97;
     // The configuration names them, perhaps with their default values.

@@ -218,6 +218,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "bounds the restart time. The node uses at most 1/16 of the size of its volume."),
     OPTION(storage.flush_interval, kSecond, 24 * kHour, Restart,
            "Maximum time between flushes of the state while it is changing."),
+    OPTION(storage.scrub_rate, 0, kTib, Restart,
+           "Bytes per second that a background scan reads to find damaged files before they are "
+           "needed. 0 turns it off."),
     OPTION(storage.disk_high_water, 1, 100, Live,
            "File system usage, in percent, above which writes that add data are refused with 0x97 "
            "(Quota exceeded). Unless this option is set, it does not apply while 10 GiB are "

@@ -25,6 +25,7 @@ Answer<SalvageReport> SalvageReport::parse(std::string_view line) {
         }
         json.at("damage").get_to(out.damage_);
         json.at("unconfirmed_entries").get_to(out.unconfirmed_);
+        out.unreadable_ = json.value("unreadable_messages", uint64_t{0});
         json.at("users").get_to(out.users_);
         json.at("acl_lists").get_to(out.acl_lists_);
         json.at("sessions").get_to(out.sessions_);
@@ -79,6 +80,7 @@ std::vector<std::string> SalvageReport::warnings() const {
 
 void SalvageReport::add_to(Json& json, Rows& rows) const {
     rows.rows.push_back({"salvaged", contents()});
+    if (unreadable_ > 0) rows.rows.push_back({"unreadable", counted(unreadable_, "message")});
     rows.rows.push_back({"last change", last_change_.empty() ? "unknown" : last_change_});
     for (const auto& [key, gaps] :
          {std::pair("missing", &missing_), std::pair("incomplete", &incomplete_)}) {
@@ -94,6 +96,7 @@ void SalvageReport::add_to(Json& json, Rows& rows) const {
     json.update({{"damage", damage_},
                  {"last_change", last_change_},
                  {"unconfirmed_entries", unconfirmed_},
+                 {"unreadable_messages", unreadable_},
                  {"users", users_},
                  {"acl_lists", acl_lists_},
                  {"sessions", sessions_},

@@ -36,6 +36,7 @@ class SalvageReport {
     std::vector<std::string> damage_;
     std::string last_change_;  // RFC 3339; empty: unknown
     uint64_t unconfirmed_ = 0;
+    uint64_t unreadable_ = 0;
     uint64_t users_ = 0;
     uint64_t acl_lists_ = 0;
     uint64_t sessions_ = 0;

@@ -10,6 +10,7 @@
 
 #include "broker/inspect/inspector.h"
 #include "broker/inspect/node_report.h"
+#include "cluster/runtime/damage_watch.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
@@ -122,6 +123,21 @@ Result<std::string> snapshot(const Inspector::Parts& parts, uint32_t self) {
     if (Status made = parts.own.snapshot(); !made.ok()) return made.error();
     log_bytes();  // workers cut at the end of a turn, and this may still be a part of that one
     out.set_log_bytes(log_bytes());
+    return reply.SerializeAsString();
+}
+
+std::string scrub(storage::Scrubber& scrubber, bool start, uint32_t self) {
+    if (start) scrubber.request();
+    const storage::ScrubState state = scrubber.state();
+    v1::ScrubReply reply;
+    v1::ScrubState& out = *reply.add_nodes();
+    out.set_node(self);
+    out.set_running(state.running);
+    out.set_complete(state.complete);
+    out.set_checked_bytes(state.checked_bytes);
+    out.set_total_bytes(state.total_bytes);
+    for (const std::string& file : state.damaged)
+        out.add_damaged(readable(file));
     return reply.SerializeAsString();
 }
 
@@ -262,6 +278,8 @@ Result<std::string> answer_of_upkeep(const Inspector::Parts& parts,
             return switch_listeners(parts.own, question.listener(), self);
         case v1::UpkeepQuestion::kSnapshot:
             return snapshot(parts, self);
+        case v1::UpkeepQuestion::kScrub:
+            return scrub(parts.cluster.damage().scrubber(), question.scrub().start(), self);
         case v1::UpkeepQuestion::kMetrics:
             return samples(parts.metrics_page(), question.metrics().name(), self);
         case v1::UpkeepQuestion::kThreads:

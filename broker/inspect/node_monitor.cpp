@@ -6,6 +6,8 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/inspect/node_report.h"
+#include "cluster/runtime/damage_watch.h"
+#include "cluster/steward/disk_judge.h"
 #include "storage/disk_watch.h"
 
 namespace quorate::broker {
@@ -13,19 +15,31 @@ namespace {
 
 constexpr std::chrono::seconds kEventsEvery{15};
 
-// Attempts beyond limits.auth_failure_rate are refused unchecked, and counted apart.
+// Without silent sockets, and those that a drain or a lost quorum explains.
 uint64_t refused_logins(const Metrics& metrics) {
-    return metrics.value<Metric::Connects>(ConnectResult::BadCredentials) +
-           metrics.value<Metric::Connects>(ConnectResult::NotAuthorized) +
-           metrics.value<Metric::Throttled>(LimitLabel::AuthFailures);
+    const uint64_t explained = metrics.value<Metric::Connects>(ConnectResult::Accepted) +
+                               metrics.value<Metric::Connects>(ConnectResult::Timeout) +
+                               metrics.value<Metric::Connects>(ConnectResult::Unavailable);
+    return metrics.total(Metric::Connects) - explained +
+           metrics.value<Metric::TlsHandshakeFailures>(TlsFailure::Certificate);
 }
 
-std::vector<NodeCondition::Certificate> certificates_in_use(const OwnFacts& facts) {
+AckBuckets ack_buckets(const Metrics& metrics) {
+    AckBuckets sum{};
+    for (const QosLabel qos : {QosLabel::Qos1, QosLabel::Qos2}) {
+        const HistogramValue acks = metrics.histogram(Metric::PublishAck, static_cast<size_t>(qos));
+        std::ranges::transform(sum, acks.buckets, sum.begin(), std::plus());
+    }
+    return sum;
+}
+
+void add_certificates(const OwnFacts& facts, NodeCondition& out) {
     const auto now = std::chrono::floor<std::chrono::seconds>(SystemClock().wall());
-    std::vector<NodeCondition::Certificate> out;
-    for (const CertificateFacts& each : facts.certificates())
-        out.push_back({each.use, each.period.not_after - now, readable(each.problem)});
-    return out;
+    for (const CertificateFacts& each : facts.certificates()) {
+        if (each.revocation_list && !each.overdue(now)) continue;
+        (each.revocation_list ? out.overdue_lists : out.certificates)
+            .push_back({each.use, each.period.not_after - now, readable(each.problem)});
+    }
 }
 
 }  // namespace
@@ -37,6 +51,7 @@ NodeMonitor::NodeMonitor(Parts parts) : parts_(std::move(parts)) {
 void NodeMonitor::sample() {
     const std::chrono::milliseconds wall = SystemClock().wall();
     const std::chrono::nanoseconds now = SystemClock().now();
+    sample_health(now);
     // Only this thread changes the ring, so it may read it without the lock.
     if (parts_.history.due(wall)) {
         parts_.refresh_metrics();
@@ -50,6 +65,34 @@ void NodeMonitor::sample() {
     const EventCounts totals = events();
     const std::lock_guard lock(mutex_);
     events_.record(now, totals);
+}
+
+void NodeMonitor::sample_health(std::chrono::nanoseconds now) {
+    const Metrics& metrics = parts_.metrics;
+    const auto connects = [&metrics](ConnectResult result) {
+        return metrics.value<Metric::Connects>(result);
+    };
+    OutcomeWatch::Totals totals;
+    // Not every protocol has a CONNECT, and a client that gives up has no result.
+    totals.attempts = std::max(metrics.total(Metric::Connects) - connects(ConnectResult::Timeout),
+                               metrics.value<Metric::PacketsReceived>(PacketTypeLabel::Connect)) +
+                      metrics.value<Metric::TlsHandshakeFailures>(TlsFailure::Certificate);
+    totals.accepted = connects(ConnectResult::Accepted);
+    // A drained node is meant to take nobody.
+    if (parts_.cluster.wish() != cluster::NodeWish::Serve) totals.accepted += totals.attempts;
+    totals.unserved = connects(ConnectResult::Unavailable) + connects(ConnectResult::Busy);
+    totals.acks = ack_buckets(metrics);
+    totals.connected = metrics.total(Metric::Connections);
+    const storage::ScrubState scrub = parts_.cluster.damage().scrubber().state();
+    MetricsShard& own = parts_.own_metrics;
+    own.add<Metric::ScrubbedBytes>(scrub.all_bytes -
+                                   std::exchange(scrubbed_bytes_, scrub.all_bytes));
+    own.set<Metric::DamagedFiles>(scrub.damaged.size());
+    own.set<Metric::DiskSlow>(
+        parts_.cluster.disk_verdict().speed == cluster::DiskSpeed::Normal ? 0 : 1);
+    const std::lock_guard lock(mutex_);
+    outcomes_.record(now, totals);
+    own.set<Metric::LoginsBlocked>(outcomes_.outcomes().blocked_logins > 0 ? 1 : 0);
 }
 
 // Shards are counted by their leaders only, so the sum over the nodes has each message once.
@@ -66,10 +109,7 @@ TrafficReading NodeMonitor::traffic() const {
     out.dropped = metrics.total(Metric::PublishDropped);
     out.bytes_received = metrics.total(Metric::BytesReceived);
     out.bytes_sent = metrics.total(Metric::BytesSent);
-    for (const QosLabel qos : {QosLabel::Qos1, QosLabel::Qos2}) {
-        const HistogramValue acks = metrics.histogram(Metric::PublishAck, static_cast<size_t>(qos));
-        std::ranges::transform(out.acks, acks.buckets, out.acks.begin(), std::plus());
-    }
+    out.acks = ack_buckets(metrics);
     out.connections = metrics.total(Metric::Connections);
     out.queued = queued();
     if (const auto summary = parts_.cluster.summary(); summary.ok()) {
@@ -123,10 +163,17 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
         out.offline = {found.sessions, found.messages, found.away_for(),
                        readable(found.largest.front().client_id)};
     }
-    out.certificates = certificates_in_use(facts);
+    add_certificates(facts, out);
+    out.stalled_groups = metrics.total(Metric::RaftStalled);
+    out.damaged_files = parts_.cluster.damage().scrubber().state().damaged.size();
+    if (const auto verdict = parts_.cluster.disk_verdict();
+        verdict.speed != cluster::DiskSpeed::Normal)
+        out.slow_sync = std::chrono::floor<std::chrono::milliseconds>(verdict.own);
+    out.hook_failing = metrics.total(Metric::AuthHookFailing) > 0;
     const EventCounts totals = events();
     const std::lock_guard lock(mutex_);
     out.recent = events_.recent(totals);
+    out.outcomes = outcomes_.outcomes();
     return out;
 }
 

@@ -28,6 +28,7 @@ class NodeMonitor {
         std::function<void()> refresh_metrics;  // what shards count reaches the metrics only then
         HistoryRing& history;                   // outlives a rejoin; used only through this class
         const OfflineQueueWatch& offline_queues;
+        MetricsShard& own_metrics;  // of the main thread
     };
     explicit NodeMonitor(Parts parts);
 
@@ -42,12 +43,15 @@ class NodeMonitor {
     [[nodiscard]] uint64_t queued() const;
     [[nodiscard]] TrafficReading traffic() const;
     [[nodiscard]] EventCounts events() const;
+    void sample_health(std::chrono::nanoseconds now);
     [[nodiscard]] NodeCondition condition(const OwnFacts& facts) const;
 
     const Parts parts_;
+    uint64_t scrubbed_bytes_ = 0;
     std::chrono::nanoseconds events_read_at_{0};  // of the main thread
-    mutable std::mutex mutex_;                    // guards parts_.history and events_
+    mutable std::mutex mutex_;                    // guards parts_.history and the next two
     RecentEvents events_;
+    OutcomeWatch outcomes_;
 };
 
 }  // namespace quorate::broker

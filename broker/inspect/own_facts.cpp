@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <map>
 
 #include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.pb.h>
@@ -10,11 +11,34 @@
 #include <fmt/format.h>
 
 #include "broker/metrics/memory_watch.h"
+#include "cluster/runtime/damage_watch.h"
 #include "cluster/runtime/node_look.h"
+#include "cluster/steward/disk_judge.h"
 #include "storage/disk_watch.h"
 
 namespace quorate::broker {
 namespace {
+
+void add_faults(const cluster::Cluster& cluster, const std::vector<cluster::ReplicaLook>& replicas,
+                v1::NodeDetail& out) {
+    if (const cluster::DiskVerdict disk = cluster.disk_verdict();
+        disk.speed != cluster::DiskSpeed::Normal)
+        out.add_faults(
+            fmt::format("the disk is slow beside those of the other nodes: a sync takes {} ms",
+                        disk.own / std::chrono::milliseconds(1)));
+    for (const std::string& file : cluster.damage().scrubber().state().damaged)
+        out.add_faults("a file is damaged: " + readable(file));
+    std::map<NodeId, uint32_t> stalled;
+    for (const cluster::ReplicaLook& each : replicas) {
+        for (const NodeId node : each.stalled)
+            stalled[node] += each.long_stalled ? 1 : 0;
+    }
+    for (const NodeId node : cluster.running()) {
+        if (stalled[node] > 0)
+            out.add_faults(fmt::format("Raft groups in which node {} does not keep up: {}",
+                                       node.value(), stalled[node]));
+    }
+}
 
 std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint32_t self) {
     v1::NodeShowReply reply;
@@ -32,8 +56,10 @@ std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint3
     out.set_disk_bytes(disk.bytes_total);
     out.set_disk_used_bytes(disk.bytes_used);
     out.set_disk_full(facts.disk_full());
-    out.set_replicas_stopped(static_cast<uint32_t>(
-        std::ranges::count(cluster.look().replicas(), false, &cluster::ReplicaLook::sound)));
+    const std::vector<cluster::ReplicaLook> replicas = cluster.look().replicas();
+    out.set_replicas_stopped(
+        static_cast<uint32_t>(std::ranges::count(replicas, false, &cluster::ReplicaLook::sound)));
+    add_faults(cluster, replicas, out);
     return reply.SerializeAsString();
 }
 
@@ -51,7 +77,8 @@ std::string certificates(const OwnFacts& facts, uint32_t self) {
     using Days = std::chrono::duration<double, std::chrono::days::period>;
     v1::CertificateListReply reply;
     for (const CertificateFacts& each : facts.certificates()) {
-        v1::Certificate& out = *reply.add_certificates();
+        v1::Certificate& out =
+            each.revocation_list ? *reply.add_revocation_lists() : *reply.add_certificates();
         out.set_use(each.use);
         out.set_node(self);
         out.set_subject(each.subject);
@@ -63,6 +90,10 @@ std::string certificates(const OwnFacts& facts, uint32_t self) {
         out.set_sha256(each.sha256);
         out.set_file(readable(each.file));
         out.set_problem(readable(each.problem));
+        if (each.revocation_list &&
+            each.overdue(std::chrono::floor<std::chrono::seconds>(SystemClock().wall())))
+            out.set_problem(fmt::format("the revocation list in \"{}\" {} at {}", out.file(),
+                                        left.count() < 0 ? "expired" : "expires", out.not_after()));
     }
     return reply.SerializeAsString();
 }
@@ -94,6 +125,8 @@ std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
         out.set_committed(each.committed.value());
         out.set_applied(each.applied.index.value());
         out.set_lag(each.lag);
+        for (const NodeId node : each.stalled)
+            out.add_stalled(node.value());
         out.set_log_bytes(each.log_bytes);
         out.set_hash(fmt::format("{:016x}", each.applied.digest));
         out.set_checkpoint(each.checkpoint.index.value());
@@ -135,6 +168,8 @@ Result<std::string> answer_of_node(const cluster::Cluster& cluster, const OwnFac
             return reload(facts, ReloadScope::Everything, self);
         case v1::OwnQuestion::kReplicas:
             return replicas(cluster, self);
+        case v1::OwnQuestion::kImpairment:
+            return cluster.impairment();
         case v1::OwnQuestion::kHandOver: {
             const v1::HandOverQuestion& asked = question.hand_over();
             const Status begun =

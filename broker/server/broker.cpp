@@ -195,6 +195,16 @@ int64_t Broker::uptime_ms() const {
     return (node_.clock.now() - node_.started) / std::chrono::milliseconds(1);
 }
 
+void Broker::restart_if_damaged() {
+    if (!cluster_->repair_due()) return;
+    storage_log_.warn({"storage_repairing", "closing all connections to repair the data directory"},
+                      {});
+    if (node_.clock.now() - node_.started > std::chrono::hours(1)) carried_.repairs_in_a_row = 0;
+    ++carried_.repairs_in_a_row;
+    carried_.repair = true;
+    node_.fenced.store(true);
+}
+
 void Broker::supervise() {
     health_.supervise();
     collector_.supervise();
@@ -210,6 +220,7 @@ void Broker::supervise() {
     reconfigurer_->follow_orders();
     event_warnings_.supervise(*cluster_, acl_->rules().get());
     node_.logger.report_suppressed();
+    restart_if_damaged();
 }
 
 void Broker::drain(const std::function<bool()>& interrupted) {
@@ -260,7 +271,15 @@ void Broker::on_fenced(const link::Fencing& fencing) {
 }
 
 std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>& interrupted) {
+    constexpr uint32_t kRepairsInARowMax = 10;
+    if (carried_.repairs_in_a_row > kRepairsInARowMax)
+        return Failure{
+            3, cluster::refusal_text({ErrorCode::Corrupt,
+                                      "the data directory is damaged again after each repair; "
+                                      "check the disk and the memory of this machine"})};
     cluster::ClusterOptions options = cluster_options(node_.config, node_.plan);
+    options.repair = std::exchange(carried_.repair, false);
+    options.repaired = [this] { ++carried_.repairs; };
     options.host.clock = &node_.clock;
     options.host.metrics = &node_.metrics;
     options.host.log = &storage_log_;
@@ -308,7 +327,9 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     if (opened.ok()) {
         cluster_ = std::move(opened).value();
         status = cluster_->start();
+        if (!status.ok()) restart_if_damaged();
     }
+    node_.own_metrics.add<Metric::Repairs>(carried_.repairs);
     if (stopped) return Failure{0, kInterrupted};
     if (!status.ok() && status.error().code == ErrorCode::Io) {
         if (auto failure = failure_of(3, check_writable(node_.config.node.data_dir)))
@@ -442,7 +463,7 @@ void Broker::open_inspector() {
     }
     monitor_.emplace(NodeMonitor::Parts{*cluster_, node_.metrics, node_.status,
                                         [this] { collector_.refresh(); }, carried_.history,
-                                        offline_queues_});
+                                        offline_queues_, node_.own_metrics});
     inspector_ = std::make_unique<Inspector>(
         Inspector::Parts{*cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status,
                          node_.metrics, [this] { return metrics_page(); },

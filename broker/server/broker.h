@@ -79,6 +79,8 @@ class Broker {
     [[nodiscard]] Status open_console();
     void log_starting() const;
     void log_cluster_changes();
+    // Ends this incarnation as a fence does, if the stores have to be repaired now.
+    void restart_if_damaged();
     [[nodiscard]] int64_t uptime_ms() const;
     // Thread: one of the cluster.
     void on_fenced(const link::Fencing& fencing);

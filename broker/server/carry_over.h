@@ -60,6 +60,9 @@ struct CarryOver {
     QuorumWatch quorum;
     std::unique_ptr<CertificateWatch> certificates;
     uint64_t rejoins = 0;
+    bool repair = false;  // the next Broker repairs the data directory first
+    uint64_t repairs = 0;
+    uint32_t repairs_in_a_row = 0;  // that were asked for, without an hour between two of them
     std::optional<CarriedState> state;
 };
 

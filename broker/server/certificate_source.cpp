@@ -83,6 +83,9 @@ Result<std::vector<CertificateFacts>> ListenerCertificates::commit() {
         if (const X509* leaf = SSL_CTX_get0_certificate(prepared_->identities()[i]->context()))
             out.push_back(facts_of(*leaf, named[i].certificate_file));
     }
+    std::ranges::move(
+        revocation_lists_of(*SSL_CTX_get_cert_store(prepared_->get()), options_.crl_file),
+        std::back_inserter(out));
     slot_->set(std::exchange(prepared_, nullptr));
     return out;
 }

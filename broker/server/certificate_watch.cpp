@@ -48,7 +48,9 @@ uint64_t stamp_of(const CertificateSource& source) {
 std::string flaw_of(const CertificateFacts& facts) {
     const std::string fault = facts.period.fault();
     if (fault.empty()) return facts.problem;
-    return fmt::format("the certificate in \"{}\" {}", facts.file, fault);
+    return fmt::format("the {} in \"{}\" {}",
+                       facts.revocation_list ? "revocation list" : "certificate", facts.file,
+                       fault);
 }
 
 std::string without_tls_prefix(const std::string& text) {

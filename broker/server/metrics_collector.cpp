@@ -11,15 +11,23 @@ namespace quorate::broker {
 namespace {
 
 void report_expiry(MetricsShard& shard, const std::vector<CertificateFacts>& shown) {
-    if (shown.empty()) return;
     // "For ever" is the year 9999 (RFC 5280 §4.1.2.5), which nanoseconds do not reach.
     constexpr auto kLast =
         std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds::max());
-    const auto first =
-        std::ranges::min_element(shown, {}, [](const auto& each) { return each.period.not_after; });
-    const std::chrono::nanoseconds end =
-        std::clamp(first->period.not_after, std::chrono::seconds(1), kLast);
-    shard.set<Metric::CertificateExpiry>(static_cast<uint64_t>(end.count()));
+    const auto now = std::chrono::floor<std::chrono::seconds>(SystemClock().wall());
+    uint64_t certificate = 0;
+    uint64_t list = 0;
+    bool overdue = false;
+    for (const CertificateFacts& each : shown) {
+        const std::chrono::nanoseconds end =
+            std::clamp(each.period.not_after, std::chrono::seconds(1), kLast);
+        uint64_t& first = each.revocation_list ? list : certificate;
+        first = std::min(first == 0 ? UINT64_MAX : first, static_cast<uint64_t>(end.count()));
+        overdue = overdue || (each.revocation_list && each.overdue(now));
+    }
+    shard.set<Metric::CertificateExpiry>(certificate);
+    shard.set<Metric::CrlExpiry>(list);
+    shard.set<Metric::CrlEnding>(overdue ? 1 : 0);
 }
 
 void set_shared_group_metrics(const cluster::ShardCounts& counts, MetricsShard& shard) {

@@ -19,6 +19,7 @@ std::string report_line(const cluster::SalvageReport& report) {
                         {"damage", report.damage},
                         {"written_s", report.written_s},
                         {"unconfirmed_entries", report.unconfirmed},
+                        {"unreadable_messages", report.unreadable},
                         {"users", report.users},
                         {"acl_lists", report.acl_lists},
                         {"sessions", report.sessions},

@@ -294,6 +294,7 @@ cluster::ClusterOptions cluster_options(const Config& config, const MemoryPlan& 
     options.host.disk_marks = disk_marks(config);
     options.host.flush_log_bytes = config.storage.flush_log_bytes.value;
     options.host.flush_age = config.storage.flush_interval;
+    options.scrub_rate = config.storage.scrub_rate.value;
     if (config.storage.sync.interval) {
         options.host.storage.log_sync_interval = true;
         options.host.sync_interval = *config.storage.sync.interval;

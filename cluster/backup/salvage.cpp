@@ -16,6 +16,7 @@
 #include "cluster/meta/meta_keys.h"
 #include "cluster/node/names.h"
 #include "proto/backup/backup_file.h"
+#include "storage/damage/repair.h"
 
 namespace quorate::cluster {
 namespace {
@@ -61,7 +62,10 @@ class Salvage {
 };
 
 Status Salvage::open() {
-    for (const std::string& directory : options_.data_dirs) {
+    std::vector<std::string> directories = options_.data_dirs;
+    for (const std::string& directory : options_.data_dirs)
+        std::ranges::move(storage::damaged_copies(directory), std::back_inserter(directories));
+    for (const std::string& directory : directories) {
         storage::StorageOptions storage;
         storage.data_dir = directory;
         auto opened = storage::ReadOnlyEngine::open(storage, storage::OnDamage::Skip);
@@ -83,11 +87,21 @@ Status Salvage::open() {
 
 SalvagedGroup& Salvage::find_best(GroupId id) {
     SalvagedGroup& best = groups_[id];
+    bool conflict = false;
     for (const auto& engine : engines_) {
         OfflineMachine machine = machine_of(id);
         SalvagedGroup found = salvage_group(*engine, id, machine);
+        if (found.conflicts_with(best)) {
+            conflict = true;
+            continue;
+        }
+        found.catch_up_with(best, id, machine);
+        best.catch_up_with(found, id, machine);
         if (engine == engines_.front() || found.better_than(best)) best = std::move(found);
     }
+    if (conflict && best.problem.empty())
+        best.problem = "the disks have conflicting entries, and those of the first one were kept";
+    report_.unreadable += best.unreadable;
     report_.unconfirmed += best.unconfirmed;
     return best;
 }

@@ -23,6 +23,7 @@ struct SalvageReport {
     std::vector<std::string> damage;  // of files, a sentence each
     uint64_t written_s = 0;           // Unix time of the stalest disk; 0: unknown
     uint64_t unconfirmed = 0;         // log entries that were kept, not known to be committed
+    uint64_t unreadable = 0;          // messages and other records that were skipped
     uint64_t users = 0;
     uint64_t acl_lists = 0;
     uint64_t sessions = 0;  // durable ones

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/backup/damaged_state.h"
 #include "cluster/group/group_reader.h"
 #include "storage/keys.h"
 
@@ -26,14 +27,40 @@ SalvagedGroup lost_group(std::string problem, bool held = true) {
 }
 
 // Reads every record, so that none fails when the backup is half written.
-Result<EntryId> load_checked(storage::StateStore& state, OfflineMachine& machine) {
-    const Status read = state.scan({}, {}, [](std::string_view, std::string_view) { return true; });
+Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine, bool log_has_all) {
+    storage::StateBatch recovered;
+    Status read = group.stored->find_holes(recovered);
+    const bool damaged = !group.stored->holes().empty();
+    if (read.ok() && !damaged) read = machine.load(*group.state, {}, {});
+    if (log_has_all && (damaged || !read.ok())) {
+        group.state = std::make_unique<storage::OverlayState>(nullptr);
+        read = machine.load(*group.state, {}, {});
+    } else if (damaged && read.ok()) {
+        read = group.state->write(recovered);
+        const Result<uint64_t> lost =
+            prune_damaged_state(*group.state, group.stored->holes(), machine);
+        if (!lost.ok()) return lost.error();
+        group.unreadable = *lost;
+    }
     if (!read.ok()) return read.error();
-    Result<EntryId> applied = last_entry_of(state);
-    if (!applied.ok()) return applied;
-    if (Status loaded = machine.load(state, applied->index, {}); !loaded.ok())
-        return loaded.error();
+    Result<EntryId> applied = last_entry_of(*group.state);
+    if (applied.ok() && applied->index == LogIndex() && group.unreadable > 0)
+        return Error{ErrorCode::Corrupt, "the record of its last entry is unreadable"};
     return applied;
+}
+
+void note_committed(SalvagedGroup& group, const storage::GroupLog& log) {
+    const LogIndex index =
+        std::min(std::max(log.hard_state.commit, log.marked_commit), group.last.index);
+    for (const EntryId start : log.term_starts) {
+        if (start.index <= group.committed.index || start.index > index ||
+            start.term == group.committed.term)
+            continue;
+        group.terms.add(start);
+        group.committed = start;
+    }
+    group.committed.index = std::max(group.committed.index, index);
+    group.unconfirmed = group.last.index.value() - group.committed.index.value();
 }
 
 }  // namespace
@@ -41,6 +68,16 @@ Result<EntryId> load_checked(storage::StateStore& state, OfflineMachine& machine
 bool SalvagedGroup::better_than(const SalvagedGroup& other) const {
     return std::tuple(last.term, last.index, held, problem.empty()) >
            std::tuple(other.last.term, other.last.index, other.held, other.problem.empty());
+}
+
+void SalvagedGroup::catch_up_with(const SalvagedGroup& damaged, GroupId group,
+                                  OfflineMachine& machine) {
+    const bool is_prefix = last.term == damaged.last.term || last == committed;
+    if (missing() || unreadable > 0 || damaged.unreadable == 0 || !is_prefix ||
+        !machine.load(*state, {}, {}).ok())
+        return;
+    last =
+        replay_tail({damaged.source->log(), group, last, damaged.last.index}, machine, *state).last;
 }
 
 SalvagedGroup salvage_group(storage::ReadOnlyEngine& engine, GroupId group,
@@ -56,17 +93,16 @@ SalvagedGroup salvage_group(storage::ReadOnlyEngine& engine, GroupId group,
 
     const Generation generation =
         meta.ok() ? meta->generation : oldest_generation(engine.state(), group);
-    out.stored = std::make_unique<storage::StateView>(engine.state(),
-                                                      storage::state_prefix(group, generation));
+    out.stored =
+        std::make_unique<storage::ReadableState>(engine, storage::state_prefix(group, generation));
     out.state = std::make_unique<storage::OverlayState>(out.stored.get());
-    Result<EntryId> applied = load_checked(*out.state, machine);
-    if (!applied.ok() && meta.ok() && meta->base.index == LogIndex()) {
-        // The log was never truncated, so it can do without the state.
-        out.state = std::make_unique<storage::OverlayState>(nullptr);
-        applied = load_checked(*out.state, machine);
-    }
+    const Result<EntryId> applied =
+        load_checked(out, machine, meta.ok() && meta->base.index == LogIndex());
     if (!applied.ok()) return lost_group("the state is damaged: " + applied.error().message);
-    out.last = *applied;
+    out.last = out.committed = *applied;
+    if (const Result<TermStarts> terms = TermStarts::read(*out.state)) out.terms = *terms;
+    if (out.problem.empty() && out.unreadable > 0)
+        out.problem = "unreadable messages were skipped: " + std::to_string(out.unreadable);
 
     if (meta.ok()) {
         out.replica = meta->replica;
@@ -81,10 +117,7 @@ SalvagedGroup salvage_group(storage::ReadOnlyEngine& engine, GroupId group,
     }
     if (out.missing())
         return lost_group(out.problem.empty() ? "the replica had no data yet" : out.problem);
-    if (log.ok()) {
-        const LogIndex committed = std::max(log->hard_state.commit, applied->index);
-        out.unconfirmed = out.last.index.value() - std::min(committed, out.last.index).value();
-    }
+    if (log.ok()) note_committed(out, *log);
     return out;
 }
 

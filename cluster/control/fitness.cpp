@@ -16,21 +16,22 @@ Fitness judge(std::chrono::nanoseconds age, std::chrono::milliseconds doubt,
 void NodeCondition::add_peer(NodeId peer, std::chrono::nanoseconds silence) {
     unheard = std::max(unheard, silence);
     if (silence < FitnessTimes().unheard_doubt) {
-        hears_a_peer = true;
+        heard_peers.push_back(peer);
     } else {
         silent_peers.push_back(peer);
     }
 }
 
 bool NodeCondition::suspects(NodeId peer) const {
-    return hears_a_peer && std::ranges::find(silent_peers, peer) != silent_peers.end();
+    return !heard_peers.empty() && std::ranges::find(silent_peers, peer) != silent_peers.end();
 }
 
 Fitness fitness(const NodeCondition& condition, const FitnessTimes& times) {
     if (condition.leaving) return Fitness::Leaving;
+    if (condition.disk != DiskSpeed::Normal || condition.damaged) return Fitness::Unfit;
     return std::max({judge(condition.lease_age, times.lease_doubt, times.lease_unfit),
                      judge(condition.unheard, times.unheard_doubt, times.unheard_unfit),
-                     judge(condition.disk_delay, times.disk_doubt, times.disk_unfit)});
+                     condition.disk_on_probation ? Fitness::Doubtful : Fitness::Fit});
 }
 
 const char* to_string(Fitness fitness) {

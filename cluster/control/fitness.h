@@ -35,9 +35,13 @@ struct FitnessTimes {
     // Since the links heard of a node; they ask each half second.
     std::chrono::milliseconds unheard_doubt{1500};
     std::chrono::milliseconds unheard_unfit{2400};
-    // For how long the log waits for the disk.
-    std::chrono::milliseconds disk_doubt{500};
-    std::chrono::milliseconds disk_unfit{1000};
+};
+
+// Beside the disks of the other nodes; see DiskJudge.
+enum class DiskSpeed : uint8_t {
+    Normal,
+    Slow,
+    Stalled,  // no write completes
 };
 
 // What a node knows of itself; nothing speaks against it where nothing is said.
@@ -45,11 +49,11 @@ struct NodeCondition {
     bool leaving = false;                   // it drains or stops
     std::chrono::nanoseconds lease_age{0};  // of the older table lease, valid or not
     std::chrono::nanoseconds unheard{0};    // the node that runs and was heard least lately
-    // How long the disk takes for a write of the log, of whatever groups: who leads and writes
-    // nothing would find out with the first publish.
-    std::chrono::nanoseconds disk_delay{0};
+    DiskSpeed disk = DiskSpeed::Normal;
+    bool disk_on_probation = false;
+    bool damaged = false;  // its stores await a repair, and it could send no snapshot
     std::vector<NodeId> silent_peers;
-    bool hears_a_peer = false;
+    std::vector<NodeId> heard_peers{};
     bool founding = false;  // it waits for the leaders of a new cluster: see FoundingWait
 
     // Once for each other node that runs.

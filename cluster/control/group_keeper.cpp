@@ -63,7 +63,7 @@ std::vector<KeeperStep> keep(const MetaState& meta, const KeptDisk& disk) {
         if (is_void(group, here.replica)) here.sound = false;
         // Given out after what this `meta` knows of.
         if (number_of(here.replica) >= self->next_replica) continue;
-        if (here.replica == wanted) {
+        if (here.replica == wanted && wanted.value() != 0) {
             if (!here.sound) out.emplace_back(AskReplacement{id, wanted});
         } else if (wanted > here.replica && !here.sound) {
             if (may_have_been_used(group, wanted, disk))

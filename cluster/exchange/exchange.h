@@ -78,6 +78,10 @@ class Exchange {
     // The loops have stopped for good and answer nothing more. Thread: any.
     void note_loops_stopped() { loops_stopped_.store(true); }
     [[nodiscard]] bool loops_stopped() const { return loops_stopped_.load(); }
+    // A group has lost commands that it had answered, so this incarnation cannot go on.
+    // 0: none has. Thread: any.
+    void note_rollback(GroupId group) { rolled_back_.store(group); }
+    [[nodiscard]] GroupId rolled_back() const { return rolled_back_.load(); }
     // Held while a thread posts to the workers; see Outbound::post_atomically.
     [[nodiscard]] std::mutex& posting() { return posting_; }
     // Thread: the loop's; its size() from any.
@@ -121,6 +125,7 @@ class Exchange {
     std::atomic<uint64_t> dropped_{0};
     std::atomic<uint64_t> lost_{0};
     std::atomic<bool> loops_stopped_{false};
+    std::atomic<GroupId> rolled_back_{GroupId()};
     std::mutex posting_;
 };
 
@@ -130,6 +135,8 @@ class TableLeases {
     virtual ~TableLeases() = default;
     // Both are valid now. Ask after the bytes were read and the table was loaded.
     [[nodiscard]] virtual bool valid() const = 0;
+    // If they are missing, the cause is likely this node's own disk.
+    [[nodiscard]] virtual bool disk_is_slow() const { return false; }
 };
 
 // How threads reach groups and ports that are elsewhere. Thread: any. Owner: the Cluster.

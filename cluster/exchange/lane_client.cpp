@@ -18,7 +18,7 @@ void LaneClient::keep(uint64_t token, std::string bytes, CommandParcel& out) {
         sent_bytes_ += bytes.size();
     }
     bytes_ += bytes.size();
-    pending_.push_back({token, false, std::move(bytes)});
+    pending_.push_back({token, false, std::move(bytes), applied_});
     ++next_;
 }
 

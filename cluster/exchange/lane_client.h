@@ -66,6 +66,11 @@ class LaneClient {
     // The group has not had what goes before `number`. Everything is sent again, unless that was
     // done since the number was first sent: one gap is told by each command behind it.
     void gap(CommandNumber number, const Out& out);
+    // Of such an answer: the group expects a command that it had answered before `number` was sent.
+    [[nodiscard]] bool forgotten(CommandNumber number, CommandNumber expected) const {
+        return number >= first_ && number < next_ && expected != CommandNumber() &&
+               expected <= pending_[number.value() - first_.value()].applied_before;
+    }
 
     // The group's leader is at `place` now. True when that is not where the unanswered commands
     // were sent, so that they have to be sent there.
@@ -86,6 +91,7 @@ class LaneClient {
         uint64_t token = 0;
         bool answered = false;
         std::string bytes;
+        CommandNumber applied_before;
     };
     void keep(uint64_t token, std::string bytes, CommandParcel& out);
     void stage(const std::string& bytes, CommandParcel& out) const;

@@ -257,6 +257,7 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
             }
             break;
         default:
+            if (context_.other && context_.other(node, item)) return;
             break;
     }
     refused_.fetch_add(1, std::memory_order_relaxed);

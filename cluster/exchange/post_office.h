@@ -75,6 +75,8 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
         // How much more memory the process may use; any thread. Null: large messages never wait.
         std::function<uint64_t()> free_memory{};
         const Clock* clock = nullptr;  // required with free_memory; outlives the office
+        // An item of no kind that the office knows; false: it is nobody's. On the link thread.
+        std::function<bool(NodeId from, std::string_view item)> other{};
     };
     explicit PostOffice(Context context) : context_(std::move(context)) {}
 

@@ -10,6 +10,7 @@
 #include "cluster/group/group_post.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/group/group_runner.h"
+#include "cluster/mutants.h"
 #include "proto/base/assert.h"
 #include "proto/base/metrics.h"
 
@@ -174,6 +175,7 @@ void Group::fail(GroupHealth health, const std::string& why) {
     health_.store(health, std::memory_order_release);
     show_following();
     committed_.clear();
+    unstored_.clear();
     unapplied_.clear();
     drop_proposals();
     drop_reads();
@@ -184,6 +186,7 @@ void Group::fail(GroupHealth health, const std::string& why) {
     leading_ = false;
     measure();
     if (led && context_.heartbeats != nullptr) context_.heartbeats->leader_stopped();
+    if (health == GroupHealth::Diverged && context_.diverged) context_.diverged(options_.id, why);
 }
 
 void Group::wake() {
@@ -213,10 +216,12 @@ bool Group::collect(storage::LogBatch& batch, bool hold, std::size_t& follower_b
     Result<raft::Ready> taken = raft_->ready(rationed ? follower_bytes : SIZE_MAX);
     if (!taken) {
         const bool forgot = taken.error().code == ErrorCode::Stale;
-        fail(forgot ? GroupHealth::Amnesic : GroupHealth::Failed, taken.error().message);
+        const GroupHealth broken = forgot ? GroupHealth::Amnesic : GroupHealth::Failed;
+        fail(raft_->diverged() ? GroupHealth::Diverged : broken, taken.error().message);
         return false;
     }
     raft::Ready& ready = *taken;
+    if (ready.violation) report(*ready.violation);
     show_following();  // before a vote can leave
     send(ready.messages);
     committed_ = std::move(ready.committed);
@@ -307,6 +312,7 @@ void Group::persisted() {
     if (health() != GroupHealth::Sound || done.number.value() == 0) return;
     send(done.messages);
     raft_->persisted(done.number);
+    store_applied();
     while (!to_be_void_.empty() && to_be_void_.front().first == done.number) {
         void_generation(to_be_void_.front().second);
         to_be_void_.pop_front();
@@ -329,7 +335,25 @@ Status Group::apply_entry(const raft::Entry& entry, storage::StateBatch& batch) 
     return {};
 }
 
+// The state has no log of its own, so a crash must never find it ahead of Raft's (R5).
 void Group::apply_committed(storage::StateBatch& batch) {
+    const bool durable = unstored_.empty() && committed_.back().id.index <= raft_->log().stable();
+    if (durable || mutated(RuleMutant::StoredBeforeDurable)) return apply_entries(batch);
+    storage::StateBatch held;
+    apply_entries(held);
+    if (health() == GroupHealth::Sound) unstored_.emplace_back(applied_.index, std::move(held));
+}
+
+void Group::store_applied() {
+    for (; !unstored_.empty() && unstored_.front().first <= raft_->log().stable();
+         unstored_.pop_front()) {
+        if (const Status written = context_.state.write(unstored_.front().second); !written)
+            return fail(GroupHealth::Failed, written.error().message);
+        state_written_.store(unstored_.front().first.value(), std::memory_order_release);
+    }
+}
+
+void Group::apply_entries(storage::StateBatch& batch) {
     batch.set_prefix(state_->prefix());
     const ClusterTime before = time_;
     for (const raft::Entry& entry : committed_) {
@@ -342,9 +366,12 @@ void Group::apply_committed(storage::StateBatch& batch) {
                                           applied.error().message);
             break;
         }
-        applied_ = entry.id;
+        const bool begins_term = std::exchange(applied_, entry.id).term != entry.id.term;
         unapplied_.remove(entry.data.size());
         note_written(entry, batch, mark);
+        if (!begins_term) continue;
+        terms_.add(entry.id);
+        terms_.write(batch);  // no part of the digest, which older releases compare too
     }
     committed_.clear();
     // An entry without commands, as each new leader begins with, says nothing of the time.
@@ -353,7 +380,7 @@ void Group::apply_committed(storage::StateBatch& batch) {
 }
 
 void Group::after_apply() {
-    state_written_.store(applied_.index.value(), std::memory_order_release);
+    if (unstored_.empty()) state_written_.store(applied_.index.value(), std::memory_order_release);
     while (!in_flight_.empty() && in_flight_.front().index <= applied_.index) {
         in_flight_bytes_ -= in_flight_.front().bytes;
         in_flight_commands_ -= in_flight_.front().commands;
@@ -457,15 +484,23 @@ void Group::note_oldest() {
 void Group::measure() {
     uint64_t lag = 0;
     uint64_t unreplicated = 0;
+    bool stalled = false;
     if (leading_ && raft_->role() == raft::Role::Leader) {
         const uint64_t last = raft_->log().last().index.value();
         for (const auto& [replica, progress] : raft_->progress()) {
             lag = std::max(lag, last - progress.match().value());
+            constexpr uint32_t kStalledRounds = 5;
+            stalled =
+                stalled || (std::max(progress.behind_rounds(),
+                                     progress.recently_active() ? 0 : progress.silent_rounds()) >=
+                                kStalledRounds &&
+                            raft_->configuration().votes(replica));
         }
         const uint64_t held = raft_->held_by_electors().value();
         unreplicated = std::max(applied_.index.value(), held) - held;
     }
     lag_.store(lag, std::memory_order_relaxed);
+    stalled_.store(stalled, std::memory_order_relaxed);
     unreplicated_.store(unreplicated, std::memory_order_relaxed);
 }
 

@@ -22,6 +22,7 @@
 #include "cluster/group/heartbeats.h"
 #include "cluster/group/snapshot_stream.h"
 #include "cluster/group/state_machine.h"
+#include "cluster/group/term_starts.h"
 #include "cluster/raft/raft_node.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
@@ -93,6 +94,9 @@ struct GroupOptions {
     bool tell_commits = true;  // both: see RaftOptions
     bool narrow_rounds = false;
     bool late_appends = false;  // see AppendScheduler
+    // See RaftOptions; a node of a cluster sets kColdStartTicks.
+    static constexpr uint32_t kColdStartTicks = 20;
+    uint32_t cold_start_ticks = 0;
     // A longer log is cut although a replica still needs it: it then gets a snapshot. A large
     // state adds a quarter of its size.
     uint64_t log_bytes_max = uint64_t{256} << 20;
@@ -113,8 +117,9 @@ struct GroupContext {
     StateFlusher* flusher = nullptr;     // null: the worker waits
     const Log* logger = nullptr;         // null: silent
     bool log_torn = false;               // at this start: see raft::LogStart
+    // A replica has become Diverged. On its worker; may be empty.
+    std::function<void(GroupId, const std::string& why)> diverged{};
     // The runner's own.
-    const storage::LogPace* pace = nullptr;
     Heartbeats* heartbeats = nullptr;
     AppendScheduler* appends = nullptr;
     MetricsShard* metrics = nullptr;  // of its worker, for what is rare; null: nobody counts
@@ -126,14 +131,16 @@ struct GroupFollower {
     LogIndex match;
     bool recently_active = false;  // heard since the check-quorum before the last
     uint32_t priority = raft::kNormalPriority;
+    bool keeps_up = true;  // a commit that needed it would not have to wait for seconds
 };
 
 // What to report of a group; readable from any thread.
 enum class GroupHealth : uint8_t {
     Sound,
-    Amnesic,  // the disk holds less than was promised: takes no part, must be rebuilt
-    Failed,   // a damaged record, or a state machine that gave up: see the log
-    Removed,  // by its runner, which alone still has it
+    Amnesic,   // the disk holds less than was promised: takes no part, must be rebuilt
+    Failed,    // a damaged record, or a state machine that gave up: see the log
+    Removed,   // by its runner, which alone still has it
+    Diverged,  // its committed entries conflict with its leader's: it is never rebuilt
 };
 
 // *Thread*: its worker; `disk`, `synced_candidate`, `health` and `log_bytes` from any.
@@ -183,11 +190,6 @@ class Group {
     [[nodiscard]] uint64_t stored_bytes() const { return machine_.stored_bytes(); }
     [[nodiscard]] uint64_t purged() const { return machine_.purged(); }
     [[nodiscard]] uint64_t trimmed_bytes() const { return machine_.trimmed_bytes(); }
-    // How long the disk lets writes of the log wait.
-    [[nodiscard]] std::chrono::nanoseconds disk_delay() const {
-        return context_.pace == nullptr ? std::chrono::nanoseconds(0)
-                                        : context_.pace->delay(context_.clock.now());
-    }
     // Announces work on a large record, as MessageSink::expect_pause. It may outlive the group.
     [[nodiscard]] std::function<void(std::size_t)> pause_notifier() const;
     // Leads, and its own first entry of the term is applied. As a leader that has not heard of its
@@ -276,6 +278,10 @@ class Group {
     [[nodiscard]] uint64_t log_bytes() const { return log_bytes_.load(std::memory_order_relaxed); }
     // For the metrics, of a leader; 0 of others. Entries that the follower furthest behind lacks.
     [[nodiscard]] uint64_t lag() const { return lag_.load(std::memory_order_relaxed); }
+    // Some voter has been silent or behind for five election timeouts.
+    [[nodiscard]] bool has_stalled_voter() const {
+        return stalled_.load(std::memory_order_relaxed);
+    }
     // Entries applied beyond what a majority of the voters is known to hold: none, by construction.
     [[nodiscard]] uint64_t unreplicated() const {
         return unreplicated_.load(std::memory_order_relaxed);
@@ -300,6 +306,7 @@ class Group {
         ClusterTime time;
         uint64_t digest = 0;
         StateDigest checkpoint;
+        TermStarts terms;
     };
 
     [[nodiscard]] Status recover();
@@ -375,6 +382,9 @@ class Group {
     [[nodiscard]] LogIndex needed_by_followers() const;
     [[nodiscard]] bool holds_too_much_log(LogIndex synced) const;
     void claim_appended(const raft::Message& message, LogIndex last_before);
+    void report(const raft::Ready::Violation& violation) const;
+    void apply_entries(storage::StateBatch& batch);
+    void store_applied();
     void count_log_bytes(const std::vector<raft::Entry>& entries);
     [[nodiscard]] Status apply_entry(const raft::Entry& entry, storage::StateBatch& batch);
     // group_check.cpp
@@ -451,6 +461,8 @@ class Group {
     std::size_t in_flight_commands_ = 0;
     std::deque<Waiting> waiting_;         // for the disk
     std::vector<raft::Entry> committed_;  // of this turn
+    // What entries up to an index have changed, until the log holds them; within Raft's window.
+    std::deque<std::pair<LogIndex, storage::StateBatch>> unstored_;
     std::map<raft::TransferId, Source> sources_;
     std::optional<Incoming> incoming_;
     Generation last_generation_;  // ever written under in this process
@@ -471,6 +483,7 @@ class Group {
     Term led_term_;
     Term following_;  // as the machine was told
     EntryId applied_;
+    TermStarts terms_;
     uint64_t digest_ = 0;                            // of everything that was written up to there
     StateDigest checkpoint_;                         // the last one
     LogIndex check_proposed_;                        // of the checkpoint, by this leader
@@ -488,6 +501,7 @@ class Group {
     std::atomic<GroupHealth> health_{GroupHealth::Sound};
     std::atomic<uint64_t> log_bytes_{0};
     std::atomic<uint64_t> lag_{0};
+    std::atomic<bool> stalled_{false};
     std::atomic<uint64_t> unreplicated_{0};
     std::atomic<std::chrono::nanoseconds> uncommitted_since_{std::chrono::nanoseconds(0)};
     std::atomic<uint64_t> state_written_{0};

@@ -17,6 +17,9 @@
 
 #include "cluster/group/group.h"
 #include "cluster/group/group_runner.h"
+#include "cluster/group/heartbeats.h"
+#include "proto/base/log.h"
+#include "proto/base/metrics.h"
 
 namespace quorate::cluster {
 
@@ -103,6 +106,18 @@ bool Group::in_doubt() const {
            std::any_of(states_heard_.begin(), states_heard_.end(), [this](const auto& heard) {
                return heard.second.index == checkpoint_.index && heard.second != checkpoint_;
            });
+}
+
+void Group::report(const raft::Ready::Violation& violation) const {
+    if (context_.metrics != nullptr) context_.metrics->add<Metric::RaftViolations>();
+    if (context_.logger == nullptr) return;
+    context_.logger->error(
+        {"raft_protocol_violated",
+         "a replica broke the Raft protocol; check that no data directory was copied or restored"},
+        {{"group", options_.id.value()},
+         {"term", term().value()},
+         {"node", context_.messages->node_of(violation.from).value()},
+         {"what", violation.what}});
 }
 
 Status Group::check_state(const StateDigest& agreed) {

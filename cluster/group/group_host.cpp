@@ -62,6 +62,7 @@ class GroupHost::Impl {
     void remove(GroupId id, std::function<void(Status)> done);
     std::vector<GroupReport> reports();
     storage::RocksEngine& engine() { return *engine_; }
+    storage::LogWriter& log_writer() { return *writer_; }
     storage::DiskState disk_state() { return disk_->state(clock_.now()); }
     storage::DiskWatch& disk_watch() { return *disk_; }
     void set_disk_marks(storage::DiskMarks marks) {
@@ -173,7 +174,8 @@ void GroupHost::Impl::make_watch() {
 void GroupHost::Impl::make_workers() {
     GroupContext context{engine_->log(), engine_->state(), clock_, disk_.get(), options_.messages};
     context.logger = options_.log;
-    context.log_torn = engine_->log_torn();
+    context.diverged = options_.diverged;
+    context.log_torn = engine_->log_torn() || options_.repaired;
     for (uint32_t i = 0; i < options_.workers; ++i) {
         WorkerOptions worker;
         worker.id = WorkerId(static_cast<uint16_t>(i));
@@ -431,6 +433,10 @@ std::vector<GroupReport> GroupHost::reports() {
 storage::RocksEngine& GroupHost::engine() {
     return impl_->engine();
 }
+storage::LogWriter& GroupHost::log_writer() {
+    return impl_->log_writer();
+}
+
 storage::DiskState GroupHost::disk_state() {
     return impl_->disk_state();
 }

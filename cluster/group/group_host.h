@@ -43,6 +43,8 @@ struct GroupHostOptions {
     storage::DiskMarks disk_marks;
     // The disk failed in a way that nothing may follow. From any thread. Default: fatal.
     std::function<void(const Error&)> on_failure;
+    decltype(GroupContext::diverged) diverged;
+    bool repaired = false;  // before this start, which may have cut a torn write off the log
 };
 
 // What is known of a copy after a start, for readiness and for the operator.
@@ -127,6 +129,8 @@ class GroupHost {
     [[nodiscard]] std::vector<GroupReport> reports();
 
     [[nodiscard]] storage::RocksEngine& engine();
+    // Thread: any.
+    [[nodiscard]] storage::LogWriter& log_writer();
     [[nodiscard]] storage::DiskState disk_state();
     [[nodiscard]] storage::DiskWatch& disk_watch();
     void set_disk_marks(storage::DiskMarks marks);

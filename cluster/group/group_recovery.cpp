@@ -102,8 +102,13 @@ Status Group::recover() {
 
 Status Group::recover_from(const storage::GroupLog& log) {
     meta_ = log.meta;
-    raft::LogStart start{
-        log.meta.base, log.last, log.term_starts, log.hard_state.commit, {}, {}, {}};
+    raft::LogStart start{log.meta.base,
+                         log.last,
+                         log.term_starts,
+                         std::max(log.hard_state.commit, log.marked_commit),
+                         {},
+                         {},
+                         {}};
     start.torn = log.exists && context_.log_torn;
     if (Status read = read_configurations(log, start); !read) return read;
     state_ = std::make_unique<storage::StateView>(
@@ -150,6 +155,7 @@ Status Group::start_raft(const raft::HardState& hard_state, const raft::LogStart
     raft_options.quiesce_rounds = watched ? options_.quiesce_rounds : 0;
     raft_options.tell_commits = options_.tell_commits;
     raft_options.narrow_rounds = options_.narrow_rounds;
+    raft_options.cold_start_ticks = options_.cold_start_ticks;
     raft_options.log_memory_bytes = options_.log_memory_bytes;
     raft_options.snapshot = options_.snapshot;
     raft_options.seed = options_.seed;
@@ -171,7 +177,7 @@ Status Group::rejoin(ReplicaId self, const raft::Configuration& configuration,
                      std::function<void()> done) {
     if (beginning_anew_)
         return Error{ErrorCode::Unavailable, "the replica is already being rebuilt"};
-    if (health() == GroupHealth::Sound || health() == GroupHealth::Removed) {
+    if (health() != GroupHealth::Amnesic && health() != GroupHealth::Failed) {
         return Error{ErrorCode::InvalidArgument, "the replica does not need to be rebuilt"};
     }
     if (self.value() == 0 || self == meta_.replica || !raft::valid(configuration) ||
@@ -273,6 +279,9 @@ Result<Group::AppliedRecord> Group::read_applied(const storage::StateStore& stat
     if (!reader.finished()) {
         return Error{ErrorCode::Corrupt, "the record of the applied index is corrupt"};
     }
+    Result<TermStarts> terms = TermStarts::read(state);
+    if (!terms) return terms.error();
+    record.terms = std::move(*terms);
     return record;
 }
 
@@ -289,6 +298,7 @@ void Group::write_applied(storage::StateBatch& batch) const {
 
 void Group::take_applied(const AppliedRecord& record) {
     applied_ = record.id;
+    terms_ = record.terms;
     time_ = record.time;
     time_seen_ = context_.clock.now();
     digest_ = record.digest;

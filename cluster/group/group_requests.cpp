@@ -65,8 +65,10 @@ std::vector<GroupFollower> Group::followers() const {
     std::vector<GroupFollower> followers;
     if (!leading_) return followers;
     for (const auto& [replica, progress] : raft_->progress()) {
+        const bool keeps_up = progress.recently_active() && progress.behind_rounds() < 2 &&
+                              progress.state() != raft::Progress::State::Snapshot;
         followers.push_back(
-            {replica, progress.match(), progress.recently_active(), progress.priority()});
+            {replica, progress.match(), progress.recently_active(), progress.priority(), keeps_up});
     }
     return followers;
 }

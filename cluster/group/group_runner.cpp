@@ -26,7 +26,6 @@ GroupRunner::GroupRunner(GroupContext context, storage::LogSink& sink, GroupRunn
       sink_(sink),
       options_(std::move(options)),
       next_tick_(context.clock.now() + options_.tick) {
-    context_.pace = &pace_;
     if (context_.messages == nullptr) return;
     // No two processes of a node begin in the same nanosecond.
     const auto life = static_cast<uint32_t>(context.clock.now().count());
@@ -192,7 +191,6 @@ void GroupRunner::begin_linger() {
 }
 
 void GroupRunner::write_log(bool hold) {
-    if (context_.messages != nullptr) pace_.excuse(context_.messages->grace_until());
     storage::LogRequest request;
     std::vector<Group*> writers;
     bool proposes = false;
@@ -230,7 +228,6 @@ void GroupRunner::write_log(bool hold) {
         if (in_cadence_ && options_.workers > 1) request.gather = kGatherWorkers;
     }
     request.done = options_.post_log_done;
-    pace_.began(context_.clock.now());
     sink_.submit(std::move(request));
 }
 
@@ -239,7 +236,6 @@ void GroupRunner::log_done() {
     const Request request = std::move(requests_.front());
     requests_.pop_front();
     if (request.proposes) --proposing_;
-    pace_.ended(context_.clock.now());
     for (Group* group : request.writers) {
         group->persisted();
     }

@@ -134,7 +134,6 @@ class GroupRunner {
         std::function<void()> done;
     };
 
-    storage::LogPace pace_;
     std::optional<Heartbeats> heartbeats_;  // none: nobody to talk to
     std::optional<AppendScheduler> appends_;
     GroupContext context_;  // names them

@@ -130,6 +130,14 @@ void Group::restore() {
         raft_->abandon_snapshot();
         return;
     }
+    const raft::RaftLog& log = raft_->log();
+    if (applied->terms.contradict({log.committed(), *log.term_at(log.committed())}) &&
+        !mutated(RuleMutant::SnapshotHidesConflict)) {
+        void_generation(generation);
+        return fail(GroupHealth::Diverged,
+                    "this replica has committed entry " + std::to_string(log.committed().value()) +
+                        ", which the snapshot of its leader does not continue");
+    }
     touch();
     if (!raft_->restore(snapshot)) {
         count_end(context_.metrics, ResultLabel::Failed);
@@ -142,6 +150,7 @@ void Group::restore() {
     meta_.base_chain = 0;
     meta_.configuration = raft::encode(snapshot.configuration);
     committed_.clear();
+    unstored_.clear();
     take_applied(*applied);
     // The machine still refers to the old view while it loads from the new one.
     state_.swap(state);

@@ -16,8 +16,8 @@ constexpr std::chrono::milliseconds kRound{1000};
 constexpr std::chrono::minutes kCompactEvery{30};
 
 constexpr const char* kRebuild =
-    "if other nodes have replicas of all groups on this node, restart it with an empty data "
-    "directory; otherwise restore a backup";
+    "a cluster rebuilds it from a majority of its replicas; otherwise salvage the data directory "
+    "or restore a backup";
 }  // namespace
 
 void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::string& failure) {
@@ -32,6 +32,7 @@ void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::s
                 {"replica_state_lost", "replica lost durable Raft state and is out of service"},
                 fields);
             return;
+        case GroupHealth::Diverged:
         case GroupHealth::Failed:
             log.error({"replica_damaged", "replica is damaged and out of service"}, fields);
             return;
@@ -134,15 +135,18 @@ void Housekeeper::report_errors() {
 void Housekeeper::report_replication(std::chrono::nanoseconds now) {
     uint64_t lag = 0;
     uint64_t unreplicated = 0;
+    uint64_t stalled = 0;
     std::chrono::nanoseconds age{};
     const std::lock_guard lock(groups_mutex_);
     for (const Kept& kept : groups_) {
         lag = std::max(lag, kept.group->lag());
+        if (kept.group->has_stalled_voter()) ++stalled;
         unreplicated = std::max(unreplicated, kept.group->unreplicated());
         const std::chrono::nanoseconds since = kept.group->uncommitted_since();
         if (since.count() != 0) age = std::max(age, now - since);
     }
     options_.metrics->set<Metric::RaftFollowerLag>(lag);
+    options_.metrics->set<Metric::RaftStalled>(stalled);
     options_.metrics->set<Metric::RaftUnreplicated>(unreplicated);
     options_.metrics->set<Metric::RaftOldestUncommitted>(static_cast<uint64_t>(age.count()));
 }

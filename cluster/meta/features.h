@@ -53,6 +53,7 @@ enum class Feature : uint32_t {
     GroupDenials = 16,     // a group's message names the members that may not read it
     OrderedGroups = 16,    // barriers on links, and picks that name their predecessor
     Isolation = 16,        // totals and members' terms in shards, held rules, crashes of connectors
+    SelfRepair = 16,       // disk reports on links; timelines of shards that were down
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

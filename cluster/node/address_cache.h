@@ -1,6 +1,6 @@
-// The file `peers` of the data directory: the numeric address at which each member that goes by a
-// host name was reached last. A node that restarts tries it first, because DNS may still give the
-// addresses from before a rolling restart.
+// The file `peers` of the data directory: the numeric address at which each member was
+// reached last. A node that restarts tries it first, because DNS may still give the
+// addresses from before a rolling restart. One that has lost `meta` finds its cluster by it.
 //
 // One line per member: `NODE HOST:PORT`. The file is a hint only: it is not synced, and lines that
 // cannot be read are skipped.
@@ -29,6 +29,7 @@ class AddressCache {
     // Reads the file, if there is one.
     explicit AddressCache(const std::string& data_dir);
 
+    [[nodiscard]] const CachedAddresses& addresses() const { return addresses_; }
     // Sets Member::last_address.
     void fill_in(std::vector<link::Member>& members) const;
     // Writes the file if an address has changed. Members without a link keep theirs.

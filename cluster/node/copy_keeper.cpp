@@ -44,8 +44,9 @@ std::vector<DiskReplica> CopyKeeper::on_disk(const MetaState& meta) {
             const ReplicaId wanted = group != nullptr ? group->target_on(context_.self) : replica;
             replica = assumed_.try_emplace(report.id, wanted).first->second;
         }
-        out.push_back(
-            {report.id, replica, report.health == GroupHealth::Sound, report.configuration_index});
+        const bool kept =
+            report.health == GroupHealth::Sound || report.health == GroupHealth::Diverged;
+        out.push_back({report.id, replica, kept, report.configuration_index});
     }
     return out;
 }

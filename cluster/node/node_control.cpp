@@ -219,6 +219,10 @@ Result<Incarnation> NodeControl::start_incarnation() {
         if (member.node != identity_.node && !member.addresses.empty())
             elsewhere_.push_back(member.addresses.front());
     }
+    if (meta_.view().state->node(identity_.node) == nullptr) {
+        for (const auto& [node, address] : address_cache_.addresses())
+            elsewhere_.push_back(address);
+    }
     std::erase(elsewhere_, options_.bootstrap.address);
     asker_.connect(links_, identity_.node, elsewhere_);
     keeper_ = std::make_unique<CopyKeeper>(

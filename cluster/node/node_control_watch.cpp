@@ -92,7 +92,15 @@ void NodeControl::set_members(std::vector<link::Member> members) {
 void NodeControl::cache_addresses() {
     if (clock_.now() < cache_at_) return;
     cache_at_ = clock_.now() + kLookEvery;
-    if (const Status written = address_cache_.update(links_.states()); !written.ok())
+    std::vector<link::LinkState> links = links_.states();
+    for (link::LinkState& each : links) {
+        // The links report only what a name has led to.
+        const auto member = std::ranges::find(members_, each.node, &link::Member::node);
+        if (each.up_out && each.address.empty() && member != members_.end() &&
+            !member->addresses.empty())
+            each.address = member->addresses.front();
+    }
+    if (const Status written = address_cache_.update(links); !written.ok())
         log_.debug({"peer_cache_write_failed", "cannot write the peer address cache"},
                    {{"error", written.error().message}});
 }

@@ -325,7 +325,13 @@ void NodeLoopPort::give_up_held() {
     if (!idle_since_) idle_since_ = now;
     const bool any = std::ranges::any_of(
         held_, [](const Waiting& held) { return held.parcel->publishes.count > 0; });
-    if (!any || now - *idle_since_ < context_.publish_timeout) return;
+    // Otherwise all nodes may be without leases, and ending these sessions would help nobody.
+    constexpr std::chrono::seconds kSlowDiskHolds{2};
+    if (!any) return;
+    const auto waited = now - *idle_since_;
+    if (waited < context_.publish_timeout &&
+        (waited < kSlowDiskHolds || !others_.leases.disk_is_slow()))
+        return;
     sink_.end_memory_sessions();
     for (const Waiting& waiting : held_) {
         LoopParcel& held = *waiting.parcel;

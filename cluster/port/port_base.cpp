@@ -151,6 +151,8 @@ void PortBase::on_answer(const GroupAnswer& routed) {
     if (!shard || shard->value() >= lanes_.size()) return;
     LaneClient& client = lane(*shard);
     if (routed.answer.code == AnswerCode::Gap) {
+        if (client.forgotten(routed.answer.number, routed.answer.expected))
+            context_.exchange.note_rollback(routed.group);
         client.gap(routed.answer.number, outbound_.commands(routed.group));
         return;
     }

@@ -16,6 +16,10 @@ void RaftNode::become_follower(Term term, ReplicaId leader) {
     }
     role_ = Role::Follower;
     leader_ = leader;
+    if (leader.value() != 0) {
+        cold_ = false;
+        leaderless_ticks_ = 0;
+    }
     votes_.clear();
     progress_.clear();
     end_transfers();
@@ -41,6 +45,12 @@ void RaftNode::become_pre_candidate() {
 
 void RaftNode::become_candidate() {
     ++term_;
+    // A newer disk, or another group's fence, may know of later terms. By chance, so that two
+    // returns to the same disks differ too.
+    const bool was_down = std::exchange(leaderless_ticks_, 0) >= 3 * options_.election_ticks;
+    if ((std::exchange(cold_, false) || was_down) && !mutated(Mutant::TermReusedAfterRestart))
+        term_ = Term(std::min(
+            term_.value() + kTermsSkippedMin + random_.below(15 * kTermsSkippedMin), kCountMax));
     voted_for_ = options_.self;
     role_ = Role::Candidate;
     leader_ = ReplicaId(0);
@@ -58,6 +68,7 @@ void RaftNode::become_leader() {
     elapsed_ticks_ = 0;
     heartbeat_elapsed_ticks_ = 0;
     rounds_led_ = 0;
+    leaderless_ticks_ = 0;
     idle_rounds_ = 0;
     progress_.clear();
     update_progress();
@@ -76,7 +87,10 @@ void RaftNode::reset_election_timer() {
 }
 
 void RaftNode::tick_election() {
-    if (++elapsed_ticks_ >= timeout_ticks_) campaign();
+    if (options_.cold_start_ticks > 0 && leader_.value() == 0 && log_.committed() != LogIndex())
+        ++leaderless_ticks_;
+    const bool waited = cold_ && cold_ticks_ && ++*cold_ticks_ == options_.cold_start_ticks;
+    if (++elapsed_ticks_ >= timeout_ticks_ || waited) campaign();
 }
 
 void RaftNode::tick_leader() {
@@ -95,6 +109,7 @@ void RaftNode::tick_leader() {
 // §6.2: a leader that no quorum has answered for an election timeout is none.
 void RaftNode::end_round() {
     for (auto& [replica, progress] : progress_) {
+        progress.end_round(log_.committed());
         if (progress.take_active()) continue;
         progress.probe();
         silent_receiver(replica);
@@ -143,8 +158,23 @@ void RaftNode::ask_for_votes(Asking asking) {
     }
 }
 
+// Requires: a majority has promised its votes.
+bool RaftNode::waits_for_voters() {
+    if (!cold_ || mutated(Mutant::FirstMajorityElects)) return false;
+    if (!cold_ticks_) cold_ticks_ = 0;
+    // A voter with a newer log may be abstaining.
+    const uint32_t longer =
+        refused_by_.value() == 0 ? 0 : kAbstentionTimeouts * options_.election_ticks;
+    return *cold_ticks_ < options_.cold_start_ticks + longer &&
+           !std::ranges::all_of(configuration().voters, [this](ReplicaId voter) {
+               const auto vote = votes_.find(voter);
+               return vote != votes_.end() && vote->second;
+           });
+}
+
 void RaftNode::count_vote(ReplicaId from, bool granted) {
     votes_.emplace(from, granted);
+    if (!granted || from == refused_by_) refused_by_ = granted ? ReplicaId() : from;
     const auto voted = [this](ReplicaId voter, bool silent) {
         const auto vote = votes_.find(voter);
         return vote == votes_.end() ? silent : vote->second;
@@ -153,6 +183,7 @@ void RaftNode::count_vote(ReplicaId from, bool granted) {
     const auto not_no = [&voted](ReplicaId voter) { return voted(voter, true); };
     if (configuration().quorum(yes)) {
         if (role_ == Role::PreCandidate) {
+            if (waits_for_voters()) return;
             become_candidate();
             ask_for_votes(Asking::ForVotes);
         } else {
@@ -178,7 +209,8 @@ void RaftNode::on_request_vote(const Message& message, const RequestVote& reques
         // Both miss the leader, and only this one can win: its own timeout would delay that.
         const bool leader_lost = role_ == Role::Follower && leader_.value() != 0 &&
                                  elapsed_ticks_ >= options_.election_ticks;
-        if (message.term > term_ && !granted && leader_lost) campaign();
+        const bool newer = cold_ && !log_.up_to_date(request.last);
+        if (newer || (message.term > term_ && !granted && leader_lost)) campaign();
         return;
     }
     const bool free_vote =

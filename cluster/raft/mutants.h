@@ -40,9 +40,12 @@ enum class Mutant : uint8_t {
     CommitBeyondMatch,            // §3.5: a heartbeat names more than its receiver holds
     SnapshotKeepsConflictingSuffix,  // §5.1: entries above a snapshot that they do not continue
     StrangersHeard,                  // who is in no configuration counts
+    ConflictIgnored,                 // whatever lies below the commit index is taken to match
+    TermReusedAfterRestart,          // the first election after a start takes the next term
+    FirstMajorityElects,             // it does not wait for the remaining voters
 };
 
-inline constexpr std::array<std::string_view, 25> kMutantNames = {
+inline constexpr std::array<std::string_view, 28> kMutantNames = {
     "None",
     "AcknowledgeBeforeDurable",
     "VoteNotPersisted",
@@ -68,6 +71,9 @@ inline constexpr std::array<std::string_view, 25> kMutantNames = {
     "CommitBeyondMatch",
     "SnapshotKeepsConflictingSuffix",
     "StrangersHeard",
+    "ConflictIgnored",
+    "TermReusedAfterRestart",
+    "FirstMajorityElects",
 };
 
 inline Mutant active_mutant = Mutant::None;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/raft/priorities.h"
 #include "cluster/raft/snapshot_transfer.h"
 
 namespace quorate::raft {
@@ -89,6 +90,10 @@ bool Progress::heard(LogIndex last) {
     const bool moved = std::exchange(match_when_heard_, match_) != match_;
     const bool behind = match_ < last;
     unmoved_ = moved || !behind ? 0 : unmoved_ + 1;
+    // The entries are waiting for its disk. If one was lost, the next is rejected at once.
+    constexpr uint32_t kSlowDiskAnswers = 32;
+    if (priority_ == kSlowDiskPriority && state_ == State::Replicate && unmoved_ < kSlowDiskAnswers)
+        return false;
     if (!send_again(unmoved_)) return false;
     probe_sent_ = false;
     return behind && (!moved || state_ == State::Probe);

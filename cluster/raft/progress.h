@@ -33,6 +33,11 @@ class Progress {
     // Whether another AppendEntries may leave now.
     [[nodiscard]] bool may_send(std::size_t window_bytes,
                                 std::size_t window_entries = SIZE_MAX) const;
+    // Whether an AppendEntries may leave just to tell a commit; the log ends at `last`.
+    [[nodiscard]] bool may_be_told(LogIndex last) const {
+        if (state_ == State::Probe) return patience_ == 0 && recently_active();
+        return state_ == State::Replicate && next_ > last;
+    }
     // Entries up to `last` left, with `bytes` of data. An empty probe has last == next - 1.
     void sent(LogIndex last, std::size_t bytes);
     // True when match moved. `base` is that of the leader's log: a follower that reaches it needs
@@ -59,6 +64,12 @@ class Progress {
     // Check-quorum: set by any message of the follower, cleared when looked at.
     void set_active() { active_ = true; }
     [[nodiscard]] bool take_active();
+    // A round of check-quorum ends with this commit index.
+    void end_round(LogIndex committed) {
+        behind_rounds_ = match_ < std::exchange(due_, committed) ? behind_rounds_ + 1 : 0;
+    }
+    // Rounds in a row in which it lacked what was committed a round before.
+    [[nodiscard]] uint32_t behind_rounds() const { return match_ < due_ ? behind_rounds_ : 0; }
     // Rounds in a row that found it silent.
     [[nodiscard]] uint32_t silent_rounds() const { return silent_rounds_; }
     // Heard since the check-quorum before the last.
@@ -88,6 +99,8 @@ class Progress {
     bool active_ = true;
     bool was_active_ = true;
     uint32_t silent_rounds_ = 0;
+    uint32_t behind_rounds_ = 0;
+    LogIndex due_;
     LogIndex match_when_heard_;
     uint32_t unmoved_ = 0;  // answers in a row
     // A large append is not sent again before this many answers: it is still being carried or

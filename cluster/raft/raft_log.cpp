@@ -38,6 +38,11 @@ std::optional<Term> RaftLog::term_at(LogIndex index) const {
     return std::prev(after)->term;
 }
 
+bool RaftLog::contradicts(EntryId id) const {
+    if (id.index > committed_) return false;
+    return id.index < base_.index ? id.term > base_.term : !matches(id);
+}
+
 bool RaftLog::up_to_date(EntryId other) const {
     if (other.term != last_.term) return other.term > last_.term;
     return other.index >= last_.index;
@@ -151,7 +156,7 @@ bool RaftLog::has_committed() const {
 
 LogIndex RaftLog::may_apply() const {
     if (mutated(Mutant::ApplyBeforeDurable)) return committed_;
-    return std::min(committed_, stable_);
+    return std::min(committed_, std::max(stable_, released_));
 }
 
 Result<std::vector<Entry>> RaftLog::take_committed(std::size_t bytes_max) {

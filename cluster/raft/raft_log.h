@@ -5,7 +5,7 @@
 //                        `- handed out only up to min(committed, stable)
 //
 // Invariants: base <= applied <= min(committed, stable) <= last; terms never fall along the log;
-// what is committed is never truncated.
+// what is committed is never truncated. Only release_committed() lets applied pass stable.
 #pragma once
 
 #include <cstddef>
@@ -58,6 +58,8 @@ class RaftLog {
     // The term at an index of [base, last]; nothing outside. Never reads the disk.
     [[nodiscard]] std::optional<Term> term_at(LogIndex index) const;
     [[nodiscard]] bool matches(EntryId id) const { return term_at(id.index) == id.term; }
+    // Whether no log with this entry can have the committed entries of this one.
+    [[nodiscard]] bool contradicts(EntryId id) const;
     // §3.6.1: whether a log that ends at `other` is at least as up-to-date as this one.
     [[nodiscard]] bool up_to_date(EntryId other) const;
     // The last position at or below `index` whose term is at most `term`: where a conflict can end.
@@ -69,6 +71,8 @@ class RaftLog {
     void truncate(LogIndex from);
     // Requires: index <= last. Never goes back.
     void commit_to(LogIndex index);
+    // What is committed now is handed out without waiting for the disk.
+    void release_committed() { released_ = committed_; }
     // The disk holds everything up to here. Requires: index <= last. Never goes back except by
     // truncation.
     void stable_to(LogIndex index);
@@ -100,6 +104,7 @@ class RaftLog {
     EntryId last_;
     LogIndex stable_;
     LogIndex committed_;
+    LogIndex released_;
     LogIndex handed_out_;
     LogIndex applied_;
     std::vector<EntryId> term_starts_;

@@ -58,8 +58,8 @@ RaftNode::RaftNode(RaftOptions options, const HardState& hard_state, const LogSt
     // R6: a torn write looks the same as a file that lost acknowledged writes, and then this vote
     // could elect a replica that lacks them too. So the others first get time to elect one of
     // themselves. That time is limited, because one power loss can tear the logs of a majority.
-    constexpr uint32_t kAbstentionTimeouts = 5;
     if (log.torn) abstention_ticks_ = kAbstentionTimeouts * options_.election_ticks;
+    cold_ = options_.cold_start_ticks > 0 && term_ != Term();
     reset_election_timer();
 }
 
@@ -70,7 +70,14 @@ void RaftNode::step(const Message& message) {
         (stranger && !mutated(Mutant::StrangersHeard))) {
         return;
     }
-    if (abstention_ticks_ > 0 && std::holds_alternative<RequestVote>(message.body)) return;
+    if (failure_) return;
+    if (const auto* asked = std::get_if<RequestVote>(&message.body);
+        asked != nullptr && abstention_ticks_ > 0) {
+        // In the candidate's term, which then waits for this log.
+        if (cold_ && asked->pre && message.term != Term() && !log_.up_to_date(asked->last))
+            send(message.from, Term(message.term.value() - 1), RequestVoteReply{true, false});
+        return;
+    }
     wake_for(message);
     if (message.term > term_) {
         const auto* request = std::get_if<RequestVote>(&message.body);
@@ -133,7 +140,7 @@ Result<EntryId> RaftNode::propose(SharedBytes data) {
 }
 
 bool RaftNode::has_ready() const {
-    return failure_ || !messages_.empty() || !messages_after_.empty() || restored_ ||
+    return failure_ || violation_ || !messages_.empty() || !messages_after_.empty() || restored_ ||
            (snapshot_work_ && role_ == Role::Leader) || !snapshot_requests_.empty() ||
            !transfers_ended_.empty() || !snapshot_parts_.empty() || truncate_from_ ||
            unsent_from_ <= log_.last().index || log_.has_committed() || vote_unsaved() ||
@@ -156,6 +163,7 @@ Result<Ready> RaftNode::ready(std::size_t apply_bytes) {
         ready.committed = std::move(*committed);
     }
     ready.messages = std::exchange(messages_, {});
+    ready.violation = std::exchange(violation_, std::nullopt);
     ready.snapshot_requests = std::exchange(snapshot_requests_, {});
     ready.transfers_ended = std::exchange(transfers_ended_, {});
     ready.snapshot_parts = std::exchange(snapshot_parts_, {});

@@ -36,6 +36,9 @@
 
 namespace quorate::raft {
 
+// See RaftOptions::cold_start_ticks.
+inline constexpr uint64_t kTermsSkippedMin = 1024;
+
 struct RaftOptions {
     ReplicaId self;
     // In ticks. A follower waits a random time of [election, 2 election) before it campaigns.
@@ -49,6 +52,10 @@ struct RaftOptions {
     // A round of reads asks only the quorum that answered the last heartbeat first: half of the
     // messages. The others are asked by widen_round(), or with the next heartbeat.
     bool narrow_rounds = false;
+    // For the first election after a start, when all disks may be older than what the group has
+    // seen. It waits so long for the remaining voters, so that the newest log wins, and it skips
+    // terms, so that none is used twice. An election after a lost quorum skips them too. 0: never.
+    uint32_t cold_start_ticks = 0;
     // In rounds of check-quorum, which are election timeouts. 0: never.
     uint32_t hand_over_rounds = 10;  // leads so long before it hands over to a higher priority
     uint32_t quiesce_rounds = 0;     // idle so long before the group needs no ticks
@@ -165,6 +172,9 @@ class RaftNode {
     // What was received cannot be used: to be sent again.
     void abandon_snapshot();
 
+    // `ready` fails because the leader has another entry where this replica has a committed one.
+    [[nodiscard]] bool diverged() const { return diverged_; }
+
     [[nodiscard]] Role role() const { return role_; }
     [[nodiscard]] Term term() const { return term_; }
     // 0 when unknown.
@@ -195,6 +205,8 @@ class RaftNode {
     void tick_election();
     void tick_leader();
     void count_vote(ReplicaId from, bool granted);
+    [[nodiscard]] bool waits_for_voters();
+    static constexpr uint32_t kAbstentionTimeouts = 5;
     enum class Asking : uint8_t { Before, ForVotes, ForTransfer };
     void ask_for_votes(Asking asking);
     void end_round();
@@ -207,6 +219,11 @@ class RaftNode {
     void on_append_entries_reply(const Message& message, const AppendEntriesReply& reply);
     void on_heartbeat(const Message& message, const Heartbeat& heartbeat);
     void on_heartbeat_reply(const Message& message, const HeartbeatReply& reply);
+    // The sender leads this term. False: this replica does.
+    [[nodiscard]] bool follow(const Message& message);
+    // Whether the leader's entry contradicts what is committed here; the replica then stops.
+    [[nodiscard]] bool conflicts(EntryId of_leader);
+    void report(const Message& message, const char* what) { violation_ = {message.from, what}; }
     void append_own(EntryKind kind, SharedBytes data);
     void send_appends();
     [[nodiscard]] Status send_append(ReplicaId to, Progress& progress, bool allow_empty);
@@ -289,6 +306,10 @@ class RaftNode {
     uint32_t timeout_ticks_ = 0;
     uint32_t heartbeat_elapsed_ticks_ = 0;
     uint32_t abstention_ticks_ = 0;  // left without a part in elections, after a torn log
+    bool cold_ = false;              // it has known no leader since a restart; see cold_start_ticks
+    std::optional<uint32_t> cold_ticks_;  // since a majority would vote for it
+    ReplicaId refused_by_;
+    uint32_t leaderless_ticks_ = 0;
     std::map<ReplicaId, bool> votes_;
     std::map<ReplicaId, Progress> progress_;  // of the others, while leader
 
@@ -322,6 +343,8 @@ class RaftNode {
     std::vector<TransferId> transfers_ended_;
     std::vector<SnapshotPart> snapshot_parts_;
     std::optional<Error> failure_;
+    bool diverged_ = false;
+    std::optional<Ready::Violation> violation_;
 };
 
 }  // namespace quorate::raft

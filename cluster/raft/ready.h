@@ -43,7 +43,8 @@ struct SnapshotPart {
 //     configuration; nothing that was in the log before remains), or else truncation; then
 //     `entries`, then `hard_state`;
 //  3. when that is durable: sends `messages_after`, calls `persisted(number)`;
-//  4. applies `committed`, which is durable already, and calls `applied`.
+//  4. applies `committed`, which is durable already, and calls `applied`. With kSlowDiskPriority it
+//     may not be, and then its effects must not be stored before it is.
 // Steps 2 and 3 exist only when `persist` is not zero. *Spec*: Raft §3.8.
 struct Ready {
     std::vector<Message> messages;
@@ -70,10 +71,17 @@ struct Ready {
     // what was kept of an older one. After the last one: `restore`, or `abandon_snapshot`.
     std::vector<SnapshotPart> snapshot_parts;
 
+    // A message that no correct replica sends was ignored; to be reported.
+    struct Violation {
+        ReplicaId from;
+        const char* what = "";
+    };
+    std::optional<Violation> violation;
+
     [[nodiscard]] bool empty() const {
         return messages.empty() && persist.value() == 0 && committed.empty() && reads.empty() &&
                reads_failed.empty() && snapshot_requests.empty() && transfers_ended.empty() &&
-               snapshot_parts.empty();
+               snapshot_parts.empty() && !violation;
     }
 };
 

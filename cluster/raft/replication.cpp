@@ -104,20 +104,42 @@ void RaftNode::send_heartbeats() {
     }
 }
 
-void RaftNode::on_append_entries(const Message& message, const AppendEntries& append) {
-    // Two leaders in one term cannot be; a peer that says so is not believed.
-    if (role_ == Role::Leader || !well_formed(message, append)) return;
-    if (role_ != Role::Follower || leader_ != message.from) {
-        become_follower(term_, message.from);
-    }
+bool RaftNode::follow(const Message& message) {
+    if (leader_.value() != 0 && leader_ != message.from)
+        report(message, "it leads a term that has another leader");
+    if (role_ == Role::Leader) return false;
+    if (role_ != Role::Follower || leader_ != message.from) become_follower(term_, message.from);
     elapsed_ticks_ = 0;
+    return true;
+}
 
-    if (append.previous.index < log_.committed()) {
-        // A late message: everything up to our commit matches already.
+// R3 holds only while a majority forgets nothing. This replica may then have the only copy.
+bool RaftNode::conflicts(EntryId of_leader) {
+    if (!log_.contradicts(of_leader) || mutated(Mutant::ConflictIgnored)) return false;
+    diverged_ = true;
+    failure_ = Error{
+        ErrorCode::Corrupt,
+        "this replica has committed entry " + std::to_string(log_.committed().value()) +
+            ", but entry " + std::to_string(of_leader.index.value()) +
+            " of its leader is of another term (" + std::to_string(of_leader.term.value()) + ")"};
+    return true;
+}
+
+void RaftNode::on_append_entries(const Message& message, const AppendEntries& append) {
+    if (!well_formed(message, append)) return report(message, "its entries are malformed");
+    if (!follow(message) || conflicts(append.previous) ||
+        std::ranges::any_of(append.entries,
+                            [this](const Entry& entry) { return conflicts(entry.id); })) {
+        return;
+    }
+    const LogIndex match(append.previous.index.value() + append.entries.size());
+    const bool late = append.previous.index < log_.committed();
+    // A slow disk commits before it answers, so there a late message may bring new entries too.
+    if (late && (match <= log_.committed() || priority_ != kSlowDiskPriority)) {
         send_after_persist(message.from, term_, AppendEntriesReply{true, log_.committed(), {}});
         return;
     }
-    if (!log_.matches(append.previous)) {
+    if (!late && !log_.matches(append.previous)) {
         send(message.from,
              AppendEntriesReply{false, append.previous.index,
                                 log_.conflict_hint(append.previous.index, append.previous.term)});
@@ -125,8 +147,7 @@ void RaftNode::on_append_entries(const Message& message, const AppendEntries& ap
     }
     for (const Entry& entry : append.entries) {
         if (entry.id.index <= log_.last().index) {
-            if (log_.matches(entry.id)) continue;
-            if (entry.id.index <= log_.committed()) return;  // no correct leader sends this
+            if (entry.id.index <= log_.committed() || log_.matches(entry.id)) continue;
             truncate(entry.id.index);
         }
         log_.append(entry);
@@ -134,8 +155,8 @@ void RaftNode::on_append_entries(const Message& message, const AppendEntries& ap
             configurations_.append(entry.id.index, *decode_configuration(entry.data.text()));
         }
     }
-    const LogIndex match(append.previous.index.value() + append.entries.size());
     log_.commit_to(std::max(log_.committed(), std::min(append.commit, match)));
+    if (options_.tell_commits && priority_ == kSlowDiskPriority) log_.release_committed();
     // §3.8: acceptance promises the entries, so it waits for the disk.
     send_after_persist(message.from, term_, AppendEntriesReply{true, match, {}});
 }
@@ -163,7 +184,8 @@ void RaftNode::on_append_entries_reply(const Message& message, const AppendEntri
         progress.rejected(reply.index, hint.index);
         return;
     }
-    if (reply.index > log_.last().index) return;
+    if (reply.index > log_.last().index)
+        return report(message, "it acknowledges entries that the leader does not have");
     const bool moved = progress.accepted(reply.index, log_.base().index);
     if (progress.state() != Progress::State::Snapshot) end_transfer(message.from);
     if (!moved) return;
@@ -172,11 +194,7 @@ void RaftNode::on_append_entries_reply(const Message& message, const AppendEntri
 }
 
 void RaftNode::on_heartbeat(const Message& message, const Heartbeat& heartbeat) {
-    if (role_ == Role::Leader) return;
-    if (role_ != Role::Follower || leader_ != message.from) {
-        become_follower(term_, message.from);
-    }
-    elapsed_ticks_ = 0;
+    if (!follow(message)) return;
     // The leader names at most what this replica has told it to hold, under this name. A log that
     // is shorter was put back to what it had been before; no leader would fill it up again, since
     // match_index never falls.
@@ -232,8 +250,16 @@ void RaftNode::advance_commit() {
     const LogIndex changed = configurations_.latest_index();
     // Followers need the commit index to apply; with a busy log the next entries carry it.
     const bool tell = options_.tell_commits || before < std::max(term_start_, changed);
-    for (const auto& [replica, progress] : progress_) {
-        if (tell && progress.next() > log_.last().index) send_heartbeat(replica, progress);
+    for (auto& [replica, progress] : progress_) {
+        // A heartbeat commits only what was acknowledged, and every change would wait for that
+        // disk.
+        if (options_.tell_commits && progress.priority() == kSlowDiskPriority &&
+            progress.match() < commit && progress.may_be_told(log_.last().index)) {
+            if (const Status sent = send_append(replica, progress, true); !sent)
+                failure_ = sent.error();
+        } else if (tell && progress.next() > log_.last().index) {
+            send_heartbeat(replica, progress);
+        }
     }
     if (changed <= commit && (changed > before || configuration().joint())) {
         configuration_committed();

@@ -86,11 +86,9 @@ void RaftNode::silent_receiver(ReplicaId replica) {
 }
 
 void RaftNode::on_install_snapshot(const Message& message, const InstallSnapshot& chunk) {
-    if (role_ == Role::Leader || !believable(chunk.snapshot, message.term)) return;
-    if (role_ != Role::Follower || leader_ != message.from) {
-        become_follower(term_, message.from);
-    }
-    elapsed_ticks_ = 0;
+    if (!believable(chunk.snapshot, message.term))
+        return report(message, "its snapshot is malformed");
+    if (!follow(message) || conflicts(chunk.snapshot.last)) return;
     if (chunk.snapshot.last.index <= log_.committed()) {
         // Nothing new: the leader goes on behind what is here.
         receiver_.reset();

@@ -22,9 +22,11 @@
 #include "cluster/port/node_loop_port.h"
 #include "cluster/routes/directory.h"
 #include "cluster/runtime/cluster_nodes.h"
+#include "cluster/runtime/damage_watch.h"
 #include "cluster/runtime/node_look.h"
 #include "cluster/runtime/refusal_log.h"
 #include "cluster/runtime/standalone_node.h"
+#include "cluster/runtime/start_check.h"
 #include "cluster/runtime/start_survey.h"
 #include "cluster/worker/budget_enforcer.h"
 #include "cluster/worker/history/history_thread.h"
@@ -32,6 +34,7 @@
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/worker_router.h"
 #include "proto/base/log_names.h"
+#include "storage/damage/repair.h"
 #include "storage/data_directory.h"
 
 namespace quorate::cluster {
@@ -48,6 +51,7 @@ class Cluster::Impl {
   public:
     Impl(ClusterOptions given, const Log& to) : options(std::move(given)), log(to) {}
 
+    Result<SurveyedDisk> survey();
     Status open();
     void make_threads();
     Status make_groups();
@@ -71,6 +75,7 @@ class Cluster::Impl {
     std::unique_ptr<UserTally> users;  // null: nobody asks
     std::unique_ptr<Membership> nodes;
     std::unique_ptr<GroupHost> host;
+    std::unique_ptr<DamageWatch> damage;
     std::unique_ptr<Exchange> exchange;
     std::unique_ptr<Directory> directory;
     std::vector<std::unique_ptr<WorkerRouter>> routers;
@@ -83,6 +88,7 @@ class Cluster::Impl {
     BrokerAnswer brokers;
     Incarnation incarnation;
     bool running = false;
+    std::once_flag diverged;
     std::atomic<int64_t> retained{0};  // topics with a retained message, over all shards,
     std::vector<std::atomic<uint64_t>> retained_in;  // and by shard
     std::atomic<int64_t> sessions{0};                // over all shards
@@ -99,10 +105,24 @@ bool Cluster::Impl::shards_hold_data() const {
     return std::ranges::any_of(reports, holds_client_data, &WorkerCounts::shards);
 }
 
+Result<SurveyedDisk> Cluster::Impl::survey() {
+    Status done = storage::finish_discard(options.host.storage.data_dir);
+    if (done.ok()) done = storage::finish_repair(options.host.storage.data_dir);
+    if (!done.ok()) return done.error();
+    if (!options.repair) {
+        Result<SurveyedDisk> disk = survey_data_directory(options);
+        options.repair = !disk.ok() &&
+                         storage::needs_repair(options.host.storage.data_dir, disk.error()) &&
+                         check_data_directory(options).ok() && others_can_rebuild(options);
+        if (!options.repair) return disk;
+    }
+    if (const Status repaired = repair_data_directory(options, log.as("storage")); !repaired.ok())
+        return repaired.error();
+    return survey_data_directory(options);
+}
+
 Status Cluster::Impl::open() {
-    if (Status done = storage::finish_discard(options.host.storage.data_dir); !done.ok())
-        return done;
-    auto disk = survey_data_directory(options);
+    auto disk = survey();
     if (!disk.ok()) return disk.error();
     if (options.node.clustered) {
         auto clustered = std::make_unique<ClusterNodes>(
@@ -113,8 +133,17 @@ Status Cluster::Impl::open() {
         nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
     }
     options.host.cadence = &cadence;
+    options.host.repaired = options.repair;
+    options.host.diverged = [this](GroupId group, const std::string& why) {
+        std::call_once(diverged, [&] {
+            const std::string text = mark_diverged(options.host.storage.data_dir,
+                                                   group_display_name(group) + ": " + why);
+            if (options.node.cannot_rejoin) options.node.cannot_rejoin(text);
+        });
+    };
     if (Status may = options.may_start ? options.may_start() : Status(); !may.ok()) return may;
     const bool has_data = disk->found.has_value();
+    if (!has_data) unmark_diverged(options.host.storage.data_dir);
     host = GroupHost::hold(options.host, std::move(disk->found).value_or(FoundDisk()));
     // A new node keeps its part in the bootstrap there.
     if (Status made = has_data ? Status() : host->open_stores(); !made.ok()) return made;
@@ -123,6 +152,7 @@ Status Cluster::Impl::open() {
         [this](GroupId id, Group* group) { group_here(id, group); });
     if (!layout.ok()) return layout.error();
     options.layout = *layout;
+    damage = std::make_unique<DamageWatch>(options, *host, log.as("storage"));
     make_threads();
     if (Status status = make_groups(); !status.ok()) return status;
     hook_turns();
@@ -242,8 +272,10 @@ void Cluster::Impl::hook_turns() {
 
 Status Cluster::Impl::start() {
     host->disk_watch().set_starting(true);
-    if (Status status = host->start(); !status.ok()) return status;
-    running = true;
+    Status loaded = host->start();
+    running = loaded.ok();
+    if (damage->found_at_start()) return Error{ErrorCode::Corrupt, "the data directory is damaged"};
+    if (!running) return loaded;
     const auto allotted = nodes->join(*exchange, *directory);
     if (!allotted.ok()) return allotted.error();
     incarnation = *allotted;
@@ -673,6 +705,26 @@ void Cluster::set_disk_marks(storage::DiskMarks marks) {
 
 Cadence& Cluster::cadence() {
     return impl_->cadence;
+}
+
+bool Cluster::repair_due() {
+    if (impl_->incarnation == Incarnation()) return impl_->damage->awaits_repair();
+    const bool due =
+        impl_->damage->repair_due([this] { return impl_->nodes->summary(); }, SystemClock().now());
+    impl_->nodes->set_damaged(impl_->damage->awaits_repair());
+    return due;
+}
+
+DamageWatch& Cluster::damage() const {
+    return *impl_->damage;
+}
+
+DiskVerdict Cluster::disk_verdict() const {
+    return impl_->nodes->disk_verdict();
+}
+
+std::string Cluster::impairment() const {
+    return disk_full() ? "its disk is full" : impl_->nodes->impairment();
 }
 
 Status Cluster::flush_now() {

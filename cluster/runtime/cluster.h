@@ -104,6 +104,9 @@ struct ClusterOptions {
     // Asked by open() when the data directory was found usable, before it is changed. An error
     // ends the start.
     std::function<Status()> may_start{};
+    uint64_t scrub_rate = 0;           // see storage::Scrubber
+    bool repair = false;               // the Cluster before this one has asked for it
+    std::function<void()> repaired{};  // by open(), also unasked
     uint64_t seed = 1;
 };
 
@@ -149,7 +152,9 @@ struct ClusterCounts {
 using BrokerReply = std::function<void(Result<std::string>)>;
 using BrokerAnswer = std::function<void(std::string question, BrokerReply reply)>;
 
+class DamageWatch;
 class NodeLook;
+struct DiskVerdict;
 
 class Cluster {
     struct Passkey {};  // only open() makes one
@@ -264,6 +269,15 @@ class Cluster {
     void set_client_events(bool clients, bool online);
     void set_disk_marks(storage::DiskMarks marks);
     [[nodiscard]] Cadence& cadence();
+    // About once a second, and after start() has failed. True: stop, and open the next Cluster with
+    // `repair`.
+    [[nodiscard]] bool repair_due();
+    // These three from any thread.
+    [[nodiscard]] DamageWatch& damage() const;
+    [[nodiscard]] DiskVerdict disk_verdict() const;
+    // Why this node could not take over from another one at once; empty: it could. Tries the disk,
+    // and blocks for up to half a second.
+    [[nodiscard]] std::string impairment() const;
     // As GroupHost::flush_now.
     [[nodiscard]] Status flush_now();
 

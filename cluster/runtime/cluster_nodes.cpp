@@ -97,7 +97,10 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
                [this](const link::QuestionView& question, link::AnswerDoor door) {
                    on_question(question, std::move(door));
                },
-               &log_, options.node.free_memory, &clock_}) {
+               &log_, options.node.free_memory, &clock_,
+               [this](NodeId from, std::string_view item) {
+                   return disk_judge_.heard(clock_.now(), from, item);
+               }}) {
     group_post_.set_large_entries(
         {[this] { return peers_.all_have(Feature::LargeMessages); }, [this] { return running(); }});
     meta_.set_leadership(
@@ -163,7 +166,6 @@ Status ClusterNodes::open_links() {
 
 Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here here) {
     host_ = &host;
-    disk_delays_ = std::vector<std::atomic<std::chrono::nanoseconds>>(host.workers());
     machine_ = std::move(machine);
     here_ = std::move(here);
     if (Status opened = open_links(); !opened.ok()) return opened.error();
@@ -172,6 +174,7 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     control.bootstrap = bootstrap_of(options_);
     control.group.seed = options_.seed;
     control.group.hand_over_rounds = 0;
+    control.group.cold_start_ticks = GroupOptions::kColdStartTicks;
     control.group.log_memory_bytes = std::min<uint64_t>(
         control.group.log_memory_bytes, options_.log_cache_bytes / options_.layout.shards);
     control.seed = options_.seed;
@@ -305,6 +308,7 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     }
     ingress_ = std::make_unique<Ingress>(exchange, options_.layout, *incarnation);
     office_.open(*ingress_);
+    exchange_ = &exchange;
     const auto begin = [&](GroupId group, TableLease& lease) {
         host_->worker_of(group).post_reserved([&lease, self = *incarnation] { lease.begin(self); });
     };
@@ -317,17 +321,57 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     return *incarnation;
 }
 
-std::chrono::nanoseconds ClusterNodes::disk_delay(WorkerId worker) const {
-    for (const auto& [id, steward] : stewards_) {
-        if (host_->worker_of(id).id() != worker) continue;
-        if (const Group* group = host_->group(id)) return group->disk_delay();
-    }
-    return std::chrono::nanoseconds(0);
+void ClusterNodes::judge_disk(const NodeCondition& condition) {
+    const bool was_slow = disk_is_slow();
+    const DiskJudge::Step step =
+        disk_judge_.tick(clock_.now(), host_->log_writer().pace(), condition.heard_peers,
+                         peers_.all_have(Feature::SelfRepair));
+    if (step.probe && host_->disk_watch().last_state() != storage::DiskState::Stop)
+        host_->log_writer().submit({});
+    for (std::size_t i = 0; !step.report.empty() && i < condition.heard_peers.size(); ++i)
+        (void)links_->gather({condition.heard_peers[i], TrafficClass::Consensus},
+                             as_bytes(step.report));
+    if (was_slow == disk_is_slow()) return;
+    if (was_slow)
+        return log_.info(
+            {"disk_speed_recovered", "the disk is as fast as those of the other nodes again"}, {});
+    log_.warn(
+        {"disk_slow",
+         "the disk is much slower than those of the other nodes; handing over all leaderships"},
+        {{"sync_ms", disk_verdict().own / std::chrono::milliseconds(1)}});
+}
+
+// A new incarnation has new lanes and routes, and its clients attach again.
+void ClusterNodes::watch_rollback() {
+    if (exchange_ == nullptr || exchange_->rolled_back() == GroupId()) return;
+    const GroupId group = std::exchange(exchange_, nullptr)->rolled_back();
+    log_.error({"group_rolled_back",
+                "a Raft group has lost committed entries, because a disk lost synced writes"},
+               {{"group", group.value()}});
+    if (!leaving_.load() && options_.node.fenced)
+        options_.node.fenced({group_display_name(group) + " has lost commands of this node"});
+}
+
+std::string ClusterNodes::impairment() const {
+    // A fail-over takes several writes in a row.
+    constexpr std::chrono::milliseconds kUsualWriteMax{100};
+    constexpr std::chrono::milliseconds kProbeLimit{500};
+    const NodeCondition now = condition();
+    if (now.damaged) return "its data directory is damaged";
+    if (!now.silent_peers.empty())
+        return "it has no contact with node " + std::to_string(now.silent_peers.front().value());
+    if (standing() != NodeStanding::Serving) return not_ready();
+    // style-exempt(shared_ptr): the write may end when nobody waits any more.
+    const auto written = std::make_shared<std::promise<void>>();
+    const std::future<void> done = written->get_future();
+    host_->log_writer().submit({{}, Task([written] { written->set_value(); })});
+    const bool slow = done.wait_for(kProbeLimit) != std::future_status::ready ||
+                      disk_verdict().own > kUsualWriteMax;
+    return slow ? "its disk is too slow" : "";
 }
 
 void ClusterNodes::tick(WorkerId worker, uint32_t count) {
     const MetaView meta = meta_.view();
-    disk_delays_[worker.value()].store(disk_delay(worker));
     const NodeCondition condition = this->condition();
     group_post_.suspend_grace(std::ranges::any_of(peers_.all(), [this](const auto& entry) {
         const auto contact = links_->contact(entry.first, entry.second.running);
@@ -345,6 +389,8 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
         const Group* group = host_->group(kMetaGroup);
         meta_leader_.store(group != nullptr ? node_of(group->leader()) : NodeId());
         if (condition.founding) watch_founding(*meta.state, condition);
+        judge_disk(condition);
+        watch_rollback();
     }
     host_->worker(worker).runner().at_next_tick([this, worker, count] { tick(worker, count + 1); });
 }
@@ -412,8 +458,10 @@ NodeCondition ClusterNodes::condition() const {
         const auto heard = links_->contact(node, peer.running);
         out.add_peer(node, heard ? heard->ago : now - peer.known_at);
     }
-    for (const auto& delay : disk_delays_)
-        out.disk_delay = std::max(out.disk_delay, delay.load());
+    const DiskVerdict disk = disk_verdict();
+    out.disk = disk.speed;
+    out.disk_on_probation = disk.on_probation;
+    out.damaged = damaged_.load();
     return out;
 }
 

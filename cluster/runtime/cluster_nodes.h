@@ -60,6 +60,9 @@ class ClusterNodes final : public Membership, private TableLeases {
     bool healthy(const GroupRunnerBase& /*runner*/) const override { return true; }
     std::string not_ready() const override;
     bool all_shards_led(const ShardLayout& layout) const override;
+    DiskVerdict disk_verdict() const override { return disk_judge_.verdict(); }
+    std::string impairment() const override;
+    void set_damaged(bool damaged) override { damaged_.store(damaged); }
     NodeWish wish() const override;
     ClusterSummary summary() const override;
     ClusterSummary asked_summary() const override;
@@ -79,6 +82,9 @@ class ClusterNodes final : public Membership, private TableLeases {
   private:
     MetaAsker& asker() override { return control_->asker(); }
     [[nodiscard]] bool valid() const override;
+    [[nodiscard]] bool disk_is_slow() const override {
+        return disk_verdict().speed != DiskSpeed::Normal;
+    }
     // These three from any thread.
     void stop_waiting();
     [[nodiscard]] NodeStanding standing() const { return control_->standing(); }
@@ -111,8 +117,9 @@ class ClusterNodes final : public Membership, private TableLeases {
     void watch_founding(const MetaState& meta, const NodeCondition& condition);
     // Groups may have to move as soon as this node's zone is recorded.
     [[nodiscard]] bool zone_unrecorded(const MetaState& meta) const;
-    // How long the disk lets this worker wait.
-    [[nodiscard]] std::chrono::nanoseconds disk_delay(WorkerId worker) const;
+    // Both on the worker of `meta`.
+    void judge_disk(const NodeCondition& condition);
+    void watch_rollback();
     // Groups that this node leads and another could take over; none when all nodes stop at once.
     [[nodiscard]] uint32_t pending_transfers() const;
     [[nodiscard]] bool others_run() const;
@@ -133,6 +140,7 @@ class ClusterNodes final : public Membership, private TableLeases {
 
     Leaders leaders_{MetaState::kGroupsMax + kFirstShardGroup, &clock_};
     Peers peers_;
+    DiskJudge disk_judge_;
     GroupPost group_post_;
     MetaRunner meta_;
     // Before the links, whose handler it is; parts that are not made yet refuse.
@@ -141,7 +149,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::unique_ptr<TableLease> meta_lease_;
     std::unique_ptr<TableLease> wildcards_lease_;
     std::map<GroupId, std::unique_ptr<GroupSteward>> stewards_;
-    std::vector<std::atomic<std::chrono::nanoseconds>> disk_delays_;  // by worker, as of its tick
+    const Exchange* exchange_ = nullptr;  // until a rollback is reported
     std::unique_ptr<Ingress> ingress_;
     std::optional<OtherNodes> others_;
     std::atomic<NodeControl*> answers_{nullptr};         // who answers questions,
@@ -149,6 +157,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<const BrokerAnswer*> brokers_{nullptr};  // and those of brokers
     FoundingWait founding_wait_;
     std::atomic<bool> founding_{false};
+    std::atomic<bool> damaged_{false};
     std::atomic<bool> leases_open_{false};
     std::atomic<bool> handing_over_{false};
     std::atomic<bool> leaving_{false};

@@ -17,6 +17,7 @@
 #include "cluster/node/meta_asker.h"
 #include "cluster/node/meta_runner.h"
 #include "cluster/runtime/cluster.h"
+#include "cluster/steward/disk_judge.h"
 #include "cluster/worker/leader/wildcards_runner.h"
 
 namespace quorate::cluster {
@@ -54,6 +55,11 @@ class Membership {
     // Thread: any. Empty: this node serves.
     [[nodiscard]] virtual std::string not_ready() const { return ""; }
     [[nodiscard]] virtual bool all_shards_led(const ShardLayout& /*layout*/) const { return true; }
+    // As those of the Cluster. Thread: any.
+    [[nodiscard]] virtual DiskVerdict disk_verdict() const { return {}; }
+    [[nodiscard]] virtual std::string impairment() const { return {}; }
+    virtual void set_damaged(bool /*damaged*/) {}
+
     // What the cluster wants of this node, and what operators see and ask of it. Thread: any but a
     // worker or the link thread; `order` blocks for some seconds at most.
     [[nodiscard]] virtual NodeWish wish() const { return NodeWish::Serve; }

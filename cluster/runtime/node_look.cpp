@@ -155,8 +155,12 @@ std::vector<ReplicaLook> NodeLook::replicas() const {
         look.checkpoint = group.checkpoint();
         look.log_bytes = group.log_bytes();
         LogIndex least = look.committed;
-        for (const GroupFollower& follower : group.followers())
+        for (const GroupFollower& follower : group.followers()) {
             least = std::min(least, follower.match);
+            if (!follower.keeps_up && group.configuration().votes(follower.replica))
+                look.stalled.push_back(node_of(follower.replica));
+        }
+        look.long_stalled = group.has_stalled_voter();
         look.lag = look.committed.value() - least.value();
     });
     return out;

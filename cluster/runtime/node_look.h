@@ -79,6 +79,8 @@ struct ReplicaLook {
     StateDigest checkpoint;
     uint64_t lag = 0;  // of a leader: committed entries that some follower lacks
     uint64_t log_bytes = 0;
+    std::vector<NodeId> stalled;  // of a leader: those of voters that do not keep up
+    bool long_stalled = false;    // see Group::has_stalled_voter
 };
 
 class NodeLook {

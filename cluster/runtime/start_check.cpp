@@ -1,12 +1,28 @@
 #include "cluster/runtime/start_check.h"
 
+#include <cstdio>
+
 #include "cluster/node/alone.h"
 #include "cluster/node/node_file.h"
+#include "proto/base/text_file.h"
 #include "storage/data_directory.h"
+#include "storage/files/durable_file.h"
 #include "storage/read_only_engine.h"
 
 namespace quorate::cluster {
 namespace {
+
+constexpr const char* kDivergedFile = "DIVERGED";
+
+std::string diverged_text(const std::string& data_dir, const std::string& what) {
+    return data_dir +
+           " has committed data that the other nodes lack, as after a restore of volumes from "
+           "different moments (" +
+           what +
+           "). Nothing was deleted. To go on from this copy, stop all nodes and run `quoratectl "
+           "backup salvage` on it, with `--also` for the other disks. To go on with the other "
+           "nodes, move it away and start with an empty data directory";
+}
 
 Status check_standalone_directory(const ClusterOptions& options, const std::string& id) {
     const std::string& directory = options.host.storage.data_dir;
@@ -23,6 +39,10 @@ Result<NodeId> check_data_directory(const ClusterOptions& options) {
     const std::string stored = id->value_or("");
     if (Status present = storage::check_stores_present(directory, !stored.empty()); !present.ok())
         return present.error();
+    constexpr std::size_t kCauseBytesMax = 4096;
+    if (const auto what = read_file_bytes(directory + "/" + kDivergedFile, kCauseBytesMax);
+        what.ok() && !stored.empty())
+        return Error{ErrorCode::Corrupt, diverged_text(directory, *what)};
     if (!options.node.clustered) {
         if (Status fits = check_standalone_directory(options, stored); !fits.ok())
             return fits.error();
@@ -39,6 +59,16 @@ Result<NodeId> check_data_directory(const ClusterOptions& options) {
                          "`quoratectl backup salvage`, and start with an empty data directory"};
     }
     return record->bootstrap.node;
+}
+
+std::string mark_diverged(const std::string& data_dir, const std::string& what) {
+    storage::replace_file(data_dir, kDivergedFile, what)
+        .ignore_because("the next start meets the conflict again");
+    return diverged_text(data_dir, what);
+}
+
+void unmark_diverged(const std::string& data_dir) {
+    (void)std::remove((data_dir + "/" + kDivergedFile).c_str());
 }
 
 std::string refusal_text(const Error& error) {

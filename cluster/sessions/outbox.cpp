@@ -91,6 +91,7 @@ uint64_t Outbox::size(const OutboxTarget& name) const {
 
 OutboxNumber Outbox::put(const OutboxTarget& name, OutboxEntry entry, storage::StateBatch& batch) {
     Target& target = targets_[name];
+    if (name.kind != OutboxTargetKind::Node) target.next = std::max(target.next, floor_.next());
     const OutboxNumber number = target.next;
     ++target.next;
     mark_dirty(name, target);

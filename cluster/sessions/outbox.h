@@ -86,6 +86,8 @@ class Outbox {
     OutboxNumber put(const OutboxTarget& target, OutboxEntry entry, storage::StateBatch& batch);
     // New entries of the target get numbers above `number`.
     void skip(const OutboxTarget& target, OutboxNumber number);
+    // The same for all targets that are shards, present and future.
+    void set_floor(OutboxNumber floor) { floor_ = floor; }
     // The caller gets the reference to the body back; none: unknown, or done before.
     std::optional<OutboxEntry> done(const OutboxTarget& target, OutboxNumber number,
                                     storage::StateBatch& batch);
@@ -154,6 +156,7 @@ class Outbox {
     ShardId source_;
     Limits limits_;
     Generation generation_{1};
+    OutboxNumber floor_;
     std::map<OutboxTarget, Target> targets_;
     std::vector<OutboxTarget> dirty_;
     std::set<std::pair<AwaitKey, BodyId>> awaited_;

@@ -187,6 +187,23 @@ bool SubscriptionIndex::made(const RouteKey& key, RouteSerial serial, storage::S
     return true;
 }
 
+void SubscriptionIndex::repeat_newest(RouteSerial floor, storage::StateBatch& batch) {
+    constexpr std::size_t kRepeatedMax = 1024;  // new SUBACKs wait behind them
+    std::map<RouteSerial, RouteKey> newest;
+    present([&newest](const RouteKey& key, const OwedRoute& route) {
+        if (!key.is_part() && route.made == route.wanted) newest.emplace(route.wanted, key);
+        if (newest.size() > kRepeatedMax) newest.erase(newest.begin());
+    });
+    for (const auto& each : newest) {
+        const RouteKey& key = each.second;
+        OwedRoute& route = is_shared(key.filter) ? shared_.at(key) : tree_.find(key.filter)->route;
+        route.made = RouteSerial(route.wanted.value() - 1);
+        owed_.insert(each);
+        batch.put_with(record_key(key), [&](RecordWriter& out) { write_route(out, key, route); });
+    }
+    last_serial_ = std::max(last_serial_, floor);
+}
+
 void SubscriptionIndex::match(std::string_view topic, std::vector<Hit>& out) const {
     const std::size_t before = out.size();
     std::size_t filters = 0;

@@ -92,6 +92,10 @@ class SubscriptionIndex {
     // made never falls; a route that is removed and made is forgotten. False: unknown or not newer.
     bool made(const RouteKey& key, RouteSerial serial, storage::StateBatch& batch);
 
+    // The routes that were made last are owed again, since those who store them may have lost them.
+    // Later changes get serials above `floor`.
+    void repeat_newest(RouteSerial floor, storage::StateBatch& batch);
+
     // Appends every subscription the topic matches, ordered by session, those of one session by
     // subscription id.
     void match(std::string_view topic, std::vector<Hit>& out) const;

@@ -36,7 +36,38 @@ const Timelines& TimelineTable::of(SessionId session) const {
     return found == lists_.end() ? kNone : found->second;
 }
 
+void TimelineTable::set_restart(Restart restart, storage::StateBatch& batch) {
+    restart_ = std::move(restart);
+    batch.put_with(StateKey(Family::Restart).view(),
+                   [this](RecordWriter& out) { write_restart(out); });
+}
+
+void TimelineTable::write_restart(RecordWriter& out) const {
+    out.u8(kTimelinesVersion);
+    out.u64(restart_.floor);
+    for (const auto& [session, epoch] : restart_.holders) {
+        out.id(session);
+        out.id(epoch);
+    }
+}
+
+Status TimelineTable::load_restart(const storage::StateStore& store) {
+    const StateKey key(Family::Restart);
+    std::string value;
+    const Result<bool> found = store.get(key.view(), value);
+    if (!found.ok()) return found.error();
+    if (!*found) return {};
+    RecordReader in(value);
+    const uint8_t version = in.u8();
+    restart_.floor = in.u64();
+    while (!in.failed() && !in.rest().empty())
+        restart_.holders.insert({in.id<SessionId>(), in.id<Epoch>()});
+    if (version != kTimelinesVersion || in.failed()) return corrupt_record("restart", key.view());
+    return {};
+}
+
 void TimelineTable::digest(RecordWriter& out) const {
+    if (restart_.floor != 0) write_restart(out);
     for (const auto& [session, list] : lists_) {
         out.id(session);
         list.write(out);
@@ -44,7 +75,8 @@ void TimelineTable::digest(RecordWriter& out) const {
 }
 
 Status TimelineTable::load(const storage::StateStore& store) {
-    Status result;
+    Status result = load_restart(store);
+    if (!result.ok()) return result;
     const auto read = [&](std::string_view key, std::string_view value) {
         const SessionId session(storage::KeyReader(key.substr(1)).u64());
         RecordReader in(value);

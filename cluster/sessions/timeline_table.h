@@ -31,10 +31,26 @@ class TimelineTable {
     void erase(SessionId session, storage::StateBatch& batch);
     [[nodiscard]] const Timelines& of(SessionId session) const;
 
+    // Of the last timeline that began in a cluster.
+    struct Restart {
+        uint64_t floor = 0;                  // outbox numbers and route serials go on above it
+        std::map<SessionId, Epoch> holders;  // that do not know of it, and have to attach again
+    };
+    void set_restart(Restart restart, storage::StateBatch& batch);
+    [[nodiscard]] const Restart& restart() const { return restart_; }
+    [[nodiscard]] bool outdated(SessionId session, Epoch epoch) const {
+        const auto found = restart_.holders.find(session);
+        return found != restart_.holders.end() && found->second == epoch;
+    }
+
     void digest(RecordWriter& out) const;
     [[nodiscard]] Status load(const storage::StateStore& store);
 
   private:
+    void write_restart(RecordWriter& out) const;
+    Status load_restart(const storage::StateStore& store);
+
+    Restart restart_;
     std::map<SessionId, Timelines> lists_;  // session 0 stands for the shard
 };
 

@@ -290,6 +290,7 @@ struct CrowdedQueue {
 struct Actions {
     std::vector<Answer> answers;
     std::vector<LetGo> let_go;
+    bool routes_repeated = false;         // some that were made are wanted again
     std::vector<SessionId> new_messages;  // connected sessions with something to pull; may repeat
     std::vector<SessionEnded> ended;
     std::vector<SessionId> went_offline;  // durable sessions that lost their connection

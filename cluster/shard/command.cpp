@@ -357,6 +357,7 @@ void write(RecordWriter& out, const HoldRule& body) {
 
 void write(RecordWriter& out, const BeginTimeline& body) {
     out.u64(body.token);
+    if (body.term != Term()) out.id(body.term);
 }
 
 void write(RecordWriter& out, const SpreadGroup& body) {
@@ -793,7 +794,13 @@ CommandBody read_later_body(RecordReader& in, Kind kind) {
         return DropDenied{in.text(), in.id<MessageNumber>(), read_flag(in)};
     if (kind == Kind::TrimGroup) return TrimGroup{in.text()};
     if (kind == Kind::HoldRule) return HoldRule{in.u64(), in.u64(), read_flag(in)};
-    if (kind == Kind::BeginTimeline) return BeginTimeline{in.u64()};
+    if (kind == Kind::BeginTimeline) {
+        BeginTimeline body{in.u64()};
+        if (in.rest().empty()) return body;
+        body.term = in.id<Term>();
+        if (body.term == Term()) in.fail();
+        return body;
+    }
     if (kind == Kind::RecallShared) return RecallShared{in.id<SessionId>(), in.text()};
     if (kind == Kind::Requeue) return Requeue{in.id<SessionId>(), read_messages(in)};
     in.fail();

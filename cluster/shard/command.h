@@ -491,9 +491,11 @@ struct DropDenied {
     bool for_room = false;  // an absent member might, but the queue is half full
 };
 
-// By a leader that is its shard's only replica, before anything else. Needs Feature::Timelines.
+// By a leader whose shard may have returned to an earlier state, before anything else. Needs
+// Feature::Timelines.
 struct BeginTimeline {
     uint64_t token = 0;
+    Term term{};  // the leader's, if other nodes may have later states of other shards; or 0
 };
 
 // The next two need Feature::Isolation.

@@ -231,8 +231,27 @@ void ShardState::Impl::join_timeline(const Session& session) {
         {LimitAction::Kind::TimelineKept, QueueLimit::Timelines, session.id, {}, 1});
 }
 
+// The term is above any that was lost (RaftOptions::cold_start_ticks), and so are these numbers.
+void ShardState::Impl::restart_in(Term term) {
+    TimelineTable::Restart restart{std::min<uint64_t>(term.value(), INT32_MAX) << 32U, {}};
+    outbox_.set_floor(OutboxNumber(restart.floor));
+    subscriptions_.repeat_newest(RouteSerial(restart.floor), *batch_);
+    actions_->routes_repeated = true;
+    sessions_.for_each_attached([&](const Session& each) {
+        if (each.durable && each.client_id.view().starts_with(kConnectorIdPrefix))
+            restart.holders.emplace(each.id, each.epoch);
+    });
+    for (const auto& [id, epoch] : restart.holders) {
+        const Session& session = *sessions_.find(id);
+        join_timeline(session);
+        actions_->let_go.push_back({session.attachment->connection, id, epoch});
+    }
+    timelines_.set_restart(std::move(restart), *batch_);
+}
+
 void ShardState::Impl::on(const BeginTimeline& body) {
     timelines_.set_present(body.token, *batch_);
+    if (body.term != Term() && !mutated(RuleMutant::NumbersReused)) restart_in(body.term);
     const Incarnation self = header_->lane.incarnation;
     sessions_.for_each([&](const Session& each) {
         // A holder that still runs names messages by the list that it was given.

@@ -97,6 +97,7 @@ QueueStatus ShardState::Impl::status_of(const Session& session) const {
     status.next = durable.queue.next();
     status.counts_messages = durable.queue.counts_messages();
     status.evicted = durable.flow.evicted;
+    status.outdated = timelines_.outdated(session.id, session.epoch);
     status.capped = durable.flow.cap != 0;
     status.is_long = is_long(session, status.limits);
     if (!session.attachment) return status;

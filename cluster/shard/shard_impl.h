@@ -254,6 +254,7 @@ class ShardState::Impl {
                        bool earlier_will);
     void detach(Session& session, const Parting& parting);
     void join_timeline(const Session& session);
+    void restart_in(Term term);
     void go_away(Session& session);
     void end_session(Session& session, SessionEndCause cause);
     void set_will(Session& session, const std::optional<Will>& will);

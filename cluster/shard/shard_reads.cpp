@@ -85,7 +85,8 @@ SessionView view_of(const Session& session, const State& state) {
     view.expiry_s = session.expiry_s;
     view.has_will =
         session.will != nullptr && !(session.attachment && session.attachment->earlier_will);
-    view.must_let_go = session.waiting != nullptr || session.end_on_detach;
+    view.must_let_go = session.waiting != nullptr || session.end_on_detach ||
+                       state.timelines_.outdated(session.id, session.epoch);
     if (session.expires_at.value() != 0) view.expires_at = session.expires_at;
     if (session.sleeping() && !session.attached())
         view.sleep_until = session.gateway()->sleep_until;
@@ -390,9 +391,11 @@ std::vector<SessionId> ShardState::subscribers(std::string_view topic) const {
 
 void ShardState::let_gos(std::vector<LetGo>& out) const {
     const auto before = static_cast<std::ptrdiff_t>(out.size());
-    impl_->sessions_.for_each_attached([&out](const Session& session) {
+    impl_->sessions_.for_each_attached([&](const Session& session) {
         const bool evicted = session.durable && session.durable->flow.evicted;
-        if (!session.waiting && !session.end_on_detach && !evicted) return;
+        if (!session.waiting && !session.end_on_detach && !evicted &&
+            !impl_->timelines_.outdated(session.id, session.epoch))
+            return;
         out.push_back({session.attachment->connection, session.id, session.epoch, evicted});
     });
     std::ranges::sort(out.begin() + before, out.end(), {}, &LetGo::session);

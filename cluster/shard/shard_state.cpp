@@ -22,6 +22,7 @@ constexpr uint8_t kVersion = 1;
 void Actions::clear() {
     answers.clear();
     let_go.clear();
+    routes_repeated = false;
     crowded.clear();
     rule_holds.clear();
     new_messages.clear();
@@ -497,6 +498,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = dead_letters_.load(store, bodies_);
     if (status.ok()) status = load_histories(store);
     if (status.ok()) status = timelines_.load(store);
+    outbox_.set_floor(OutboxNumber(timelines_.restart().floor));
     if (status.ok()) status = repeats_.load(store);
     if (status.ok()) status = groups_.load(store, bodies_, timers_);
     if (status.ok()) status = load_routes(store, routes_);

@@ -162,6 +162,7 @@ struct QueueStatus {
     MessageNumber window_end;      // the last number that the connection may be sent
     bool counts_messages = false;  // else the window counts numbers
     bool evicted = false;
+    bool outdated = false;  // its holder would name new messages by an earlier timeline (G16)
     bool capped = false;
     bool is_long = false;  // long enough for pacing to watch it
 };

@@ -1,2 +1,2 @@
 target_sources(cluster_raft PRIVATE
-    founding_wait.cpp group_steward.cpp lease_items.cpp table_lease.cpp)
+    disk_judge.cpp founding_wait.cpp group_steward.cpp lease_items.cpp table_lease.cpp)

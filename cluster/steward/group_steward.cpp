@@ -6,6 +6,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/raft/priorities.h"
 
 namespace quorate::cluster {
 
@@ -26,7 +27,7 @@ void GroupSteward::set_group(Group* group) {
     group_ = group;
     learnt_.reset();
     term_ = Term();
-    if (group_ != nullptr) group_->set_priority(priority_of(fitness_));
+    if (group_ != nullptr) group_->set_priority(priority_);
 }
 
 // At once: before a node has its incarnation nobody calls `tick`.
@@ -37,14 +38,15 @@ void GroupSteward::introduce(std::vector<ReplicaId> replicas) {
 }
 
 void GroupSteward::take_fitness() {
-    NodeCondition condition = condition_;
-    condition.disk_delay = std::max(condition.disk_delay, group_->disk_delay());
-    Fitness now = fitness(condition);
+    Fitness now = fitness(condition_);
     // Founders get their first leases at different times, which is no reason to move a leader.
-    if (now == Fitness::Unfit && condition.founding) now = Fitness::Doubtful;
+    if (now == Fitness::Unfit && condition_.founding) now = Fitness::Doubtful;
     if (now == Fitness::Unfit) doubtful_until_ = clock_.now() + options_.doubtful;
     if (now == Fitness::Fit && clock_.now() < doubtful_until_) now = Fitness::Doubtful;
-    if (std::exchange(fitness_, now) != now) group_->set_priority(priority_of(now));
+    fitness_ = now;
+    const bool slow = now == Fitness::Unfit && condition_.disk == DiskSpeed::Slow;
+    const uint32_t priority = slow ? raft::kSlowDiskPriority : priority_of(now);
+    if (std::exchange(priority_, priority) != priority) group_->set_priority(priority);
 }
 
 // Once: Raft repeats the pre-vote. The others keep their timeouts, in case this node dies.
@@ -112,8 +114,7 @@ bool GroupSteward::awaits_successor() const {
 // their leases are not renewed, and will be well when one of them leads.
 bool GroupSteward::accepts(const GroupFollower& follower) const {
     if (condition_.suspects(node_of(follower.replica))) return false;
-    const auto disk = std::max(condition_.disk_delay, group_->disk_delay());
-    Fitness wanted = disk >= FitnessTimes().disk_unfit ? Fitness::Doubtful : Fitness::Fit;
+    Fitness wanted = condition_.disk != DiskSpeed::Normal ? Fitness::Doubtful : Fitness::Fit;
     if (fitness_ == Fitness::Leaving) wanted = Fitness::Unfit;
     return follower.priority >= priority_of(wanted);
 }
@@ -159,11 +160,7 @@ void GroupSteward::carry_out(const ChangeConfiguration& step) {
 }
 
 bool GroupSteward::waits_for_broadcast() {
-    if (!broadcasts_ || !broadcasts_()) return false;
-    NodeCondition condition = condition_;
-    condition.disk_delay = std::max(condition.disk_delay, group_->disk_delay());
-    if (fitness(condition, {.disk_unfit = options_.broadcast_disk_unfit}) >= Fitness::Unfit)
-        return false;
+    if (!broadcasts_ || !broadcasts_() || fitness(condition_) >= Fitness::Unfit) return false;
     if (!transfer_wanted_since_) transfer_wanted_since_ = clock_.now();
     return clock_.now() < *transfer_wanted_since_ + options_.broadcast_wait;
 }

@@ -57,10 +57,8 @@ class GroupSteward {
         std::chrono::milliseconds doubtful{5000};
         // A new leader is not asked to lead elsewhere before.
         std::chrono::milliseconds fresh{3000};
-        // A successor would begin a broadcast again, and the broadcast itself slows the disk. So
-        // a transfer waits this long for its end, unless a write of the log takes this long.
+        // A successor would begin a broadcast again, so a transfer waits this long for its end.
         std::chrono::milliseconds broadcast_wait{60'000};
-        std::chrono::milliseconds broadcast_disk_unfit{3000};
     };
 
     // `lease`: of a table's group; null for others. Clock and lease outlive this.
@@ -75,7 +73,6 @@ class GroupSteward {
     void introduce(std::vector<ReplicaId> replicas);
     // Asked before a transfer: whether the leader is distributing a broadcast.
     void set_broadcast_probe(std::function<bool()> probe) { broadcasts_ = std::move(probe); }
-    // Of the disk the group may know more.
     void judge(const NodeCondition& condition) { condition_ = condition; }
     void tick(const MetaState& meta, LogIndex as_of);
     // This replica leads, and another one that is not leaving could take over.
@@ -105,6 +102,7 @@ class GroupSteward {
     std::function<bool()> broadcasts_;
     NodeCondition condition_;
     Fitness fitness_ = Fitness::Doubtful;
+    uint32_t priority_ = priority_of(fitness_);
     std::chrono::nanoseconds doubtful_until_{};
     bool campaigned_ = false;
     std::optional<LogIndex> learnt_;  // as of which state of `meta`

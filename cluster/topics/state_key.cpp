@@ -36,6 +36,13 @@ std::string family_end(Family family) {
     return {static_cast<char>(static_cast<uint8_t>(family) + 1)};
 }
 
+std::string key_of_corrupt_record(const Error& error) {
+    constexpr std::string_view kBefore = " record, key ";
+    const std::size_t at = error.message.rfind(kBefore);
+    if (at == std::string::npos) return {};
+    return decode_hex(std::string_view(error.message).substr(at + kBefore.size())).value_or("");
+}
+
 Error corrupt_record(const char* what, std::string_view key) {
     std::string message = std::string("corrupt ") + what + " record, key ";
     append_hex(message, key);

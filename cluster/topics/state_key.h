@@ -21,6 +21,7 @@ enum class Family : uint8_t {
     Heard = 4,            // source shard -> highest term
     Limits = 5,           // -> ShardLimits, once they were set
     Clock = 6,            // -> MessageClock, once it was set
+    Restart = 7,          // -> TimelineTable::Restart, once the shard was down in a cluster
     Session = 16,         // session
     Subscription = 17,    // session, filter
     Cursor = 18,          // session -> first, next, mark of its queue
@@ -86,5 +87,7 @@ class StateKey {
 
 // "corrupt <what> record, key <hex>"
 [[nodiscard]] Error corrupt_record(const char* what, std::string_view key);
+// The key of such an error; empty for any other.
+[[nodiscard]] std::string key_of_corrupt_record(const Error& error);
 
 }  // namespace quorate::cluster

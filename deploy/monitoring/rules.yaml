@@ -160,6 +160,15 @@ groups:
       summary: A replica is {{ $value | humanize }} entries behind its leader on {{ or $labels.pod $labels.instance
         }}
       description: Its shard tolerates one failure fewer until it catches up.
+  - alert: QuorateFollowersStalled
+    expr: quorate_raft_groups_stalled_follower > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} groups led by {{ or $labels.pod $labels.instance }} have a voter that does
+        not keep up'
+      description: These groups tolerate one failure fewer.
   - alert: QuorateSnapshotsFail
     expr: increase(quorate_raft_snapshot_total{result="failed"}[30m]) > 3 unless on (namespace, job, cluster,
       pod, instance) increase(quorate_raft_snapshot_total{result="ok"}[30m]) > 0
@@ -200,6 +209,15 @@ groups:
       summary: The p99 fsync time on {{ or $labels.pod $labels.instance }} is {{ $value | humanizeDuration
         }}
       description: The slow disk delays commits and acknowledgements.
+  - alert: QuorateDiskSlowerThanPeers
+    expr: quorate_disk_slow > 0
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: The disk of {{ or $labels.pod $labels.instance }} is much slower than those of the other
+        nodes
+      description: The node leads nothing. If another node fails, commits wait for this disk.
   - alert: QuorateStorageErrors
     expr: sum by (namespace, job, cluster, pod, instance, op) (increase(quorate_storage_errors_total[15m]))
       > 0
@@ -215,6 +233,22 @@ groups:
     annotations:
       summary: Node {{ or $labels.pod $labels.instance }} read records with a wrong checksum
       description: The corrupted records are not served. Replace the volume.
+  - alert: QuorateStorageDamaged
+    expr: quorate_storage_damaged_files > 0
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: Node {{ or $labels.pod $labels.instance }} has damaged files that it has not repaired
+      description: It is waiting for other nodes, or has the only copy.
+  - alert: QuorateStorageRepaired
+    expr: quorate_storage_repairs_total > 0 unless quorate_storage_repairs_total == quorate_storage_repairs_total
+      offset 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: Node {{ or $labels.pod $labels.instance }} has repaired damaged files
+      description: Its disk has corrupted data, and may do so again.
   - alert: QuorateDiskFilling
     expr: quorate_disk_free_bytes / (quorate_disk_free_bytes + quorate_disk_used_bytes) < 0.2 and quorate_disk_free_bytes
       < 20 * 2^30
@@ -450,6 +484,22 @@ groups:
     annotations:
       summary: '{{ $value | humanize }} logins a second are failing'
       description: Devices use outdated credentials, or someone is guessing passwords.
+  - alert: QuorateLoginsBlocked
+    expr: quorate_logins_blocked > 0
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: Nobody can log in at {{ or $labels.pod $labels.instance }}
+      description: Clients keep trying, and none is accepted.
+  - alert: QuorateAuthHookFailing
+    expr: quorate_auth_hook_failing > 0
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: The auth hook does not answer {{ or $labels.pod $labels.instance }}
+      description: Clients that need it cannot log in.
   - alert: QuorateClientsReconnect
     expr: sum by (namespace, job, cluster) (rate(quorate_connects_total{result="accepted"}[5m])) / sum
       by (namespace, job, cluster) (quorate_connections) > 0.1 and sum by (namespace, job, cluster) (quorate_connections)
@@ -487,6 +537,21 @@ groups:
     annotations:
       summary: A certificate on {{ or $labels.pod $labels.instance }} expires within 3 days
       description: After that, clients, administrators or other nodes cannot connect.
+  - alert: QuorateCrlEnds
+    expr: quorate_tls_crl_ending > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: A revocation list on {{ or $labels.pod $labels.instance }} is due for renewal
+      description: When it expires, all clients of its CA are refused.
+  - alert: QuorateCrlExpired
+    expr: (quorate_tls_crl_expiry_timestamp_seconds > 0) - time() < 0
+    labels:
+      severity: critical
+    annotations:
+      summary: A revocation list on {{ or $labels.pod $labels.instance }} has expired
+      description: No client of its CA can log in.
   - alert: QuorateReloadFailed
     expr: sum by (namespace, job, cluster, pod, instance) (increase(quorate_config_reload_total{result="failed"}[1h]))
       > 0 or sum by (namespace, job, cluster, pod, instance) (quorate_security_file_stale) > 0

@@ -353,6 +353,14 @@
            "1 if the last reload of this file failed and its previous contents are in use.") \
     METRIC(AuthHook, Histogram, Seconds, "quorate_auth_hook_seconds", NoLabel, \
            "Duration of auth hook requests, until the response or the timeout.") \
+    METRIC(CrlExpiry, GaugeSet, Seconds, "quorate_tls_crl_expiry_timestamp_seconds", NoLabel, \
+           "Earliest expiry of this node's revocation lists, in seconds since the Unix epoch; 0: " \
+           "none.") \
+    METRIC(CrlEnding, GaugeSet, None, "quorate_tls_crl_ending", NoLabel, \
+           "1 while a revocation list has less than a quarter of its validity left, at most 14 " \
+           "days, or less than an hour.") \
+    METRIC(LoginsBlocked, GaugeSet, None, "quorate_logins_blocked", NoLabel, \
+           "1 while clients keep trying to log in, and none is accepted.") \
     METRIC(AuthHookFailing, GaugeSet, None, "quorate_auth_hook_failing", NoLabel, \
            "1 while the auth hook does not respond and clients that are not cached are refused.") \
     METRIC(AuthHookAcl, Counter, None, "quorate_auth_hook_acl_total", HookAclResult, \
@@ -494,6 +502,10 @@
            "PUBLISH packets sent with DUP 1.") \
     METRIC(RaftGroups, Gauge, None, "quorate_raft_groups", RaftRoleLabel, \
            "Raft groups by the role of this node.") \
+    METRIC(RaftStalled, Gauge, None, "quorate_raft_groups_stalled_follower", NoLabel, \
+           "Groups led by this node in which a voter has been silent or behind for 5 s.") \
+    METRIC(RaftViolations, Counter, None, "quorate_raft_violations_total", NoLabel, \
+           "Raft messages that no correct replica sends.") \
     METRIC(RaftStopped, Gauge, None, "quorate_raft_replicas_stopped", NoLabel, \
            "Replicas on this node that stopped because they are corrupt, lost Raft state or " \
            "differ from the majority. The log names them, the cause and how they are rebuilt.") \
@@ -561,6 +573,14 @@
            "Duration of compactions.") \
     METRIC(StorageErrors, Counter, None, "quorate_storage_errors_total", StorageOpLabel, \
            "Errors of the storage engine.") \
+    METRIC(DiskSlow, GaugeSet, None, "quorate_disk_slow", NoLabel, \
+           "1 while this node leads nothing because its disk is much slower than the others'.") \
+    METRIC(DamagedFiles, GaugeSet, None, "quorate_storage_damaged_files", NoLabel, \
+           "Files of the data directory that are known to be damaged and are not repaired yet.") \
+    METRIC(Repairs, Counter, None, "quorate_storage_repairs_total", NoLabel, \
+           "Repairs of the data directory by this process.") \
+    METRIC(ScrubbedBytes, Counter, Bytes, "quorate_storage_scrubbed_bytes_total", NoLabel, \
+           "Bytes of stored files whose checksums were verified.") \
     METRIC(CorruptionDetected, Counter, None, "quorate_corruption_detected_total", NoLabel, \
            "Stored records that failed their checksum.") \
     METRIC(Peers, GaugeSet, None, "quorate_peers", PeerStateLabel, \

@@ -79,6 +79,11 @@ Period period_of(const X509& certificate) {
             seconds_of(X509_get0_notAfter(&certificate))};
 }
 
+Period period_of(const X509_CRL& list) {
+    return {seconds_of(X509_CRL_get0_lastUpdate(&list)),
+            seconds_of(X509_CRL_get0_nextUpdate(&list))};
+}
+
 Status check_period(const X509& certificate, const std::string& file) {
     const std::string fault = period_of(certificate).fault();
     if (fault.empty()) return {};

@@ -21,6 +21,8 @@ struct Period {
 };
 
 [[nodiscard]] Period period_of(const x509_st& certificate);
+// Requires: it names its next update.
+[[nodiscard]] Period period_of(const X509_crl_st& list);
 [[nodiscard]] Status check_period(const x509_st& certificate, const std::string& file);
 
 // Verifies `chain` for a TLS client and server, apart from the period of its leaf. Answers the

@@ -17,6 +17,7 @@
 #include "cluster/node/names.h"
 #include "cluster/node/node_file.h"
 #include "cluster/node/precedence.h"
+#include "cluster/steward/disk_judge.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
@@ -83,6 +84,8 @@ bool is_sealed(std::string_view content) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
     if (size == 0) return 0;
     const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
+    ASSERT(!DiskJudge().heard({}, quorate::NodeId(1), bytes) || bytes.size() == 5,
+           "a disk report has one size");
     switch (data[0] % 7) {
         case 0:
             check_round_trip(decode_bootstrap_record(bytes), bytes);

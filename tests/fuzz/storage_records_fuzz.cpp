@@ -121,6 +121,13 @@ void inspect(std::string_view bytes) {
     ASSERT(tail.whole_bytes <= bytes.size(), "a log is not longer than its file");
     const WalTail again = inspect_wal(bytes.substr(0, tail.whole_bytes), secret);
     ASSERT(again.end == WalEnd::Whole, "what was called whole is whole");
+    const WalWrites found = readable_writes(bytes, secret);
+    std::string mended;
+    for (const std::string& write : found.writes)
+        append_write(mended, write);
+    ASSERT(inspect_wal(mended, secret).end == WalEnd::Whole &&
+               readable_writes(mended, secret).writes == found.writes,
+           "a mended log has the readable writes");
 }
 
 // A log of records with right checksums in any order: each is [type u8][size u8][bytes]; type 255

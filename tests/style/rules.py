@@ -16,7 +16,8 @@ from tree import CPP, code_only, functions, python_code, types
 
 # The only headers of cluster that broker may include.
 CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
-                  "cluster/sessions/client_facts.h",
+                  "cluster/sessions/client_facts.h", "cluster/runtime/damage_watch.h",
+                  "cluster/steward/disk_judge.h",
                   "cluster/runtime/start_check.h", "cluster/link/system/tls_files.h",
                   "cluster/port/loop_port.h", "cluster/sessions/queue_limits.h",
                   "cluster/link/transport.h", "cluster/link/system/bounded_port.h",
@@ -83,9 +84,11 @@ MAY_INCLUDE = {
     "cluster/backup": ("proto/backup", "storage", "cluster/group", "cluster/link/link.h",
                        "cluster/meta", "cluster/node", "cluster/raft/configuration.h",
                        "cluster/shard", "cluster/topics", "proto/mqtt",
-                       "cluster/control/placement.h", "cluster/raft/messages.h"),
+                       "cluster/control/placement.h", "cluster/raft/messages.h",
+                       "cluster/history/history_records.h", "cluster/sessions/session.h"),
     "cluster/steward": ("storage", "cluster/control", "cluster/meta", "cluster/lease",
-                        "cluster/group", "cluster/link/link.h", "cluster/raft"),
+                        "cluster/group", "cluster/link/link.h", "cluster/raft",
+                        "cluster/mutants.h"),
     "cluster": (),
     "broker/net": ("proto/mqtt", "proto/pem", "broker/mqtt/channel.h"),
     "broker/mqtt": ("proto/mqtt",),
@@ -136,7 +139,7 @@ MAY_INCLUDE = {
                       "broker/console/console_server.h", "broker/admin", "proto/pem"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem", "proto/quorate",
                    "broker/config/units.h", "broker/config/yaml_document.h",
-                   "cluster/meta/features.h"),
+                   "cluster/meta/features.h", "broker/admin_types/failing_replicas.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),
 }

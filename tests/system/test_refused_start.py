@@ -74,8 +74,6 @@ class RefusalCase(unittest.TestCase):
             "no manifest": (moved_away(max(data.glob("state/MANIFEST-*"))), "MANIFEST"),
             "newer": (rewritten(data / "FORMAT", lambda _: b"format 999\n"), "newer version"),
             "bad FORMAT": (rewritten(data / "FORMAT", lambda text: text + b"x"), "checksum"),
-            "bad marks": (rewritten(data / "DURABLE", flipped(8)), "DURABLE is damaged"),
-            "bad log": (rewritten(newest_wal(broker), flipped(20)), "is damaged at byte"),
         }
 
 
@@ -94,6 +92,8 @@ class Alone(RefusalCase):
         wal, lost = newest_wal(self.broker), "no other node can rebuild it"
         self.assert_each_refused(self.broker, {
             **self.damage_to_any_node(self.broker),
+            "bad marks": (rewritten(self.data / "DURABLE", flipped(8)), "DURABLE is damaged"),
+            "bad log": (rewritten(newest_wal(self.broker), flipped(20)), "is damaged at byte"),
             "empty log": (rewritten(wal, lambda _: b""), lost),
             "half a log": (rewritten(wal, lambda log: log[:len(log.rstrip(b"\0")) // 2]), lost),
             "empty log, no marks": (moved_away(wal, self.data / "DURABLE"), lost),
@@ -147,8 +147,7 @@ class Member(RefusalCase):
         self.assert_each_refused(node, {
             **self.damage_to_any_node(node),
             "no node file": (moved_away(data / "node"), "node is missing"),
-            "bad node file": (rewritten(data / "node", flipped(8)), "node is damaged"),
-            "empty log": (rewritten(newest_wal(node), lambda _: b""), "meta group is missing")})
+            "bad node file": (rewritten(data / "node", flipped(8)), "node is damaged")})
         alone = {"cluster.listen": "''", "cluster.seeds": [], "cluster.bootstrap_expect": 1}
         self.assert_refused(node, "docs/disaster-recovery.md", FAILURE, **alone)
         with moved_away(data / "node"):

@@ -267,7 +267,8 @@ class ClusterJudge {
         const bool all_run = down_.empty() && unreachable_.empty();
         for (const v1::Problem& problem : reported_) {
             // The replicas of an absent node are always behind.
-            if (all_run || !is_kind(problem, ProblemKind::FollowersBehind))
+            if (all_run || !(is_kind(problem, ProblemKind::FollowersBehind) ||
+                             is_kind(problem, ProblemKind::FollowersStalled)))
                 *out_.add_problems() = problem;
         }
     }

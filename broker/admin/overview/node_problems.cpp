@@ -60,7 +60,46 @@ class NodeJudge {
         }
     }
 
+    void judge_outcomes() {
+        for (const NodeCondition::Certificate& list : node_.overdue_lists) {
+            const bool expired = list.left.count() <= 0;
+            add(expired ? ProblemKind::CrlExpired : ProblemKind::CrlEnds,
+                fmt::format("The revocation list (CRL) of {} for {} {}{}.", node_.name, list.use,
+                            expiry_phrase(list.left),
+                            expired ? ", so no client of its CA can log in" : ""));
+        }
+        if (node_.hook_failing)
+            add(ProblemKind::AuthHookFailing,
+                fmt::format(
+                    "The auth hook does not answer {}, so clients that need it cannot log in.",
+                    node_.name));
+        const Outcomes& seen = node_.outcomes;
+        if (seen.blocked_logins > 0)
+            add(ProblemKind::LoginsBlocked,
+                fmt::format("No login succeeds at {}: the last {} attempts have failed.",
+                            node_.name, seen.blocked_logins));
+        if (seen.slow_ack_ms > 0)
+            add(ProblemKind::PublishesSlow,
+                fmt::format("Publishes at {} take about {:.0f} ms{}.", node_.name, seen.slow_ack_ms,
+                            seen.usual_ack_ms > 0
+                                ? fmt::format(" instead of {:.1f}", seen.usual_ack_ms)
+                                : ""));
+    }
+
     void judge_replicas() {
+        if (node_.damaged_files > 0)
+            add(ProblemKind::StorageDamaged,
+                fmt::format("{} has {}.", node_.name,
+                            count_text(node_.damaged_files, "damaged file")));
+        if (node_.slow_sync)
+            add(ProblemKind::DiskSlow,
+                fmt::format(
+                    "The disk of {} is slow beside those of the other nodes: a sync takes {} ms.",
+                    node_.name, node_.slow_sync->count()));
+        if (node_.stalled_groups > 0)
+            add(ProblemKind::FollowersStalled,
+                fmt::format("{} leads {} with a voter that does not keep up.", node_.name,
+                            count_text(node_.stalled_groups, "Raft group")));
         if (node_.replicas_stopped > 0) {
             add(ProblemKind::ReplicaStopped,
                 fmt::format("{} has stopped {}.", node_.name,
@@ -154,6 +193,7 @@ void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {
     judge.judge_certificates();
     add_certificate_problems(condition, out);
     judge.judge_events();
+    judge.judge_outcomes();
     judge.judge_sessions();
 }
 

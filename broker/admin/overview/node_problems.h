@@ -6,9 +6,12 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "broker/admin/overview/outcome_watch.h"
 
 namespace quorate::v1 {
 class OverviewPart;
@@ -73,6 +76,12 @@ struct NodeCondition {
     std::vector<Certificate> certificates;
     EventCounts recent;
     Offline offline;
+    uint64_t stalled_groups = 0;
+    uint64_t damaged_files = 0;
+    std::optional<std::chrono::milliseconds> slow_sync{};  // beside the other nodes
+    std::vector<Certificate> overdue_lists{};              // of revocations
+    bool hook_failing = false;
+    Outcomes outcomes{};
 };
 
 void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out);

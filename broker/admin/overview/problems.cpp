@@ -108,6 +108,27 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::LoginsFail, "logins_fail", kSeverityWarning, "QuorateLoginsFail",
      "The log of {0} gives the addresses and user names (event=authentication_refused). Update "
      "the devices' credentials, or block the source."},
+    {ProblemKind::LoginsBlocked, "logins_blocked", kSeverityWarning, "QuorateLoginsBlocked",
+     "The log of {0} gives the cause. Check the last change of users, passwords and certificates, "
+     "and the node's limits."},
+    {ProblemKind::AuthHookFailing, "auth_hook_failing", kSeverityCritical, "QuorateAuthHookFailing",
+     "Repair the service that auth.hook names, or the way to it. The log of {0} has the error."},
+    {ProblemKind::CrlEnds, "crl_ends", kSeverityWarning, "QuorateCrlEnds",
+     "Replace the file in tls.crl with a new list. The node reads it by itself."},
+    {ProblemKind::CrlExpired, "crl_expired", kSeverityCritical, "QuorateCrlExpired",
+     "Replace the file in tls.crl with a new list now. The node reads it by itself."},
+    {ProblemKind::PublishesSlow, "publishes_slow", kSeverityWarning, "QuorateAcksSlow",
+     "Check the load, the disks (quorate_raft_fsync_seconds) and the network of all nodes."},
+    {ProblemKind::FollowersStalled, "followers_stalled", kSeverityWarning,
+     "QuorateFollowersStalled",
+     "`quoratectl cluster health` names the node. Check its log, disk and network, and restart no "
+     "other node meanwhile."},
+    {ProblemKind::DiskSlow, "disk_slow", kSeverityWarning, "QuorateDiskSlowerThanPeers",
+     "Check or replace the disk of {0}, and restart no other node meanwhile. Its leaders return "
+     "when it recovers."},
+    {ProblemKind::StorageDamaged, "storage_damaged", kSeverityCritical, "QuorateStorageDamaged",
+     "With three nodes or more, {0} repairs itself once all others run. Otherwise follow "
+     "docs/disaster-recovery.md. Check the disk."},
     {ProblemKind::ConnectorStopped, "connector_stopped", kSeverityCritical,
      "QuorateConnectorNotRunning",
      "Start or undrain a node that may run it. `quoratectl connector show {0}` lists these nodes."},

@@ -64,6 +64,8 @@ void add_problems(const v1::NodeShowReply& nodes, v1::HealthReply& out) {
     for (const v1::NodeDetail& each : nodes.nodes()) {
         if (!each.ready()) add(each.node(), "not ready: " + each.not_ready());
         if (each.disk_full()) add(each.node(), "the disk is nearly full");
+        for (const std::string& fault : each.faults())
+            add(each.node(), fault);
         if (each.replicas_stopped() > 0)
             add(each.node(), fmt::format("stopped replicas: {}", each.replicas_stopped()));
     }

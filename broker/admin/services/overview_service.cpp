@@ -15,6 +15,7 @@
 #include "broker/admin/overview/merged_history.h"
 #include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/recent_answers.h"
+#include "broker/admin_types/failing_replicas.h"
 
 namespace quorate::broker {
 namespace {
@@ -89,7 +90,8 @@ class OverviewSource {
             v1::OverviewPart part;
             if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) continue;
             const bool stopped = std::ranges::any_of(part.problems(), [](const v1::Problem& each) {
-                return is_kind(each, ProblemKind::ReplicaStopped);
+                return is_kind(each, ProblemKind::ReplicaStopped) ||
+                       is_kind(each, ProblemKind::FollowersStalled);
             });
             if (stopped) affected.push_back(answer.node);
         }
@@ -98,10 +100,8 @@ class OverviewSource {
         for (const NodeAnswer& answer : ask_details(affected, question, replicas_, input)) {
             v1::ReplicaListReply list;
             if (!answer.bytes.ok() || !list.ParseFromString(*answer.bytes)) continue;
-            for (const v1::Replica& each : list.replicas()) {
-                if (each.role() == "stopped")
-                    input.stopped_replicas.emplace(GroupId(each.group_id()), answer.node);
-            }
+            for (const auto& [group, node] : failing_replicas(list))
+                input.stopped_replicas.emplace(GroupId(group), NodeId(node));
         }
     }
 

@@ -1,6 +1,7 @@
 #include "broker/admin/services/upkeep_service.h"
 
 #include <algorithm>
+#include <map>
 
 #include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/upkeep.grpc.pb.h>
@@ -9,6 +10,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/gathering.h"
+#include "broker/admin_types/failing_replicas.h"
 #include "broker/tracing/trace_join.h"
 
 namespace quorate::broker {
@@ -28,25 +30,36 @@ v1::NodeQuestion of(Request* (Question::*about)(), const Request& request) {
     return question;
 }
 
+// What the nodes say of their replicas and of themselves.
+struct Survivors {
+    v1::ReplicaListReply seen;
+    std::set<std::pair<uint32_t, uint32_t>> failing;
+    std::map<uint32_t, std::string> impaired;
+};
+
 grpc::Status goes_on_without(NodeId node, const cluster::GroupSummary& group,
-                             const v1::ReplicaListReply& seen) {
+                             const Survivors& rest) {
     const auto votes = [&group](NodeId each) { return std::ranges::count(group.voters, each) > 0; };
     if (!votes(node)) return grpc::Status::OK;
     uint64_t newest = 0;
     std::vector<uint64_t> others;
-    for (const v1::Replica& each : seen.replicas()) {
+    std::string causes;
+    for (const v1::Replica& each : rest.seen.replicas()) {
         if (each.group_id() != group.group.value()) continue;
         newest = std::max(newest, each.committed());
-        const bool sound = each.role() == "leader" || each.role() == "follower";
-        if (sound && each.node() != node.value() && votes(NodeId(each.node())))
+        if (each.node() == node.value() || !votes(NodeId(each.node()))) continue;
+        if (const auto why = rest.impaired.find(each.node()); why != rest.impaired.end()) {
+            causes += fmt::format("; node {}: {}", why->first, why->second);
+        } else if (!rest.failing.contains({each.group_id(), each.node()})) {
             others.push_back(each.committed());
+        }
     }
     std::erase_if(others, [newest](uint64_t committed) { return committed + kLagMax < newest; });
     if (others.size() > group.voters.size() / 2) return grpc::Status::OK;
     return {grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("{} would lose its quorum: without node {}, only {} of its {} "
-                        "voters are reachable and up to date",
-                        group.name, node.value(), others.size(), group.voters.size())};
+            fmt::format("{} would lose its quorum: without node {}, only {} of its {} voters are "
+                        "reachable and up to date{}",
+                        group.name, node.value(), others.size(), group.voters.size(), causes)};
 }
 
 void describe(const IssuedToken& token, v1::Token& out) {
@@ -69,10 +82,24 @@ class UpkeepService final : public v1::Upkeep::Service {
         if (node == nullptr) return not_found("node", request->node());
         v1::NodeQuestion question;
         question.mutable_own()->set_replicas(true);
-        v1::ReplicaListReply seen;
-        gather_parts(nodes_, chosen(*summary, ""), question, seen);
+        Survivors rest;
+        gather_parts(nodes_, chosen(*summary, ""), question, rest.seen);
+        rest.failing = failing_replicas(rest.seen);
+        // They have nothing to take over from a node that is down.
+        std::set<NodeId> others;
+        for (const v1::Replica& each : rest.seen.replicas())
+            others.emplace(each.node());
+        if (others.erase(node->node) == 0 && node->running == Incarnation()) others.clear();
+        question.mutable_own()->set_impairment(true);
+        for (const NodeAnswer& each : nodes_.ask({others.begin(), others.end()}, question)) {
+            if (each.bytes.ok() && !each.bytes->empty())
+                rest.impaired[each.node.value()] = *each.bytes;
+            // An older release does not know the question.
+            if (!each.bytes.ok() && each.bytes.error().code != ErrorCode::InvalidArgument)
+                rest.impaired[each.node.value()] = each.bytes.error().message;
+        }
         for (const cluster::GroupSummary& group : summary->groups) {
-            if (auto status = goes_on_without(node->node, group, seen); !status.ok()) return status;
+            if (auto status = goes_on_without(node->node, group, rest); !status.ok()) return status;
         }
         fill(*node, summary->stale, *reply);
         return grpc::Status::OK;
@@ -152,6 +179,17 @@ class UpkeepService final : public v1::Upkeep::Service {
             return ask(request->node(), of(&Question::mutable_snapshot, *request), *reply);
         });
     }
+    grpc::Status Scrub(grpc::ServerContext* context, const v1::ScrubRequest* request,
+                       v1::ScrubReply* reply) override {
+        const auto act = [&] {
+            return ask(request->node(), of(&Question::mutable_scrub, *request), *reply);
+        };
+        if (request->start())
+            return gate_.perform(*context, AdminRole::Operate, "node scrub", request->node(), act);
+        const grpc::Status allowed = gate_.may_look(*context, AdminRole::Operate);
+        return allowed.ok() ? act() : allowed;
+    }
+
     grpc::Status MetricList(grpc::ServerContext* context, const v1::PickRequest* request,
                             v1::MetricListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;

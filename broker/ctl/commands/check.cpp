@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/admin_types/failing_replicas.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/waiting.h"
 
@@ -50,7 +51,7 @@ CheckResult ask_latency(AdminClient& /*client*/, const Request& request) {
     return check_latency(request, bounds_of(request, kLatencyBounds));
 }
 
-// A replica may have stopped on a node that runs. Without an answer in time none is known.
+// A replica may be failing on a node that runs. Without an answer in time none is known.
 CheckResult ask_quorum(AdminClient& client, const GroupList& groups, const NodeList& nodes,
                        Bounds bounds) {
     constexpr std::chrono::milliseconds kReplicasWithin{1500};
@@ -60,11 +61,7 @@ CheckResult ask_quorum(AdminClient& client, const GroupList& groups, const NodeL
         client.call({"Nodes.ReplicaList", kReplicasWithin}, replicas)) {
         return of_nodes;
     }
-    std::set<std::pair<uint32_t, uint32_t>> stopped;
-    for (const v1::Replica& each : replicas.replicas()) {
-        if (each.role() == "stopped") stopped.emplace(each.group_id(), each.node());
-    }
-    return check_quorum(without_stopped(groups, stopped), nodes, bounds);
+    return check_quorum(without_stopped(groups, broker::failing_replicas(replicas)), nodes, bounds);
 }
 
 CheckResult ask_groups(AdminClient& client, const Request& request,
@@ -90,10 +87,10 @@ CheckResult ask_groups(AdminClient& client, const Request& request,
         return with_evidence(ask_quorum(client, groups, nodes, bounds_of(request, kQuorumBounds)),
                              nodes);
     std::set<std::pair<uint32_t, uint32_t>> working;
-    for (const v1::Replica& each : replicas.replicas()) {
-        if (each.role() == "leader" || each.role() == "follower")
-            working.emplace(each.group_id(), each.node());
-    }
+    for (const v1::Replica& each : replicas.replicas())
+        working.emplace(each.group_id(), each.node());
+    for (const auto& each : broker::failing_replicas(replicas))
+        working.erase(each);
     return with_evidence(check_replicas(groups, nodes, working, bounds), nodes);
 }
 
@@ -158,8 +155,11 @@ CheckResult worst_of(const v1::CertificateListReply& reply, Bounds bounds, const
         if (days < 0 && !each.file().empty()) out.text += fmt::format(" ({})", each.file());
     }
     std::vector<std::string> problems;
-    for (const v1::Certificate& each : reply.certificates()) {
+    auto files = reply.certificates();
+    files.MergeFrom(reply.revocation_lists());
+    for (const v1::Certificate& each : files) {
         if (each.problem().empty()) continue;
+        if (each.days_left() < 0) out.status = CheckStatus::Critical;
         problems.push_back(fmt::format("TLS files of node {} for {}: {}",
                                        request.output.node_name(each.node()), each.use(),
                                        each.problem()));
@@ -252,7 +252,9 @@ void add_check_commands(CommandTable& table) {
               bounded("NUMBER", "if disk usage reaches this percentage", kDiskBounds));
     table.add(
         "check cert", checking(ask_certificates),
-        "Check the certificate that expires first, and that no renewal was refused.", "--warn 30d",
+        "Check the certificate that expires first, the revocation lists, and that no renewal was "
+        "refused.",
+        "--warn 30d",
         bounded("DAYS", "if the certificate expires in fewer days than this", kCertificateBounds));
     table.add("check latency", checking(ask_latency),
               "Measure the round trip of a message, as an MQTT client.",

@@ -1,6 +1,5 @@
 // `node`: membership, maintenance and logs of one node.
 #include <algorithm>
-#include <map>
 
 #include <quorate/v1/upkeep.pb.h>
 #include <quorate/v1/views.pb.h>
@@ -79,6 +78,35 @@ Answer<ExitCode> give_order(const char* method, AdminClient& client, const Reque
                      fmt::format("node {} is {}, holds {} replicas and leads {} groups", name,
                                  node.state(), node.replicas(), node.leads()),
                      node.name());
+}
+
+// A node that finds damage soon restarts to repair it, so each node's result is kept.
+Answer<ExitCode> scrub_files(AdminClient& client, const Request& request) {
+    v1::ScrubRequest asked;
+    asked.set_node(request.node);
+    asked.set_start(true);
+    v1::ScrubReply result;
+    if (auto refusal = client.call({"Upkeep.Scrub"}, asked, result)) return *refusal;
+    asked.set_start(false);
+    const auto open = [](const v1::ScrubState& each) {
+        return each.running() && each.damaged().empty();
+    };
+    Waiting waiting(client, request);
+    while (std::ranges::any_of(result.nodes(), open) && waiting.again("verifying checksums")) {
+        v1::ScrubReply now;
+        if (client.call({"Upkeep.Scrub", waiting.look_limit()}, asked, now)) continue;
+        for (v1::ScrubState& each : *result.mutable_nodes()) {
+            const auto found = std::ranges::find(now.nodes(), each.node(), &v1::ScrubState::node);
+            if (open(each) && found != now.nodes().end()) each = *found;
+        }
+    }
+    const ExitCode code =
+        tell_list(request, result,
+                  {"node", "running", "complete", "checked_bytes", "total_bytes", "damaged"});
+    if (std::ranges::any_of(result.nodes(), &v1::ScrubState::damaged_size))
+        return ExitCode::Failure;
+    return std::ranges::all_of(result.nodes(), &v1::ScrubState::complete) ? code
+                                                                          : ExitCode::Partial;
 }
 
 Answer<ExitCode> check_restart(AdminClient& client, const Request& request) {
@@ -241,6 +269,10 @@ void add_node_commands(CommandTable& table) {
               "Check that every group keeps its quorum without a node. Exits with 6 if not.",
               "n2 --wait --timeout 5m", table.node,
               Flag{"--wait", &to.wait, "", "Wait until a restart is safe"});
+    table.add_lasting("node scrub", scrub_files,
+                      "Verify the checksums of all stored files now. Exits with 1 if one is "
+                      "damaged, which a cluster then repairs. The scan goes on after --timeout.",
+                      "--node n1 --timeout 1h", table.one_node);
     table.add("node logs", tail_log, "Print the end of a node's log.", "n1 --lines 200\nn1 -f",
               table.node, table.lines, table.follow);
     table.add("node loglevel", set_options, "Change a node's log level until it restarts.",

@@ -30,6 +30,8 @@ class RouteDriver {
 
     void start(Term term);
     void stop();
+    // Routes below those that were sent are wanted again.
+    void rewind() { sent_up_to_ = RouteSerial(); }
     // Sends what is wanted and was not sent by this leader.
     void drive(const ShardState& state);
     void answered(uint32_t token);

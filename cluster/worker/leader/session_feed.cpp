@@ -166,6 +166,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
         return {};
     }
     if (session->evicted) return {};  // what follows may have gaps (G11)
+    if (session->outdated) return {};
     // A window that counts messages is the connection's credit too: that has room for no less.
     if (session->counts_messages && feed.window == 0) feed.credit = UINT32_MAX;
     // Numbers that are settled, dropped or expired are passed over; they take nothing from the

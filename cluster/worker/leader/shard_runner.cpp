@@ -225,6 +225,10 @@ void ShardRunner::applied(LogIndex) {
         for (const mqtt::Sighting& sighting : actions_.sightings)
             services_.report(sighting);
         send_answers();
+        if (actions_.routes_repeated) {
+            routes_.rewind();
+            routes_dirty_ = true;
+        }
         for (const LetGo& request : actions_.let_go)
             let_gos_.ask(request);
         for (const SessionId session : actions_.new_messages)
@@ -923,10 +927,17 @@ void ShardRunner::propose_limits() {
     if (std::exchange(limits_, wanted) != wanted) propose_own(SetLimits{wanted});
 }
 
-// With other replicas, a node that returns to a snapshot learns from them what it has lost.
+// While a shard is down, its disks may return to an earlier state.
 void ShardRunner::begin_timeline() {
     if (!limits_.level16 || options_.timeline == 0) return;
-    if (group_->configuration().voters.size() == 1) propose_own(BeginTimeline{options_.timeline});
+    const Term last = state_->clock().term;
+    const bool was_down =
+        last < first_term_ || term().value() >= last.value() + raft::kTermsSkippedMin;
+    if (policy().announces && last != Term() && was_down) {
+        propose_own(BeginTimeline{options_.timeline + term().value(), term()});
+    } else if (group_->configuration().voters.size() == 1) {
+        propose_own(BeginTimeline{options_.timeline});
+    }
 }
 
 void ShardRunner::set_clock() {

@@ -50,6 +50,8 @@ std::optional<uint64_t> WorkerLanes::on_answer(const GroupAnswer& routed) {
     if (known == nullptr || known->lane() != answer.lane) return std::nullopt;
     LaneClient& client = *known;
     if (answer.code == AnswerCode::Gap) {
+        if (client.forgotten(answer.number, answer.expected))
+            outbound_.exchange().note_rollback(routed.group);
         client.gap(answer.number, outbound_.commands(routed.group));
         return std::nullopt;
     }

@@ -155,6 +155,14 @@
       annotations:
         summary: "A replica is {{ $value | humanize }} entries behind its leader on {{ NODE }}"
         description: "Its shard tolerates one failure fewer until it catches up."
+    - alert: QuorateFollowersStalled
+      expr: >-
+        quorate_raft_groups_stalled_follower{SELF} > 0
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $value }} groups led by {{ NODE }} have a voter that does not keep up"
+        description: "These groups tolerate one failure fewer."
     - alert: QuorateSnapshotsFail
       expr: >-
         increase(quorate_raft_snapshot_total{SELF,result="failed"}[30m]) > 3 unless on (NODE)
@@ -192,6 +200,14 @@
       annotations:
         summary: "The p99 fsync time on {{ NODE }} is {{ $value | humanizeDuration }}"
         description: "The slow disk delays commits and acknowledgements."
+    - alert: QuorateDiskSlowerThanPeers
+      expr: >-
+        quorate_disk_slow{SELF} > 0
+      for: 2m
+      labels: {severity: warning}
+      annotations:
+        summary: "The disk of {{ NODE }} is much slower than those of the other nodes"
+        description: "The node leads nothing. If another node fails, commits wait for this disk."
     - alert: QuorateStorageErrors
       expr: >-
         sum by (NODE, op) (increase(quorate_storage_errors_total{SELF}[15m])) > 0
@@ -206,6 +222,21 @@
       annotations:
         summary: "Node {{ NODE }} read records with a wrong checksum"
         description: "The corrupted records are not served. Replace the volume."
+    - alert: QuorateStorageDamaged
+      expr: >-
+        quorate_storage_damaged_files{SELF} > 0
+      for: 5m
+      labels: {severity: critical}
+      annotations:
+        summary: "Node {{ NODE }} has damaged files that it has not repaired"
+        description: "It is waiting for other nodes, or has the only copy."
+    - alert: QuorateStorageRepaired
+      expr: >-
+        quorate_storage_repairs_total{SELF} > 0 unless quorate_storage_repairs_total{SELF} == quorate_storage_repairs_total{SELF} offset 1h
+      labels: {severity: warning}
+      annotations:
+        summary: "Node {{ NODE }} has repaired damaged files"
+        description: "Its disk has corrupted data, and may do so again."
     - alert: QuorateDiskFilling
       expr: >-
         quorate_disk_free_bytes{SELF} / (quorate_disk_free_bytes{SELF} +
@@ -428,6 +459,22 @@
       annotations:
         summary: "{{ $value | humanize }} logins a second are failing"
         description: "Devices use outdated credentials, or someone is guessing passwords."
+    - alert: QuorateLoginsBlocked
+      expr: >-
+        quorate_logins_blocked{SELF} > 0
+      for: 2m
+      labels: {severity: warning}
+      annotations:
+        summary: "Nobody can log in at {{ NODE }}"
+        description: "Clients keep trying, and none is accepted."
+    - alert: QuorateAuthHookFailing
+      expr: >-
+        quorate_auth_hook_failing{SELF} > 0
+      for: 2m
+      labels: {severity: critical}
+      annotations:
+        summary: "The auth hook does not answer {{ NODE }}"
+        description: "Clients that need it cannot log in."
     - alert: QuorateClientsReconnect
       expr: >-
         sum by (CLUSTER) (rate(quorate_connects_total{SELF,result="accepted"}[5m])) / sum by
@@ -465,6 +512,21 @@
       annotations:
         summary: "A certificate on {{ NODE }} expires within 3 days"
         description: "After that, clients, administrators or other nodes cannot connect."
+    - alert: QuorateCrlEnds
+      expr: >-
+        quorate_tls_crl_ending{SELF} > 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "A revocation list on {{ NODE }} is due for renewal"
+        description: "When it expires, all clients of its CA are refused."
+    - alert: QuorateCrlExpired
+      expr: >-
+        (quorate_tls_crl_expiry_timestamp_seconds{SELF} > 0) - time() < 0
+      labels: {severity: critical}
+      annotations:
+        summary: "A revocation list on {{ NODE }} has expired"
+        description: "No client of its CA can log in."
     - alert: QuorateReloadFailed
       expr: >-
         sum by (NODE) (increase(quorate_config_reload_total{SELF,result="failed"}[1h])) > 0 or sum

@@ -81,7 +81,8 @@ bool noticed(const std::string& name, raft::Mutant mutant, HolderMutant holder) 
 
 MUTANT_CASE("every known bug of the core breaks an invariant within the seeds of one change",
             "[mutants]") {
-    for (std::size_t i = 1; i < raft::kMutantNames.size(); ++i) {
+    // The later ones need a majority that forgets: see tests/unit/group/restored_disks_test.cpp.
+    for (std::size_t i = 1; i <= static_cast<std::size_t>(raft::Mutant::StrangersHeard); ++i) {
         const std::string name(raft::kMutantNames[i]);
         INFO(name);
         CHECK(noticed(name, static_cast<raft::Mutant>(i), HolderMutant::None));

@@ -14,6 +14,8 @@ void Faults::begin() {
     plan(stage_.plan.pause_every_us, &Faults::pause);
     plan(stage_.plan.partition_every_us, &Faults::partition);
     plan(stage_.plan.break_every_us, &Faults::break_link);
+    if (stage_.plan.seed % 5 == 2 && stage_.plan.mistake == Mistake::None)
+        plan(stage_.plan.pause_every_us, &Faults::slow_disk);
 }
 
 void Faults::plan(Micros every, void (Faults::*fault)()) {
@@ -47,6 +49,12 @@ void Faults::pause() {
         stage_.note(fmt::format("node {} stands still for {} us", node + 1, time));
     }
     stage_.stand_still(node, stage_.now() + time);
+}
+
+// Always of the same node, so that a majority stays fast.
+void Faults::slow_disk() {
+    const auto node = static_cast<uint32_t>(stage_.plan.seed / 5 % stage_.plan.nodes);
+    sites_[node]->disk().slow_down(random_.chance(1, 4) ? 0 : Micros{50'000} << random_.below(6));
 }
 
 void Faults::partition() {
@@ -89,8 +97,10 @@ void Faults::heal() {
     links_.heal();
     for (uint32_t node = 0; node < stage_.plan.nodes; ++node)
         stage_.stand_still(node, 0);
-    for (const auto& site : sites_)
+    for (const auto& site : sites_) {
+        site->disk().slow_down(0);
         site->start();
+    }
 }
 
 }  // namespace quorate::sim::whole

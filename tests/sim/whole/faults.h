@@ -28,6 +28,7 @@ class Faults {
     void plan(Micros every, void (Faults::*fault)());
     void crash();
     void pause();
+    void slow_disk();
     void partition();
     void break_link();
     [[nodiscard]] uint32_t any_node() {

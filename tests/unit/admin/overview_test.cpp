@@ -98,6 +98,49 @@ std::string problem_after(Change change) {
     return part.problems(0).code() + ": " + part.problems(0).text();
 }
 
+TEST_CASE("logins are blocked when many fail and none succeeds, whatever the cause") {
+    OutcomeWatch watch;
+    OutcomeWatch::Totals totals;
+    std::chrono::seconds now = 1000s;
+    const auto blocked_after = [&](int seconds, uint64_t attempts, uint64_t accepted) {
+        for (int i = 0; i < seconds; ++i) {
+            totals.attempts += attempts;
+            totals.accepted += accepted;
+            watch.record(now += 1s, totals);
+        }
+        return watch.outcomes().blocked_logins > 0;
+    };
+    CHECK_FALSE(blocked_after(60, 100, 1));
+    CHECK(blocked_after(3, 10, 0));
+    CHECK_FALSE(blocked_after(1, 1, 1));
+    CHECK(blocked_after(15, 1, 0));
+    CHECK_FALSE(blocked_after(35, 0, 0));
+    totals.connected = 100;
+    CHECK_FALSE(blocked_after(60, 1, 0));
+}
+
+TEST_CASE("publishes are slow when they take ten times as long as usual, and not for a moment") {
+    OutcomeWatch watch;
+    OutcomeWatch::Totals totals;
+    std::chrono::seconds now = 1000s;
+    const auto slow_after = [&](int seconds, std::chrono::nanoseconds each) {
+        const auto bucket =
+            std::ranges::lower_bound(kSecondsBounds, static_cast<uint64_t>(each.count())) -
+            kSecondsBounds.begin();
+        for (int i = 0; i < seconds; ++i) {
+            totals.acks.at(static_cast<std::size_t>(bucket)) += 10;
+            watch.record(now += 1s, totals);
+        }
+        return watch.outcomes().slow_ack_ms > 0;
+    };
+    const std::chrono::milliseconds usual(GENERATE(2, 3, 6, 11, 26, 100));
+    CHECK_FALSE(slow_after(60, usual));
+    CHECK_FALSE(slow_after(8, 10 * usual));
+    CHECK(slow_after(17, 10 * usual));
+    CHECK(slow_after(600, 10 * usual));
+    CHECK_FALSE(slow_after(8, usual));
+}
+
 TEST_CASE("overview: top topics are added up over the nodes, and chance is left out") {
     Scene scene(3);
     const auto add_topic = [&](std::size_t node, const std::string& name, double rate,
@@ -247,6 +290,7 @@ TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "
         v1::ReplicaListReply list;
         list.add_replicas()->set_group_id(2);
         list.mutable_replicas(0)->set_role("stopped");
+        list.mutable_replicas(0)->set_node(node.value());
         to(list.SerializeAsString());
     };
     LogOptions quiet;

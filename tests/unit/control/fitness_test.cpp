@@ -28,7 +28,7 @@ TEST_CASE("The worst that holds of a node decides") {
     CHECK(fitness(condition) == Fitness::Fit);
     condition.unheard = FitnessTimes().unheard_doubt;
     CHECK(fitness(condition) == Fitness::Doubtful);
-    condition.disk_delay = FitnessTimes().disk_unfit;
+    condition.disk = DiskSpeed::Slow;
     CHECK(fitness(condition) == Fitness::Unfit);
     condition.leaving = true;
     CHECK(fitness(condition) == Fitness::Leaving);

@@ -1,9 +1,11 @@
 // What feature level 16 adds to commands and records, and to how they are applied.
 #include "broker/connector/runtime/record.h"
 #include "cluster/exchange/traffic_fields.h"
+#include "cluster/group/term_starts.h"
 #include "cluster/sessions/denials.h"
 #include "cluster/sessions/repeat_filter.h"
 #include "cluster/shard/answer_codec.h"
+#include "cluster/steward/disk_judge.h"
 #include "proto/mqtt/origin.h"
 #include "tests/unit/formats/recorded_shard.h"
 
@@ -74,6 +76,24 @@ std::string level16_link_bytes(const Item& item) {
     write_field(rewrite, read);
     CHECK(again == bytes);
     return bytes;
+}
+
+TEST_CASE("Restarts, past terms and disk reports of level 16 keep their bytes", "[formats]") {
+    RecordedShard shard;
+    shard.add("SetLimits", limits_of_level16());
+    shard.attach("Attach", "$connector/c/0", {});
+    shard.add("BeginTimeline", BeginTimeline{0x1122334455667788, Term(2000)});
+    TermStarts terms;
+    terms.add({LogIndex(7), Term(2000)});
+    storage::StateBatch batch;
+    terms.write(batch);
+    REQUIRE(shard.store.write(batch).ok());
+    DiskJudge judge;
+    const storage::DiskPace pace{.last = std::chrono::seconds(1)};
+    (void)judge.tick({}, pace, {}, true);
+    shard.lines.push_back({"disk-report", judge.tick({}, pace, {}, true).report});
+    check_golden("level16/restart_commands.txt", shard.lines);
+    check_golden("level16/restart_records.txt", dump_records(shard.store));
 }
 
 TEST_CASE("Timelines, denials and barriers of level 16 keep their bytes", "[formats]") {

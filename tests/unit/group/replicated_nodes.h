@@ -127,6 +127,7 @@ struct Nodes {
         where[ReplicaId(number)] = number;
         GroupOptions own = options(number);
         own.state_check_every = check_every;
+        own.cold_start_ticks = cold_start_ticks;
         node->start(own);
         return *node;
     }
@@ -204,6 +205,7 @@ struct Nodes {
     }
 
     const uint32_t check_every;
+    uint32_t cold_start_ticks = 0;  // from the next start on
     TestClock clock;
     std::map<uint32_t, std::unique_ptr<Node>> nodes;
     std::map<ReplicaId, uint32_t> where;

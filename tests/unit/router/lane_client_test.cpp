@@ -32,6 +32,17 @@ bool submit(LaneClient& client, uint64_t token, CommandParcel& out) {
     return client.submit(token, std::nullopt, Enqueue{"message", {}, {}}, out);
 }
 
+TEST_CASE("A gap below what was answered before is a rollback, and a late gap is none", "[R-3]") {
+    LaneClient client(kGroup, kLane);
+    CommandParcel out;
+    REQUIRE((submit(client, 1, out) && submit(client, 2, out)));
+    REQUIRE(client.answered(CommandNumber(1)));
+    REQUIRE(submit(client, 3, out));
+    CHECK_FALSE(client.forgotten(CommandNumber(2), CommandNumber(1)));
+    CHECK_FALSE(client.forgotten(CommandNumber(3), CommandNumber(2)));
+    CHECK(client.forgotten(CommandNumber(3), CommandNumber(1)));
+}
+
 TEST_CASE("Commands of a lane are numbered from 1 without gaps", "[R-3]") {
     LaneClient client(kGroup, kLane);
     CommandParcel out;

@@ -89,6 +89,30 @@ TEST_CASE("A connector changes its timeline only while no holder runs", "[G16]")
     CHECK(timelines->token_of(3) == 7);
 }
 
+TEST_CASE("A shard that was down in a cluster makes a holder attach again for new messages",
+          "[G16]") {
+    Harness shard;
+    Attach body;
+    body.client_id = "$connector/sink/0";
+    body.session_expiry_s = kNeverExpires;
+    body.connection.incarnation = Harness::default_lane().incarnation;
+    shard.apply(shard.header(), body);
+    const auto first = std::get<AttachResult>(shard.actions.answers.at(0).result);
+    shard.apply(shard.header(), BeginTimeline{5, Term(2000)});
+    CHECK(shard.actions.let_go.size() == 1);
+    std::vector<LetGo> owed;
+    shard.state().let_gos(owed);
+    CHECK(owed.size() == 1);
+    CHECK(shard.state().queue_status(first.session).value().outdated);
+    Detached left;
+    left.session = first.session;
+    left.epoch = first.epoch;
+    shard.apply(shard.header(), left);
+    shard.apply(shard.header(), body);
+    CHECK(std::get<AttachResult>(shard.actions.answers.at(0).result).timelines->token_of(1) == 5);
+    CHECK_FALSE(shard.state().queue_status(first.session).value().outdated);
+}
+
 TEST_CASE("An outbox entry that a shard refuses for any reason is counted and logged", "[G1]") {
     Harness shard;
     OutboxSource source;

@@ -308,7 +308,7 @@ class RandomCommands {
         } else if (choice == 4) {
             body = DropDenied{group(), MessageNumber(1 + below_(4))};
         } else if (choice == 5) {
-            body = BeginTimeline{below_(4)};
+            body = BeginTimeline{below_(4), Term(below_(3))};
         } else if (choice == 6) {
             body = TrimGroup{group()};
         } else if (choice == 2) {

@@ -222,8 +222,7 @@ TEST_CASE("a leader waits for a successor only while some other node stays") {
     CHECK_FALSE(world.node(1).steward.awaits_successor());
 }
 
-TEST_CASE(
-    "a leader whose disk takes a second for a write hands over, and is not asked again soon") {
+TEST_CASE("a leader whose disk stalls hands over, and is not asked again soon") {
     StewardWorld world(group_of(ShardId(0)));
     world.leader();
     world.stewards = true;
@@ -234,10 +233,12 @@ TEST_CASE(
     REQUIRE(slow.group->propose(sim::ToyMachine::command(1, ++world.proposed, "x")).ok());
     world.pass(8);
     CHECK(slow.group->leading());
+    slow.steward.judge({.disk = DiskSpeed::Stalled, .silent_peers = {}});
     REQUIRE(world.pass_until([&] { return world.leader().id != slow.id; }, 10));
     CHECK(world.leader().machine.toy.number(1) == world.proposed);
     slow.stalled = false;
-    world.pass(80);
+    slow.steward.judge({});
+    world.pass(40);
     CHECK_FALSE(slow.group->leading());
     CHECK(world.pass_until([&] { return slow.group->leading(); }));
 }
@@ -254,14 +255,12 @@ TEST_CASE("a leader that distributes a broadcast hands over later") {
     const auto hands_over_within = [&](int ticks) {
         return world.pass_until([&] { return world.leader().id != owner.id; }, ticks);
     };
-    SECTION("when its disk takes three seconds") {
-        owner.stalled = true;
-        REQUIRE(owner.group->propose(sim::ToyMachine::command(1, ++world.proposed, "x")).ok());
-        CHECK_FALSE(hands_over_within(28));
+    SECTION("but at once when its disk is slow") {
+        owner.steward.judge({.disk = DiskSpeed::Slow, .silent_peers = {}});
         CHECK(hands_over_within(10));
     }
     SECTION("when the broadcast has ended, or after a minute") {
-        owner.steward.judge({.disk_delay = std::chrono::milliseconds(1500), .silent_peers = {}});
+        REQUIRE(world.meta.code(DrainNode{owner.id, ""}) == MetaCode::Applied);
         CHECK_FALSE(hands_over_within(100));
         broadcasts = GENERATE(false, true);
         CHECK(hands_over_within(10) == !broadcasts);

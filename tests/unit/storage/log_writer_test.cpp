@@ -162,35 +162,15 @@ TEST_CASE("a stop syncs what was only written") {
     CHECK(store.syncs == 1);
 }
 
-TEST_CASE("a write that waits for the disk is noticed while it waits, and remembered") {
+TEST_CASE("a write is timed while it waits, without what its size explains") {
+    using std::chrono::seconds;
     LogPace pace;
-    CHECK(pace.delay(std::chrono::seconds(1)) == std::chrono::seconds(0));
-    pace.began(std::chrono::seconds(1));
-    pace.began(std::chrono::milliseconds(1100));
-    CHECK(pace.delay(std::chrono::milliseconds(1700)) == std::chrono::milliseconds(700));
-    pace.ended(std::chrono::milliseconds(1800));
-    // The second one has the disk since then; the first is what is remembered.
-    CHECK(pace.delay(std::chrono::milliseconds(1900)) == std::chrono::milliseconds(800));
-    pace.ended(std::chrono::milliseconds(1900));
-    CHECK(pace.delay(std::chrono::milliseconds(11'700)) == std::chrono::milliseconds(800));
-    CHECK(pace.delay(std::chrono::milliseconds(11'800)) == std::chrono::seconds(0));
-}
-
-TEST_CASE("quick writes are no reason for anything, however many there are") {
-    LogPace pace;
-    for (int i = 0; i < 1000; ++i) {
-        pace.began(std::chrono::milliseconds(10 * i));
-        if (i > 0) pace.ended(std::chrono::milliseconds(10 * i));
-    }
-    CHECK(pace.delay(std::chrono::milliseconds(10'000)) <= std::chrono::milliseconds(10));
-}
-
-TEST_CASE("the time that a large entry is given does not count against the disk") {
-    LogPace pace;
-    pace.excuse(std::chrono::seconds(5));
-    pace.began(std::chrono::seconds(1));
-    pace.ended(std::chrono::seconds(4));
-    pace.began(std::chrono::seconds(4));
-    CHECK(pace.delay(std::chrono::seconds(5)) == std::chrono::seconds(0));
-    CHECK(pace.delay(std::chrono::seconds(7)) == std::chrono::seconds(2));
+    pace.began(seconds(1), 50'000'000);
+    CHECK(pace.at(seconds(2)).waiting == seconds(0));
+    CHECK(pace.at(seconds(4)).waiting == seconds(2));
+    pace.ended(seconds(5));
+    const DiskPace later = pace.at(seconds(9));
+    CHECK(later.last == seconds(3));
+    CHECK(later.waiting == seconds(0));
+    CHECK(later.idle == seconds(4));
 }

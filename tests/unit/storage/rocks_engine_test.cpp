@@ -186,12 +186,13 @@ TEST_CASE("a damaged durable mark stops the start") {
     CHECK(engine.error().code == ErrorCode::Corrupt);
 }
 
-TEST_CASE("damage that a compaction meets is reported with the groups that it may concern") {
+TEST_CASE("damage that a compaction meets is counted, and the state goes on") {
     const quorate::test::TempDir dir;
-    std::promise<std::string> reported;
+    std::promise<void> failed;
+    std::once_flag once;
     StorageOptions options = in(dir.path());
-    options.on_background_error = [&reported](const Error& error) {
-        reported.set_value(error.message);
+    options.on_compaction = [&](bool ok, auto) {
+        if (!ok) std::call_once(once, [&failed] { failed.set_value(); });
     };
     auto engine = RocksEngine::open(options);
     REQUIRE(engine.ok());
@@ -202,8 +203,7 @@ TEST_CASE("damage that a compaction meets is reported with the groups that it ma
             batch.put("key", std::string(3000, 'x'));
         }
         REQUIRE((*engine)->state().write(batch).ok());
-        // The last one brings the compaction, which may have met the damage before it returns.
-        REQUIRE(((*engine)->state().flush().ok() || flush == 3));
+        REQUIRE((*engine)->state().flush().ok());
         if (flush > 0) continue;
         for (const auto& file : std::filesystem::directory_iterator(dir.path() + "/state")) {
             if (file.path().extension() != ".sst") continue;
@@ -212,12 +212,13 @@ TEST_CASE("damage that a compaction meets is reported with the groups that it ma
             table.put('y');
         }
     }
-    auto report = reported.get_future();
-    REQUIRE(report.wait_for(std::chrono::seconds(60)) == std::future_status::ready);
-    const std::string message = report.get();
-    INFO(message);
-    CHECK(message.find("groups 16 to 19") != std::string::npos);
-    CHECK(message.find("quorate --restore") != std::string::npos);
+    REQUIRE(failed.get_future().wait_for(std::chrono::seconds(60)) == std::future_status::ready);
+    StateBatch later;
+    later.set_prefix(state_prefix(GroupId(20), Generation(1)));
+    later.put("key", "value");
+    CHECK((*engine)->state().write(later).ok());
+    CHECK((*engine)->state().flush().ok());
+    CHECK((*engine)->counts().blocked_compactions() > 0);
 }
 
 TEST_CASE("the space of what is dropped comes back with the next flush, and nothing else goes") {

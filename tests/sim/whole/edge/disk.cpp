@@ -25,11 +25,17 @@ void NodeDisk::submit(storage::LogRequest request) {
 void NodeDisk::begin_sync() {
     if (syncing_ > 0 || waiting_.empty()) return;
     syncing_ = waiting_.size();
+    pace_.began(std::chrono::microseconds(stage_.now()), 0);
     const Micros takes = stage_.plan.sync_us + random_.below(stage_.plan.sync_spread_us + 1);
     stage_.after(takes + slower_us_, node_, [this] { synced(); });
 }
 
+storage::DiskPace NodeDisk::pace() const {
+    return pace_.at(std::chrono::microseconds(stage_.now()));
+}
+
 void NodeDisk::synced() {
+    pace_.ended(std::chrono::microseconds(stage_.now()));
     write(std::exchange(syncing_, 0), true);
     begin_sync();
 }
@@ -55,6 +61,7 @@ void NodeDisk::crash(bool power) {
     stage_.counts[Count::WritesLost] += waiting_.size();
     waiting_.clear();
     syncing_ = 0;
+    pace_ = {};
     if (power) log_.crash(random_);
     state_.crash(random_);
 }
@@ -62,6 +69,7 @@ void NodeDisk::crash(bool power) {
 void NodeDisk::close() {
     if (!waiting_.empty()) write(waiting_.size(), false);
     syncing_ = 0;
+    pace_ = {};
     flush();
 }
 

@@ -22,6 +22,7 @@ class NodeDisk final : public storage::LogSink {
     void submit(storage::LogRequest request) override;
     // Every sync that begins from now on takes so much longer.
     void slow_down(Micros by) { slower_us_ = by; }
+    [[nodiscard]] storage::DiskPace pace() const;
     void fill(uint64_t percent) { used_percent_ = percent; }
     // The process on it ends; with the power goes what was not synced.
     void crash(bool power);
@@ -43,6 +44,7 @@ class NodeDisk final : public storage::LogSink {
     const uint32_t node_;
     Random random_;
     Micros slower_us_ = 0;
+    storage::LogPace pace_;
     uint64_t used_percent_ = 10;
     storage::MemoryLogStore log_;
     storage::MemoryStateStore state_;

@@ -176,6 +176,7 @@ void Process::make_machines() {
     steward(kMetaGroup, &meta_lease_);
     steward(kWildcardsGroup, &wildcards_lease_);
     cluster::ShardOptions options;
+    options.timeline = world_.stage.now() + 1;
     options.flow_control = world_.stage.plan.flow_control;
     if (world_.stage.plan.large) options.queue_bytes_max = cluster::kDefaultQueueLimits.bytes_max;
     if (options.flow_control) options.queue_full = cluster::QueuePolicy::Pace;
@@ -283,8 +284,29 @@ void Process::tick(uint32_t worker, uint32_t count) {
     if (kWildcardsGroup.value() % workers_.size() == worker) wildcards_lease_.tick(renew);
     if (kMetaGroup.value() % workers_.size() == worker) meta_lease_.tick(renew);
     if (worker == 0) count_routes();
+    if (worker == 0) judge_disk(condition);
+    if (exchange_.rolled_back() != GroupId())
+        world_.stage.violate("R-3: a lane has lost what was answered");
     workers_[worker]->worker().runner().at_next_tick(
         [this, worker, count] { tick(worker, count + 1); });
+}
+
+// As ClusterNodes::judge_disk.
+void Process::judge_disk(const cluster::NodeCondition& condition) {
+    const auto step =
+        disk_judge_.tick(world_.clock.now(), world_.disk.pace(), condition.heard_peers,
+                         peers_.all_have(cluster::Feature::SelfRepair));
+    if (step.probe) world_.disk.submit({{}, Task([] {})});
+    if (step.report.empty()) return;
+    for (const NodeId to : condition.heard_peers) {
+        world_.links.send(
+            world_.node, index_of(to), Purpose::Leases,
+            [process_of = world_.process_of, to, from = self(), step] {
+                Process& other = *process_of(index_of(to));
+                ASSERT(other.disk_judge_.heard(other.world_.clock.now(), from, step.report),
+                       "a report reads back");
+            });
+    }
 }
 
 void Process::count_routes() {
@@ -332,11 +354,8 @@ cluster::NodeCondition Process::condition() const {
         if (const auto heard = world_.links.contact(world_.node, index_of(node), peer.running))
             out.add_peer(node, heard->ago);
     }
-    for (const auto& thread : workers_) {
-        thread->worker().runner().for_each([&out](const cluster::Group& group) {
-            out.disk_delay = std::max(out.disk_delay, group.disk_delay());
-        });
-    }
+    out.disk = disk_judge_.verdict().speed;
+    out.disk_on_probation = disk_judge_.verdict().on_probation;
     return out;
 }
 

@@ -34,6 +34,7 @@
 #include "cluster/node/meta_runner.h"
 #include "cluster/port/node_loop_port.h"
 #include "cluster/routes/directory.h"
+#include "cluster/steward/disk_judge.h"
 #include "cluster/steward/group_steward.h"
 #include "cluster/steward/table_lease.h"
 #include "cluster/worker/budget_enforcer.h"
@@ -165,6 +166,10 @@ class Process final : public LinkEnds,
     link::Offer offer(NodeId to, std::string_view item) override;
     link::Offer offer_large(NodeId to, link::LargeItem& item) override;
     bool valid() const override;
+    bool disk_is_slow() const override {
+        return disk_judge_.verdict().speed != cluster::DiskSpeed::Normal;
+    }
+    void judge_disk(const cluster::NodeCondition& condition);
     void send_lease(NodeId to, std::string item);
     // To where `meta` is led, as far as is known here.
     void to_meta(const std::string& command);
@@ -183,6 +188,7 @@ class Process final : public LinkEnds,
     const cluster::ShardLayout layout_;
     cluster::Leaders leaders_;
     cluster::Peers peers_;
+    cluster::DiskJudge disk_judge_;
     cluster::GroupPost group_post_;  // never connected: Raft's messages go by the Links
     cluster::GracePeriod grace_;
     using LargeAppend = std::tuple<uint32_t, GroupId, Term, LogIndex>;

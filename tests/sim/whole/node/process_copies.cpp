@@ -76,6 +76,7 @@ void Process::open_group(GroupId id, ReplicaId replica, const raft::Configuratio
     options.configuration = configuration;
     options.seed = random_.next();
     options.hand_over_rounds = 0;
+    options.cold_start_ticks = cluster::GroupOptions::kColdStartTicks;
     if (const uint32_t bytes = world_.stage.plan.bounds.entry_bytes) options.entry_bytes = bytes;
     const auto added = worker_of(id).runner().add(options, machine(id));
     ASSERT(added.ok(), "memory does not fail");

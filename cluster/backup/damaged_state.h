@@ -1,0 +1,19 @@
+// Makes a state with unreadable records load again, by removing what depends on them.
+//
+// Thread: one. Errors: Corrupt if too much is missing.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include "cluster/backup/offline_replica.h"
+#include "storage/damage/readable_state.h"
+
+namespace quorate::cluster {
+
+// Answers how many messages and other records are lost; an estimate if a whole block is.
+[[nodiscard]] Result<uint64_t> prune_damaged_state(
+    storage::StateStore& state, std::span<const storage::ReadableState::Hole> holes,
+    OfflineMachine& machine);
+
+}  // namespace quorate::cluster

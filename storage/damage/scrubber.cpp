@@ -1,0 +1,124 @@
+#include "storage/damage/scrubber.h"
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include <pthread.h>
+#include <unistd.h>
+
+#include "storage/data_directory.h"
+
+namespace quorate::storage {
+namespace {
+
+constexpr std::chrono::seconds kBetweenScans{30};
+
+bool was_deleted(const std::string& path) {
+    return ::access(path.c_str(), F_OK) != 0;
+}
+
+}  // namespace
+
+Scrubber::Scrubber(const RocksEngine& engine, Options options)
+    : engine_(engine), options_(std::move(options)), thread_([this] { run(); }) {}
+
+Scrubber::~Scrubber() {
+    {
+        const std::lock_guard lock(mutex_);
+        stopping_ = true;
+    }
+    changed_.notify_all();
+    thread_.join();
+}
+
+void Scrubber::request() {
+    const std::lock_guard lock(mutex_);
+    requested_ = state_.running = true;
+    state_.complete = false;
+    changed_.notify_all();
+}
+
+void Scrubber::wait() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return !state_.running; });
+}
+
+ScrubState Scrubber::state() const {
+    std::unique_lock lock(mutex_);
+    ScrubState state = state_;
+    lock.unlock();
+    std::erase_if(state.damaged, was_deleted);
+    return state;
+}
+
+bool Scrubber::rest(std::chrono::microseconds time) {
+    std::unique_lock lock(mutex_);
+    return !changed_.wait_for(lock, time, [this] { return stopping_ || requested_; });
+}
+
+void Scrubber::run() noexcept {
+    ::pthread_setname_np(::pthread_self(), "scrub");
+    for (;;) {
+        (void)rest(kBetweenScans);
+        std::unique_lock lock(mutex_);
+        if (stopping_) return;
+        const bool requested = std::exchange(requested_, false);
+        lock.unlock();
+        skipped_ = false;
+        if (requested || options_.rate > 0) scan(requested);
+        lock.lock();
+        if (requested) state_.complete = !skipped_ && !stopping_ && !requested_;
+        state_.running = requested_;
+        changed_.notify_all();
+    }
+}
+
+void Scrubber::scan(bool requested) {
+    for (const char* store : {"/log", "/state"}) {
+        const std::string manifest = manifest_of(options_.data_dir + store);
+        note(manifest, verify_log_file(manifest, {}));
+    }
+    std::vector<TableFile> tables = engine_.tables();
+    // Or a node that restarts before a scan ends would never read the last ones.
+    std::ranges::shuffle(tables, std::minstd_rand(static_cast<uint32_t>(
+                                     std::chrono::steady_clock::now().time_since_epoch().count())));
+    if (requested) {
+        // It is read into memory whole, which is too much for every scan.
+        const std::string wal = newest_file(options_.data_dir + "/log", ".log");
+        note(wal, verify_log_file(wal, read_wal_secret(options_.data_dir)));
+        const std::lock_guard lock(mutex_);
+        state_.checked_bytes = state_.total_bytes = 0;
+        for (const TableFile& table : tables)
+            state_.total_bytes += table.bytes;
+    }
+    for (const TableFile& table : tables) {
+        const bool gone = was_deleted(table.path);
+        if (!gone) note(table.path, verify_table(table.path));
+        if (gone && requested &&
+            std::ranges::count(engine_.tables(), table.path, &TableFile::path) > 0)
+            skipped_ = true;
+        {
+            const std::lock_guard lock(mutex_);
+            if (stopping_) return;
+            if (requested) state_.checked_bytes += table.bytes;
+            if (!gone) state_.all_bytes += table.bytes;
+        }
+        if (requested || gone) continue;
+        if (!rest(std::chrono::microseconds(table.bytes * std::micro::den / options_.rate))) return;
+    }
+}
+
+void Scrubber::note(const std::string& path, const Status& verdict) {
+    if (verdict.ok() || was_deleted(path)) return;
+    if (verdict.error().code != ErrorCode::Corrupt) {
+        skipped_ = true;
+        return;
+    }
+    std::unique_lock lock(mutex_);
+    if (!state_.damaged.insert(path).second) return;
+    lock.unlock();
+    options_.found(verdict.error());
+}
+
+}  // namespace quorate::storage

@@ -1,0 +1,51 @@
+// A working copy of one store, without its damaged tables.
+//
+// Thread: one. Owner: a repair. Errors: Io.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "storage/damage/repair.h"
+#include "storage/rocks_open.h"
+
+namespace rocksdb {
+class WriteBatch;
+}
+
+namespace quorate::storage {
+
+class StoreRewrite {
+  public:
+    // For each group, the prefix of the keys that it needs.
+    using Prefixes = std::map<GroupId, std::string>;
+
+    // The options outlive it.
+    StoreRewrite(const rocksdb::Options& options, Prefixes prefixes);
+
+    // Makes the copy in `to`, and opens it. It has no keys of the groups that `found` gets as lost.
+    // An empty `from` is a store that is lost whole.
+    [[nodiscard]] Result<std::unique_ptr<rocksdb::DB>> run(const std::string& from,
+                                                           const std::string& to,
+                                                           RepairReport& found);
+
+  private:
+    // Leaves `source_` null if nothing of it can be trusted.
+    Status examine(const std::string& from, RepairReport& found);
+    Status refill(rocksdb::DB& target, RepairReport& found) const;
+    // False: they cannot be read.
+    Result<bool> copy_keys(rocksdb::DB& target, const std::string& from,
+                           const std::string& to) const;
+
+    const rocksdb::Options& options_;
+    const Prefixes prefixes_;
+    std::unique_ptr<rocksdb::DB> source_;
+    std::vector<TableFile> damaged_;
+};
+
+// Without the WAL: it is durable after a flush.
+[[nodiscard]] Status write_unlogged(rocksdb::DB& db, rocksdb::WriteBatch& batch);
+void delete_group(rocksdb::WriteBatch& batch, GroupId group);
+
+}  // namespace quorate::storage
