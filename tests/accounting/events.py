@@ -1,6 +1,7 @@
 """What happens to a node while the backlog exists. Each event leaves every node serving."""
 
 import contextlib
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -8,6 +9,7 @@ import time
 
 from lib.neighbours import send_all, sink
 from lib.nodes import FORM_DEADLINE
+from lib.sick_disks import flip_bit
 from lib.wait import let_pass, wait_until
 from lib.workload.connectors import put_connectors
 from lib.workload.history import NEVER
@@ -129,6 +131,28 @@ def partition(site, node, _dice):
     fence(site, node, lambda: site.partition.isolate(node), site.partition.heal)
 
 
+def damage(site, node, dice):
+    """A bit flips in a table file of the running node, and a scan is started."""
+    def repairs():
+        return node.output().count("storage_repair_completed")
+
+    def found():
+        site.ctl(node, "raft", "snapshot", "--node", name(node))
+        path = dice.choice(sorted(pathlib.Path(node.data_dir).glob("*/*.sst")))
+        with contextlib.suppress(FileNotFoundError, IndexError):  # a compaction is at work
+            flip_bit(path, dice.randrange(path.stat().st_size // 2 + 1))
+        node.ctl("node", "scrub", "--node", name(node))
+        return node.output().count("storage_damaged") > damaged and path
+    before, damaged = repairs(), node.output().count("storage_damaged")
+    site.read_counters([node])
+    with site.outage(node):
+        path = wait_until(found, f"{name(node)} finds the damage", FORM_DEADLINE)
+        wait_until(lambda: repairs() > before or not (
+            path.exists() or pathlib.Path(node.data_dir, "damaged").exists()),
+            f"{name(node)} is repaired", FORM_DEADLINE)
+        site.history.counters_died = time.monotonic()
+
+
 def await_load(site, flow, count):
     """Until each publisher of the flow, which has one topic, has so many new acknowledgements."""
     topics = [site.history.topics[f"{flow}/{each.first_topic}"]
@@ -180,4 +204,5 @@ def restore(site, node, _dice):
 
 
 EVENTS = {each.__name__: each for each in (drain, transfer, restart, reload, resize, kill, pause,
-                                           fill, freeze, partition, edit, restore, neighbours)}
+                                           fill, freeze, partition, edit, restore, neighbours,
+                                           damage)}

@@ -326,4 +326,7 @@ def draw(seed, nodes=None):
                 plan = add(plan, part_dice, homes)
     if not (plan.volume or flood) and (neighbour_dice := Dice(f"{seed} neighbours")).chance(1 / 3):
         plan = with_event(plan, neighbour_dice, "neighbours")
+    replicas = min(nodes, int(plan.options.get("cluster.replication_factor", 3)))
+    if replicas >= 3 and (damage_dice := Dice(f"{seed} damage")).chance(1 / 3):
+        plan = with_event(plan, damage_dice, "damage")
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

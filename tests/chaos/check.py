@@ -8,6 +8,7 @@ import pickle
 import sys
 
 import figures
+import health
 from lib.workload.checker import Checker
 from lib.workload.history import NEVER
 
@@ -17,6 +18,7 @@ def judge(run, strict=False):
     history = run.history
     problems = Checker(history).findings(run.end, run.drained)
     problems += [each for check in figures.CHECKS for each in check(run)]
+    problems += health.check_overview(run) + health.check_restart_safe(run, strict)
     late, told = figures.judge_gaps(run, strict)
     slow, rates = figures.judge_rate(run, strict)
     publishes = [each for each in history.messages.values() if each.qos and not each.is_will()]

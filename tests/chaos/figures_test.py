@@ -25,6 +25,19 @@ class Figures(Forged):
             problems = [each for each in forger.problems() if each.startswith("M10")]
             self.assertEqual(bool(problems), bool(count), problems)
 
+    def test_an_overview_or_restart_check_that_hides_an_outage_is_found(self):
+        for status, killed, count in (("ok", [], 1), ("warning", [], 0), ("warning", [2], 1)):
+            self.forger = forger = Forger()
+            forger.connect("gap0")
+            forger.publish("gap0", "gap0 1")
+            forger.now += 1
+            self.cut()
+            forger.run.safe_kills += [(forger.now, node) for node in killed]
+            forger.now += 25
+            forger.run.overviews.append((forger.now, status))
+            forger.heal()
+            self.assertEqual(sum(each.startswith("health") for each in forger.problems()), count)
+
     def test_two_nodes_may_grant_a_route_only_in_a_shard_whose_quorum_they_hold(self):
         for route, held, count in (("b/gate0/7", [6], 0), ("b/gate0/7", [0, 3], 1),
                                    ("b/gate0/#", list(range(8)), 1)):

@@ -22,6 +22,8 @@ class Run:
     faults: list = dataclasses.field(default_factory=list)
     returns: list = dataclasses.field(default_factory=list)  # (node, seconds, promised seconds)
     stalls: list = dataclasses.field(default_factory=list)  # (time, seconds) of the clients
+    overviews: list = dataclasses.field(default_factory=list)  # (time, status)
+    safe_kills: list = dataclasses.field(default_factory=list)  # (time, node) after `restart-safe`
     pressure: float = 0.0
     began: float = NEVER
     recovered: float = NEVER

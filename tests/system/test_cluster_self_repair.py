@@ -1,11 +1,16 @@
 """A node repairs itself as often as it loses its log, and says why when it cannot rejoin."""
 
+import contextlib
+import json
 import shutil
+import signal
 import unittest
 
+from lib.client import Closed
 from lib.cluster_case import ClusterCase
 from lib.nodes import FORM_DEADLINE
-from lib.recovery import assert_queued, newest_wal, queue_messages
+from lib.recovery import assert_queued, durable, newest_wal, queue_messages
+from lib.shards import named_for
 from lib.wait import wait_until
 
 DIRECTORY_UNUSABLE = 3
@@ -94,6 +99,37 @@ class SelfRepair(ClusterCase):
         wait_until(lambda: len(reminders()) >= 2, first.output, FORM_DEADLINE)
         self.assertRegex(reminders()[-1], "disaster-recovery.md.*unreachable=.*n2.*n3")
         self.nodes.await_ready([first, self.nodes[1].launch()])
+
+
+class LostCommits(ClusterCase):
+    """With one replica for each shard, one disk that forgets is a majority that forgets."""
+    own = True
+    options = {"cluster.shards": 8, "cluster.replication_factor": 1}
+
+    def test_a_node_that_saw_the_lost_entries_rejoins_by_itself(self):
+        groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
+        tables = [each["voters"] for each in groups if not each["name"].startswith("shard")]
+        shard = next(each for each in groups if each["voters"] not in tables)
+        node = next(each for each in self.nodes
+                    if [each.listed()[f"n{each.number}"]["id"]] == shard["voters"])
+        witness = self.nodes.others(node)[0]
+        name = named_for(int(shard["name"].removeprefix("shard-")), 8, "keeper{}")
+        node.freeze()
+        take_image(node)
+        node.process.send_signal(signal.SIGCONT)
+        for _ in range(4):  # on each loop
+            durable(self, witness, name).disconnect()
+        set_back(node)
+        self.nodes.await_ready([node.launch()])
+
+        def rejoins():
+            with contextlib.suppress(OSError, Closed), witness.client() as client:
+                client.connect(name)
+            return "event=group_rolled_back" in witness.output()
+        wait_until(rejoins, witness.output, FORM_DEADLINE)
+        wait_until(lambda: witness.output().count("event=server_ready") > 1, witness.output)
+        self.nodes.await_ready()
+        assert_queued(self, witness, name, queue_messages(self, witness, name, 5))
 
 
 if __name__ == "__main__":

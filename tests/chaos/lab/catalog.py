@@ -3,7 +3,7 @@
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-from lab import faults_names, faults_rejoin, faults_upkeep  # noqa: F401
+from lab import faults_health, faults_names, faults_rejoin, faults_upkeep  # noqa: F401
 from lab.faults import AWAY, FAULTS, Fault
 
 # A pair is of two kinds: faults of one kind would undo each other.

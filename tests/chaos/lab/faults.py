@@ -358,9 +358,7 @@ def slow(scene, milliseconds, seconds):
     scene.end()
 
 
-# Such a node is suspended, not down: its memory sessions take nothing until its disk is back.
-@fault("slow-disk", "every sync of one node takes 3 s, for 12 s", on_volatile=True,
-       bounds={"stranded": 18.0})
+@fault("slow-disk", "every sync of one node takes 3 s, for 12 s", on_volatile=True)
 def slow_disk(scene):
     slow(scene, 3000, 12.0)
 
@@ -371,10 +369,9 @@ def slow_majority(scene):
     slow(scene, 300, 12.0)
 
 
-@fault("stalled-disk", "the syncs of one node take 30 s", on_volatile=True,
-       bounds={"stranded": 66.0})
+@fault("stalled-disk", "a sync of one node takes 34 s", on_volatile=True)
 def stalled_disk(scene):
-    slow(scene, 30000, 32.0)
+    slow(scene, 34000, 32.0)
 
 
 # bad links, by faultlink

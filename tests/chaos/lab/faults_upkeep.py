@@ -2,16 +2,12 @@
 
 import glob
 import os
-import re
-import signal
 
 from lab.faults import fault, pull_the_plug
 from lab.trust import certify
 from lib.certs import make_authority
 from lib.wait import wait_until
 
-DISK_UNUSABLE = 3
-DAMAGE_TOLD = re.compile(r"damaged|corrupt", re.IGNORECASE)
 FILES = ("log/*.log", "*/MANIFEST-*", "state/*.sst")
 COMPACTED_SECONDS = 90
 
@@ -61,7 +57,7 @@ def damaged(scene, spoil):
         with open(path, "r+b") as file:
             spoil(file.fileno(), at)
         scene.note("damage", file=os.path.relpath(path, node.data_dir), size=size, at=at)
-        scene.note("way back", how=way_back(scene, node, path))
+        await_repair(scene, node, path)
     scene.end()
 
 
@@ -80,23 +76,15 @@ def stop_with_file(scene, node, pattern):
     return path
 
 
-def way_back(scene, node, path):
-    """The node mends itself and leads again, so that clients are served from what it holds; or it
-    ends, says why, and gets an empty disk."""
+def await_repair(scene, node, path):
+    """The node mends itself and leads again, so that clients are served from what it holds."""
     node.launch()
-    if path.endswith(".sst"):  # its damage may lie unread until a compaction
+    if path.endswith(".sst"):  # its damage may lie unread until a compaction or a scan
         wait_until(lambda: not (node.is_running() and os.path.exists(path)),
-                   "the damaged table is read or dropped", COMPACTED_SECONDS)
+                   "the damaged table is found or dropped", COMPACTED_SECONDS)
     scene.members.await_whole(unless=lambda: not node.is_running())
-    if node.is_running():
-        return "by itself"
-    node.join()
-    if not any(DAMAGE_TOLD.search(line) for line in node.lines[node.mark:]):
-        raise AssertionError(f"node {node.number} ended and names no damage: {node.lines[-5:]}")
-    # Damage that is met after the start aborts the process.
-    node.note_end(DISK_UNUSABLE, -signal.SIGABRT)
-    replace_disk(scene, node)
-    return "with an empty disk"
+    if not node.is_running():
+        raise AssertionError(f"node {node.number} ended: {node.lines[-5:]}")
 
 
 @fault("scale", "two nodes join three; then two of the first are decommissioned", hits=2, joining=2)

@@ -6,12 +6,14 @@ import os
 import random
 import subprocess
 import sys
+import threading
 import time
 
 from lab import dns, network
 from lab.members import OPTIONS, Members
 from lib import faultlink
 from lib.wait import let_pass, wait_until
+from lib.workload.history import NEVER
 from load import Load
 from record import Injection, Run
 
@@ -175,6 +177,12 @@ class Scene:
             return sum(node.metric("quorate_shared_groups_spread") for node in self.members)
         wait_until(lambda: spread() >= SHARED_GROUPS, "the groups are spread", SPREAD_SECONDS)
 
+    def watch_overview(self):
+        while self.run.end == NEVER:
+            let_pass(3.0)
+            _, out, _ = (self.rest or self.members)[0].ctl("-o", "json", "cluster", "overview")
+            self.run.overviews.append((time.monotonic(), json.loads(out or "{}").get("status")))
+
     # the run
 
     def play(self):
@@ -189,6 +197,7 @@ class Scene:
             self.await_spread_groups()
             self.survey()
             pressure, outage = Pressure(), load.expect_faults()
+            threading.Thread(target=self.watch_overview, daemon=True).start()
             self.fault.inject(self)
             self.members.await_up()
             run.recovered = outage.ended = time.monotonic()
