@@ -59,7 +59,7 @@ def measure(sync_ms: int) -> list[float]:
         first, later = clients.run(10), clients.run(4)
     finally:
         nodes.stop()
-    return [*map(statistics.median, (usual[0], later[0], usual[1], later[1])),
+    return [*(statistics.median(each) for each in (usual[0], later[0], usual[1], later[1])),
             max(first[0] + later[0])]
 
 
