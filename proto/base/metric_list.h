@@ -181,7 +181,8 @@
     EACH(VALUE, TopicSearch) EACH(VALUE, ConnectorSkip) EACH(VALUE, DeadLetterList) \
     EACH(VALUE, DeadLetterShow) EACH(VALUE, DeadLetterRedrive) EACH(VALUE, DeadLetterPurge) \
     EACH(VALUE, ConnectorTry) EACH(VALUE, HistoryList) EACH(VALUE, HistoryRead) \
-    EACH(VALUE, HistoryReplay) EACH(VALUE, HistoryPurge) EACH(VALUE, ConnectorBrowse)
+    EACH(VALUE, HistoryReplay) EACH(VALUE, HistoryPurge) EACH(VALUE, ConnectorBrowse) \
+    EACH(VALUE, Scrub)
 #define QUORATE_ADMIN_CODES(VALUE, method) \
     VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
     VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")
