@@ -46,7 +46,7 @@ class Replica {
     Replica(ReplicaId id, Configuration configuration, uint64_t seed);
     // For the next restart. Self, seed and sizes are the replica's own.
     RaftOptions options;
-    // Told by a liar that it has lost what it promised, it stops and starts again.
+    // Told by a liar that it has lost or contradicts committed entries, it stops and starts again.
     bool among_liars = false;
 
     ~Replica();

@@ -66,7 +66,7 @@ void Replica::restart(uint64_t seed) {
 
 void Replica::take(std::vector<Message>& out) {
     Result<Ready> ready = node_->ready();
-    if (among_liars && !ready && ready.error().code == ErrorCode::Stale)
+    if (among_liars && !ready && (ready.error().code == ErrorCode::Stale || node_->diverged()))
         return restart(options.seed);
     ASSERT(ready.ok(), "the log in memory can be read");
     std::move(ready->messages.begin(), ready->messages.end(), std::back_inserter(out));
