@@ -2,6 +2,8 @@
 
 #include <grpcpp/server_context.h>
 
+#include "broker/admin/method_table.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -9,9 +11,9 @@ constexpr std::size_t kLoggedBytesMax = 512;
 
 }  // namespace
 
-grpc::Status AdminGate::may_look(const grpc::ServerContext& context, AdminRole needed) const {
+grpc::Status AdminGate::may_look(const grpc::ServerContext& context) const {
     std::string who;
-    grpc::Status status = access_.admit(context, needed, who);
+    grpc::Status status = access_.admit(context, calls_.method_of(context).role, who);
     if (!status.ok() && audit_) {
         audit_({who, peer_of(context), "look", "", status.error_message(), "", "", false});
     }
@@ -26,12 +28,16 @@ AdminTokens::Holder AdminGate::caller(const grpc::ServerContext& context) const 
     return out;
 }
 
-grpc::Status AdminGate::perform(const grpc::ServerContext& context, AdminRole needed,
-                                const std::string& what, const std::string& on,
+grpc::Status AdminGate::perform(const AdminCall& call, const std::string& on,
                                 const std::function<grpc::Status()>& act,
                                 const AdminChange& change) const {
+    const grpc::ServerContext& context = call.context;
+    const AdminMethod& method = calls_.method_of(context);
+    // Nobody may take a dry run for the deed.
+    const std::string what =
+        std::string(method.act) + call.detail + (call.dry_run ? " (dry run)" : "");
     std::string who;
-    grpc::Status status = access_.admit(context, needed, who);
+    grpc::Status status = access_.admit(context, call.role.value_or(method.role), who);
     const bool admitted = status.ok();
     if (admitted) status = act();
     const std::string answer = status.ok() ? "done" : status.error_message();

@@ -4,11 +4,13 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "broker/admin/admin_access.h"
 #include "broker/admin/admin_server.h"
+#include "broker/admin/services/call_meter.h"
 #include "proto/base/log.h"
 
 namespace quorate::broker {
@@ -19,20 +21,27 @@ struct AdminChange {
     std::string after{};
 };
 
+// A call, with what its request adds to the row of its method.
+struct AdminCall {
+    const grpc::ServerContext& context;
+    bool dry_run = false;
+    std::optional<AdminRole> role{};  // that this request needs
+    std::string detail{};             // follows the name of the act
+};
+
 class AdminGate {
   public:
     // `audit` may be null.
-    AdminGate(const AdminAccess& access, std::function<void(const AdminAct&)> audit, const Log& log)
-        : access_(access), audit_(std::move(audit)), log_(log) {}
+    AdminGate(const AdminAccess& access, const CallMeter& calls,
+              std::function<void(const AdminAct&)> audit, const Log& log)
+        : access_(access), calls_(calls), audit_(std::move(audit)), log_(log) {}
 
-    [[nodiscard]] grpc::Status may_look(const grpc::ServerContext& context,
-                                        AdminRole needed = AdminRole::Read) const;
+    [[nodiscard]] grpc::Status may_look(const grpc::ServerContext& context) const;
     // Requires: he may look.
     [[nodiscard]] AdminTokens::Holder caller(const grpc::ServerContext& context) const;
     // What changes something, or shows secrets: done by those who may, and the log says by whom.
     // `change` is looked at when it is done.
-    [[nodiscard]] grpc::Status perform(const grpc::ServerContext& context, AdminRole needed,
-                                       const std::string& what, const std::string& on,
+    [[nodiscard]] grpc::Status perform(const AdminCall& call, const std::string& on,
                                        const std::function<grpc::Status()>& act,
                                        const AdminChange& change = {}) const;
     // Writes it to the log and the audit log.
@@ -45,13 +54,9 @@ class AdminGate {
     [[nodiscard]] std::string peer_of(const grpc::ServerContext& context) const;
 
     const AdminAccess& access_;
+    const CallMeter& calls_;
     const std::function<void(const AdminAct&)> audit_;
     const Log log_;
 };
-
-// The name of an act in the logs, where nobody may take a dry run for the deed.
-[[nodiscard]] inline std::string act_name(const std::string& verb, bool dry_run) {
-    return dry_run ? verb + " (dry run)" : verb;
-}
 
 }  // namespace quorate::broker

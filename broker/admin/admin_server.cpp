@@ -41,26 +41,6 @@ constexpr std::chrono::seconds kStopWithin{1};
 constexpr unsigned kTlsFilesEvery_s = 1;
 constexpr std::size_t kNoteBytesMax = 512;
 
-const char* to_string(NodeOrder::Verb verb) {
-    switch (verb) {
-        case NodeOrder::Verb::Drain:
-            return "node drain";
-        case NodeOrder::Verb::Undrain:
-            return "node undrain";
-        case NodeOrder::Verb::Decommission:
-            return "node remove";
-        case NodeOrder::Verb::Forget:
-            return "node forget";
-    }
-    return "unknown";
-}
-
-// Draining is taken back by who may; what a node held is not.
-AdminRole role_for(NodeOrder::Verb verb) {
-    const bool undone = verb == NodeOrder::Verb::Drain || verb == NodeOrder::Verb::Undrain;
-    return undone ? AdminRole::Operate : AdminRole::Admin;
-}
-
 cluster::NodeState state_after(NodeOrder::Verb verb) {
     switch (verb) {
         case NodeOrder::Verb::Drain:
@@ -114,7 +94,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
           nodes_(target_.nodes),
           tails_(console_tails),
           log_(log),
-          gate_(access, target_.audit, log) {}
+          gate_(access, calls_, target_.audit, log) {}
 
     [[nodiscard]] const AdminGate& gate() const { return gate_; }
 
@@ -199,8 +179,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             told = {user_now(name), without_hash(text)};
             return change({name, text, request->dry_run()});
         };
-        return gate_.perform(*context, AdminRole::Admin, act_name("user put", request->dry_run()),
-                             name, put, told);
+        return gate_.perform({*context, request->dry_run()}, name, put, told);
     }
     grpc::Status UserSetPassword(grpc::ServerContext* context,
                                  const v1::UserSetPasswordRequest* request,
@@ -219,8 +198,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             audited = {user, user + ", with a new password"};
             return status;
         };
-        return gate_.perform(*context, AdminRole::Admin,
-                             act_name("user set-password", request->dry_run()), name, set, audited);
+        return gate_.perform({*context, request->dry_run()}, name, set, audited);
     }
     grpc::Status UserRemove(grpc::ServerContext* context, const v1::UserRemoveRequest* request,
                             v1::UserReply*) override {
@@ -229,9 +207,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             told = {user_now(request->name()), "none"};
             return change({request->name(), std::nullopt, request->dry_run()});
         };
-        return gate_.perform(*context, AdminRole::Admin,
-                             act_name("user remove", request->dry_run()), request->name(), remove,
-                             told);
+        return gate_.perform({*context, request->dry_run()}, request->name(), remove, told);
     }
 
     grpc::Status AclList(grpc::ServerContext* context, const v1::AclListRequest*,
@@ -260,8 +236,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             change = {rules_now(request->name()), request->text()};
             return change_rules({request->name(), request->text(), request->dry_run()}, *reply);
         };
-        return gate_.perform(*context, AdminRole::Admin, act_name("acl put", request->dry_run()),
-                             request->name(), put, change);
+        return gate_.perform({*context, request->dry_run()}, request->name(), put, change);
     }
     grpc::Status AclRemove(grpc::ServerContext* context, const v1::AclRemoveRequest* request,
                            v1::AclReply* reply) override {
@@ -270,8 +245,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             change = {rules_now(request->name()), "none"};
             return change_rules({request->name(), std::nullopt, request->dry_run()}, *reply);
         };
-        return gate_.perform(*context, AdminRole::Admin, act_name("acl remove", request->dry_run()),
-                             request->name(), remove, change);
+        return gate_.perform({*context, request->dry_run()}, request->name(), remove, change);
     }
     grpc::Status AclTest(grpc::ServerContext* context, const v1::AclTestRequest* request,
                          v1::AclTestReply* reply) override {
@@ -306,9 +280,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status ClientDisconnect(grpc::ServerContext* context,
                                   const v1::ClientDisconnectRequest* request,
                                   v1::ClientDisconnectReply* reply) override {
-        return gate_.perform(
-            *context, AdminRole::Operate, act_name("client disconnect", request->dry_run()),
-            request->client_id(), [&] { return ClientViews(nodes_).disconnect(*request, *reply); });
+        return gate_.perform({*context, request->dry_run()}, request->client_id(),
+                             [&] { return ClientViews(nodes_).disconnect(*request, *reply); });
     }
 
     grpc::Status TopicExplain(grpc::ServerContext* context, const v1::TopicExplainRequest* request,
@@ -347,8 +320,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             const grpc::Status ended = trace(nodes_, *request, sink);
             return allowed.ok() ? ended : allowed;
         };
-        return gate_.perform(*context, AdminRole::Read, "trace tail",
-                             request->only().ShortDebugString(), tail);
+        return gate_.perform({*context}, request->only().ShortDebugString(), tail);
     }
     grpc::Status NodeFiguresList(grpc::ServerContext* context, const v1::NodeFiguresRequest*,
                                  v1::NodeFiguresReply* reply) override {
@@ -358,14 +330,14 @@ class AdminServer::Impl final : public v1::Admin::Service {
     }
     grpc::Status DebugBundle(grpc::ServerContext* context, const v1::DebugBundleRequest*,
                              grpc::ServerWriter<v1::DebugFile>* writer) override {
-        return gate_.perform(*context, AdminRole::Operate, "debug bundle", "", [&] {
+        return gate_.perform({*context}, "", [&] {
             return debug(nodes_, [&](const v1::DebugFile& file) { return writer->Write(file); });
         });
     }
 
     grpc::Status BackupCreate(grpc::ServerContext* context, const v1::BackupCreateRequest*,
                               grpc::ServerWriter<v1::BackupPiece>* writer) override {
-        return gate_.perform(*context, AdminRole::Admin, "backup create", "", [&] {
+        return gate_.perform({*context}, "", [&] {
             v1::BackupPiece piece;
             const Status made = target_.backup([&](std::string_view bytes) {
                 piece.set_bytes(bytes.data(), bytes.size());
@@ -388,7 +360,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             builder.RegisterService(history_service_.get());
         }
         builder.RegisterService(health_service_.get());
-        if (target_.metrics != nullptr) meter_calls(builder, target_.metrics->make_shard());
+        calls_.watch(builder);
     }
 
     AdminAccess access;
@@ -433,8 +405,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             if (!request.password().empty()) audited.after += ", with a new password";
             return status;
         };
-        return gate_.perform(context, AdminRole::Admin, act_name("user put", request.dry_run()),
-                             name, put, audited);
+        return gate_.perform({context, request.dry_run()}, name, put, audited);
     }
     static grpc::Status users_disabled() {
         return {grpc::StatusCode::FAILED_PRECONDITION,
@@ -478,8 +449,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
                            const v1::NodeOrderRequest& request, v1::NodeOrderReply& reply) {
         AdminChange change;
         const auto order = [&] { return give(verb, request, reply, change); };
-        return gate_.perform(context, role_for(verb), act_name(to_string(verb), request.dry_run()),
-                             request.node(), order, change);
+        return gate_.perform({context, request.dry_run()}, request.node(), order, change);
     }
 
     grpc::Status give(NodeOrder::Verb verb, const v1::NodeOrderRequest& request,
@@ -510,6 +480,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     const NodeAsker nodes_;
     TailLimit tails_;
     const Log log_;
+    CallMeter own_calls_;
+    CallMeter& calls_ = target_.calls != nullptr ? *target_.calls : own_calls_;
     const AdminGate gate_;
     const std::unique_ptr<grpc::Service> client_service_ = make_client_service(target_, gate_);
     const std::unique_ptr<grpc::Service> shard_service_ =

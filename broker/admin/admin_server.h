@@ -24,6 +24,7 @@
 #include "broker/admin/connector_target.h"
 #include "broker/admin/console_channel.h"
 #include "broker/admin/node_asker.h"
+#include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/health_service.h"
 #include "broker/admin_types/security.h"
 #include "broker/admin_types/test_message.h"
@@ -91,7 +92,7 @@ struct AdminTarget {
         read_history;
     OverviewTarget overview;
     HealthProbes health;
-    Metrics* metrics = nullptr;  // null: calls are not counted
+    CallMeter* calls = nullptr;  // null: nobody reads the counts
     NodeDoor nodes;
     cluster::ShardLayout layout{};
     std::function<void(const AdminAct&)> audit;  // null: nobody wants to know

@@ -23,7 +23,7 @@ std::vector<v1::ClientPage> pages(const std::vector<NodeAnswer>& answers,
         v1::ClientPage& page = out.emplace_back();
         if (!answer.bytes.ok()) {
             fill(answer, *missing.Add());
-        } else if (page.ParseFromString(*answer.bytes)) {
+        } else if (answer.read(page)) {
             for (v1::Client& client : *page.mutable_clients())
                 client.set_node(answer.node.value());
         }

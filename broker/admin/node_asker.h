@@ -30,9 +30,23 @@ struct NodeDoor {
     std::function<std::string(NodeId)> certificate_fault{};
 };
 
+// What a node has answered, as a message of this type.
+template <typename Part>
+[[nodiscard]] Status read_answer(const Result<std::string>& answer, Part& out) {
+    if (!answer.ok()) return answer.error();
+    if (out.ParseFromString(*answer)) return {};
+    return Error{ErrorCode::Corrupt, "a node sent an invalid response"};
+}
+
 struct NodeAnswer {
     NodeId node;
     Result<std::string> bytes;
+
+    // False: the node did not answer, or not with such a message.
+    template <typename Part>
+    [[nodiscard]] bool read(Part& out) const {
+        return read_answer(bytes, out).ok();
+    }
 };
 
 class NodeAsker {

@@ -46,7 +46,7 @@ class Tail {
                 if (code == ErrorCode::InvalidArgument || code == ErrorCode::LimitExceeded)
                     return answer.bytes.error();
                 fill(answer, *reply.add_missing());
-            } else if (part.ParseFromString(*answer.bytes)) {
+            } else if (answer.read(part)) {
                 for (v1::TraceLine& line : *part.mutable_lines())
                     line.set_node(answer.node.value());
                 reply.mutable_lines()->MergeFrom(part.lines());
@@ -95,7 +95,7 @@ void add_figures(const NodeAsker& nodes, v1::NodeFiguresReply& reply) {
         v1::NodeFigures figures;
         if (!answer.bytes.ok()) {
             fill(answer, *reply.add_missing());
-        } else if (figures.ParseFromString(*answer.bytes)) {
+        } else if (answer.read(figures)) {
             figures.set_node(answer.node.value());
             *reply.add_nodes() = figures;
         }
@@ -111,7 +111,7 @@ grpc::Status debug(const NodeAsker& nodes, const std::function<bool(const v1::De
             v1::DebugFile& missing = *part.add_files();
             missing.set_name("missing.txt");
             missing.set_content(answer.bytes.error().message + "\n");
-        } else if (!part.ParseFromString(*answer.bytes)) {
+        } else if (!answer.read(part)) {
             continue;
         }
         for (v1::DebugFile& file : *part.mutable_files()) {

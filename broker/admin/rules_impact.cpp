@@ -28,7 +28,7 @@ void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
                 v1::SessionQuestion& durable) {
     for (const NodeAnswer& answer : answers) {
         v1::RulesTrialPart part;
-        const bool read = answer.bytes.ok() && part.ParseFromString(*answer.bytes);
+        const bool read = answer.read(part);
         if (!read || !part.counts().counted_all()) out.set_counted_all(false);
         if (!read) continue;
         out.set_subscriptions_ended(out.subscriptions_ended() +
@@ -78,8 +78,7 @@ void count_ended_subscriptions(const NodeAsker& nodes, const std::string& name,
     auto& sessions = *trial.mutable_rules_trial()->mutable_sessions();
     for (const NodeAnswer& answer : nodes.ask_all(lookup)) {
         v1::ClientPage page;
-        if (answer.bytes.ok() && page.ParseFromString(*answer.bytes))
-            sessions.MergeFrom(page.clients());
+        if (answer.read(page)) sessions.MergeFrom(page.clients());
     }
     if (sessions.size() < durable.client_ids_size()) out.set_counted_all(false);
     if (sessions.empty() || late()) return out.set_counted_all(false);

@@ -67,7 +67,7 @@ void explain_topic(const NodeAsker& nodes, const cluster::ClusterSummary& cluste
     std::map<std::string, v1::TopicGroup> in_parts;  // the sums, by group
     for (const NodeAnswer& answer : nodes.ask_all(question)) {
         v1::TopicPart part;
-        if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) {
+        if (!answer.read(part)) {
             fill(answer, *reply.add_missing());
             continue;
         }

@@ -11,101 +11,13 @@
 
 #include <fmt/format.h>
 
+#include "broker/admin/method_table.h"
 #include "broker/console/json_text.h"
 
 namespace quorate::broker::console {
 namespace {
 
 namespace pb = google::protobuf;
-
-// A method that is not named here is not served, so a new one is never exposed by accident.
-constexpr auto kServedMethods = std::to_array<std::string_view>({
-    "Admin/ClusterStatus",
-    "Admin/NodeList",
-    "Admin/GroupList",
-    "Admin/NodeDrain",
-    "Admin/NodeUndrain",
-    "Admin/NodeDecommission",
-    "Admin/NodeForget",
-    "Admin/UserList",
-    "Admin/UserPut",
-    "Admin/UserSetPassword",
-    "Admin/UserRemove",
-    "Admin/AclList",
-    "Admin/AclGet",
-    "Admin/AclPut",
-    "Admin/AclRemove",
-    "Admin/AclTest",
-    "Admin/ClientList",
-    "Admin/ClientShow",
-    "Admin/ClientDisconnect",
-    "Admin/TopicExplain",
-    "Admin/TraceTail",
-    "Admin/NodeFiguresList",
-
-    "Nodes/ClusterHealth",
-    "Nodes/ClusterTopology",
-    "Nodes/NodeShow",
-    "Nodes/ListenerList",
-    "Nodes/CertificateList",
-    "Nodes/ReplicaList",
-    "Nodes/LeaderTransfer",
-    "Nodes/ClientBan",
-    "Nodes/ClientUnban",
-    "Nodes/BanList",
-
-    "Shards/SessionList",
-    "Shards/SessionShow",
-    "Shards/SessionDelete",
-    "Shards/SharedQueueList",
-    "Shards/QueueShow",
-    "Shards/QueuePeek",
-    "Shards/QueuePurge",
-    "Shards/SubscriptionList",
-    "Shards/RetainedList",
-    "Shards/RetainedGet",
-    "Shards/RetainedDelete",
-    "Shards/RetainedDeleteMatching",
-    "Shards/TopicTree",
-    "Shards/TopicWatch",
-
-    "Upkeep/RestartCheck",
-    "Upkeep/LogTail",
-    "Upkeep/AuditTail",
-    "Upkeep/OptionList",
-    "Upkeep/OptionExplain",
-    "Upkeep/MetricList",
-    "Upkeep/TokenList",
-    "Upkeep/RoleShow",
-
-    "Connectors/ConnectorList",
-    "Connectors/ConnectorShow",
-    "Connectors/ConnectorPut",
-    "Connectors/ConnectorTest",
-    "Connectors/ConnectorTry",
-    "Connectors/ConnectorBrowse",
-    "Connectors/ConnectorPause",
-    "Connectors/ConnectorResume",
-    "Connectors/ConnectorRemove",
-    "Connectors/ConnectorSkip",
-    "Connectors/DeadLetterList",
-    "Connectors/DeadLetterShow",
-    "Connectors/DeadLetterRedrive",
-    "Connectors/DeadLetterPurge",
-
-    "Histories/HistoryList",
-    "Histories/HistoryRead",
-
-    "Overview/ClusterOverview",
-    "Overview/ClusterHistory",
-
-    "Clients/ClientSearch",
-    "Clients/ClientHistory",
-    "Clients/DeliveryExplain",
-
-    "Messages/TopicPublish",
-    "Messages/TopicSearch",
-});
 
 constexpr std::chrono::seconds kCallDeadline{30};
 constexpr std::chrono::seconds kLongCallDeadline{75};  // a connector may take a minute
@@ -150,7 +62,8 @@ std::string wrong_field(const std::string& type, const std::vector<JsonMember>& 
 }  // namespace
 
 std::optional<Method> find_method(std::string_view name) {
-    if (std::ranges::find(kServedMethods, name) == kServedMethods.end()) return std::nullopt;
+    const AdminMethod* const row = find_admin_method(name);
+    if (row == nullptr || row->exposure != AdminMethod::Exposure::Console) return std::nullopt;
     std::string full_name = fmt::format("quorate.v1.{}", name);
     std::ranges::replace(full_name, '/', '.');
     const pb::MethodDescriptor* found =
@@ -160,8 +73,8 @@ std::optional<Method> find_method(std::string_view name) {
                   std::string(found->input_type()->full_name()),
                   std::string(found->output_type()->full_name())};
     if (found->server_streaming()) method.kind = Method::Kind::List;
-    if (name == "Admin/TraceTail" || name == "Shards/TopicWatch") method.kind = Method::Kind::Live;
-    const bool slow = name.starts_with("Connectors/") || name == "Shards/RetainedDeleteMatching";
+    if (row->duration == AdminMethod::Duration::Live) method.kind = Method::Kind::Live;
+    const bool slow = row->duration == AdminMethod::Duration::Slow;
     method.deadline = slow ? kLongCallDeadline : kCallDeadline;
     return method;
 }

@@ -44,7 +44,7 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
         const UserOrder order = token_order(token);
         return cluster.change_user(order.name, order.text);
     };
-    target.metrics = &node.metrics;
+    target.calls = &node.admin_calls;
     target.read_history = [&](const cluster::HistoryQuery& query, auto within) {
         return cluster.look().read_history(query, within);
     };

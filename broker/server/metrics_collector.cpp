@@ -77,7 +77,7 @@ std::string MetricsCollector::metrics_page() {
     const cluster::Cluster* const cluster = parts_.health.serving();
     const std::string named =
         cluster != nullptr ? node_.figures.scrape(*cluster, parts_.listeners.groups()) : "";
-    return text_.page() + loads_.page() + named;
+    return text_.page() + loads_.page() + node_.admin_calls.page() + named;
 }
 
 std::string MetricsCollector::groups_page() const {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "broker/admin/metrics_text.h"
+#include "broker/admin/services/call_meter.h"
 #include "broker/metrics/node_figures.h"
 #include "broker/server/settings.h"
 
@@ -43,6 +44,7 @@ struct NodeContext {
     Metrics metrics;
     MetricsShard& own_metrics = metrics.make_shard();  // of the main thread
     NodeFigures figures{metrics, node_name(config), deployment.role};
+    CallMeter admin_calls{&metrics.make_shard()};
     NodeStatus status;
     std::atomic<uint64_t> memory_limit{0};
     std::atomic<std::chrono::milliseconds> loop_stall{std::chrono::milliseconds(0)};

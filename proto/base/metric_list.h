@@ -152,41 +152,6 @@
     VALUE(NotFound, "404") VALUE(MethodNotAllowed, "405") VALUE(Timeout, "408") \
     VALUE(TooLarge, "413") VALUE(UnsupportedType, "415") VALUE(BadContent, "422") \
     VALUE(Quota, "429") VALUE(HeaderTooLarge, "431") VALUE(Unavailable, "503")
-#define QUORATE_ADMIN_METHODS(EACH, VALUE) \
-    EACH(VALUE, ClusterStatus) EACH(VALUE, NodeList) EACH(VALUE, GroupList) EACH(VALUE, NodeDrain) \
-    EACH(VALUE, NodeUndrain) EACH(VALUE, NodeDecommission) EACH(VALUE, NodeForget) \
-    EACH(VALUE, UserList) EACH(VALUE, UserPut) EACH(VALUE, UserRemove) EACH(VALUE, AclList) \
-    EACH(VALUE, UserSetPassword) EACH(VALUE, RetainedDeleteMatching) \
-    EACH(VALUE, AclGet) EACH(VALUE, AclPut) EACH(VALUE, AclRemove) EACH(VALUE, AclTest) \
-    EACH(VALUE, ClientList) EACH(VALUE, ClientShow) EACH(VALUE, ClientDisconnect) \
-    EACH(VALUE, TopicExplain) EACH(VALUE, TraceTail) EACH(VALUE, NodeFiguresList) \
-    EACH(VALUE, DebugBundle) EACH(VALUE, BackupCreate) EACH(VALUE, SessionList) \
-    EACH(VALUE, SessionShow) EACH(VALUE, SessionDelete) EACH(VALUE, QueueShow) \
-    EACH(VALUE, QueuePurge) EACH(VALUE, SubscriptionList) EACH(VALUE, RetainedList) \
-    EACH(VALUE, RetainedGet) EACH(VALUE, RetainedDelete) EACH(VALUE, ClusterHealth) \
-    EACH(VALUE, ClusterTopology) EACH(VALUE, NodeShow) EACH(VALUE, ListenerList) \
-    EACH(VALUE, CertificateList) EACH(VALUE, CertificateReload) EACH(VALUE, ConfigReload) \
-    EACH(VALUE, ReplicaList) EACH(VALUE, StateHash) EACH(VALUE, LeaderTransfer) \
-    EACH(VALUE, ClientBan) EACH(VALUE, ClientUnban) EACH(VALUE, BanList) EACH(VALUE, QueuePeek) \
-    EACH(VALUE, RestartCheck) EACH(VALUE, LogTail) EACH(VALUE, AuditTail) EACH(VALUE, OptionList) \
-    EACH(VALUE, OptionExplain) EACH(VALUE, OptionSet) EACH(VALUE, ListenerSwitch) \
-    EACH(VALUE, Snapshot) EACH(VALUE, MetricList) EACH(VALUE, ThreadList) EACH(VALUE, TraceStart) \
-    EACH(VALUE, TraceStop) EACH(VALUE, TokenIssue) EACH(VALUE, TokenRevoke) EACH(VALUE, TokenList) \
-    EACH(VALUE, RoleShow) EACH(VALUE, SessionDeleteAway) EACH(VALUE, SharedQueueList) \
-    EACH(VALUE, ConnectorList) EACH(VALUE, ConnectorShow) EACH(VALUE, ConnectorPut) \
-    EACH(VALUE, ConnectorTest) EACH(VALUE, ConnectorPause) EACH(VALUE, ConnectorResume) \
-    EACH(VALUE, ConnectorRemove) EACH(VALUE, TopicTree) EACH(VALUE, TopicWatch) \
-    EACH(VALUE, ClusterOverview) EACH(VALUE, ClusterHistory) EACH(VALUE, ClientSearch) \
-    EACH(VALUE, ClientHistory) EACH(VALUE, DeliveryExplain) EACH(VALUE, TopicPublish) \
-    EACH(VALUE, TopicSearch) EACH(VALUE, ConnectorSkip) EACH(VALUE, DeadLetterList) \
-    EACH(VALUE, DeadLetterShow) EACH(VALUE, DeadLetterRedrive) EACH(VALUE, DeadLetterPurge) \
-    EACH(VALUE, ConnectorTry) EACH(VALUE, HistoryList) EACH(VALUE, HistoryRead) \
-    EACH(VALUE, HistoryReplay) EACH(VALUE, HistoryPurge) EACH(VALUE, ConnectorBrowse) \
-    EACH(VALUE, Scrub)
-#define QUORATE_ADMIN_CODES(VALUE, method) \
-    VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
-    VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")
-#define QUORATE_LABEL_ADMIN_CALL(VALUE) QUORATE_ADMIN_METHODS(QUORATE_ADMIN_CODES, VALUE)
 #define QUORATE_LABEL_CONSOLE_RESULT(VALUE) \
     VALUE(Ok, "ok") VALUE(Invalid, "invalid") VALUE(Unauthenticated, "unauthenticated") \
     VALUE(Forbidden, "forbidden") VALUE(Limited, "limited") VALUE(Failed, "failed")
@@ -243,7 +208,6 @@
     LABEL(RaftRoleLabel, "role", QUORATE_LABEL_RAFT_ROLE) \
     LABEL(HttpStatusLabel, "code", QUORATE_LABEL_HTTP_STATUS) \
     LABEL(PublishStatus, "code", QUORATE_LABEL_PUBLISH_STATUS) \
-    LABEL(AdminCall, "method,code", QUORATE_LABEL_ADMIN_CALL) \
     LABEL(TrafficClass, "class", QUORATE_LABEL_TRAFFIC_CLASS) \
     LABEL(LinkRefusal, "reason", QUORATE_LABEL_LINK_REFUSAL) \
     LABEL(LinkEnd, "reason", QUORATE_LABEL_LINK_END)
@@ -370,10 +334,8 @@
            "Memory of the cached ACL answers of the auth hook.") \
     METRIC(ContentRefused, Counter, None, "quorate_content_refused_total", ContentCheck, \
            "Client messages that content rules refused, dropped or redirected.") \
-    METRIC(AdminRequests, Counter, None, "quorate_admin_requests_total", AdminCall, \
-           "Admin API requests by method and result; refused: invalid, not found or in conflict.") \
     METRIC(AdminRequest, Histogram, Seconds, "quorate_admin_request_seconds", NoLabel, \
-           "Duration of admin API requests, excluding traces and backups.") \
+           "Duration of admin API requests, excluding traces, watches and backups.") \
     METRIC(AuditLines, CounterSet, None, "quorate_audit_lines_total", NoLabel, \
            "Lines written to the audit log.") \
     METRIC(AuditHeldBack, CounterSet, None, "quorate_audit_held_back_total", NoLabel, \

@@ -114,7 +114,7 @@ MAY_INCLUDE = {
     "broker/admin": (*CLUSTER_PUBLIC, "proto/pem", "broker/auth/secret.h", "proto/mqtt",
                      "proto/sparkplug", "broker/tracing/topic_tail.h", "broker/admin_types",
                      "broker/tracing/trace_join.h", "broker/metrics/http_endpoint.h",
-                     "broker/history"),
+                     "broker/history", "broker/metrics/families.h"),
     "broker/security": BROKER_PARTS,
     "broker/metrics": BROKER_PARTS,
     "broker/frontend": (*BROKER_PARTS, "proto/sparkplug",

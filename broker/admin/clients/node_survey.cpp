@@ -23,7 +23,7 @@ NodeSurvey::NodeSurvey(const NodeDoor& door, const cluster::ClusterSummary& summ
 void NodeSurvey::ask(const v1::NodeQuestion& question, google::protobuf::Message& part,
                      const std::function<void(NodeId)>& take) {
     for (const NodeAnswer& answer : asker_.ask(answering_, question)) {
-        if (answer.bytes.ok() && part.ParseFromString(*answer.bytes)) {
+        if (answer.read(part)) {
             take(answer.node);
             continue;
         }

@@ -153,7 +153,7 @@ class ClusterJudge {
         v1::OverviewPart part;
         if (node.running == Incarnation()) {
             judge_absent(node);
-        } else if (asked && answer->bytes.ok() && part.ParseFromString(*answer->bytes)) {
+        } else if (asked && answer->read(part)) {
             shown = part.node();
             shown.set_answered(true);
             add_figures_of(part);

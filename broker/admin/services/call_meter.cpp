@@ -6,13 +6,19 @@
 #include <grpcpp/server_builder.h>
 #include <grpcpp/support/server_interceptor.h>
 
+#include "broker/admin/method_table.h"
+#include "broker/metrics/families.h"
+#include "proto/base/metrics.h"
+
 namespace quorate::broker {
 namespace {
 
 namespace hooks = grpc::experimental;
 using Clock = std::chrono::steady_clock;
 
-const char* code_of(const grpc::Status& status) {
+constexpr std::array<std::string_view, 4> kCallOutcomes{"ok", "refused", "denied", "failed"};
+
+std::string_view code_of(const grpc::Status& status) {
     switch (status.error_code()) {
         case grpc::StatusCode::OK:
         case grpc::StatusCode::CANCELLED:  // the caller has had enough
@@ -30,56 +36,87 @@ const char* code_of(const grpc::Status& status) {
     }
 }
 
-class Meter final : public hooks::ServerInterceptorFactoryInterface {
+}  // namespace
+
+class CallMeter::Call final : public hooks::Interceptor {
   public:
-    explicit Meter(MetricsShard& metrics) : metrics_(metrics) {}
+    Call(CallMeter& meter, const grpc::ServerContextBase* context, const AdminMethod& method)
+        : meter_(meter), context_(context), method_(method) {
+        const std::lock_guard lock(meter_.mutex_);
+        meter_.under_way_[context_] = &method_;
+    }
+    // The context owns it, so no other call has this address yet.
+    ~Call() override {
+        const std::lock_guard lock(meter_.mutex_);
+        meter_.under_way_.erase(context_);
+    }
+    Call(const Call&) = delete;
+    Call& operator=(const Call&) = delete;
+
+    void Intercept(hooks::InterceptorBatchMethods* batch) override {
+        if (batch->QueryInterceptionHookPoint(hooks::InterceptionHookPoints::PRE_SEND_STATUS)) {
+            const auto* const outcome =
+                std::ranges::find(kCallOutcomes, code_of(batch->GetSendStatus()));
+            const std::lock_guard lock(meter_.mutex_);
+            ++meter_.counts_[&method_][static_cast<std::size_t>(outcome - kCallOutcomes.begin())];
+            if (meter_.metrics_ != nullptr && method_.duration != AdminMethod::Duration::Live)
+                meter_.metrics_->observe<Metric::AdminRequest>(Clock::now() - began_);
+        }
+        batch->Proceed();
+    }
+
+  private:
+    CallMeter& meter_;
+    const grpc::ServerContextBase* const context_;
+    const AdminMethod& method_;
+    const Clock::time_point began_ = Clock::now();
+};
+
+class CallMeter::Factory final : public hooks::ServerInterceptorFactoryInterface {
+  public:
+    explicit Factory(CallMeter& meter) : meter_(meter) {}
 
     // gRPC owns it.
     hooks::Interceptor* CreateServerInterceptor(hooks::ServerRpcInfo* info) override {
         const std::string_view path = info->method() != nullptr ? info->method() : "";
-        return std::make_unique<Call>(*this, path.substr(path.rfind('/') + 1)).release();
+        const AdminMethod* const method = find_admin_method(path.substr(path.rfind('.') + 1));
+        if (method == nullptr) return nullptr;
+        return std::make_unique<Call>(meter_, info->server_context(), *method).release();
     }
 
   private:
-    class Call final : public hooks::Interceptor {
-      public:
-        Call(Meter& meter, std::string_view method) : meter_(meter), method_(method) {}
-
-        void Intercept(hooks::InterceptorBatchMethods* batch) override {
-            if (batch->QueryInterceptionHookPoint(hooks::InterceptionHookPoints::PRE_SEND_STATUS)) {
-                meter_.count(method_, batch->GetSendStatus(), Clock::now() - began_);
-            }
-            batch->Proceed();
-        }
-
-      private:
-        Meter& meter_;
-        const std::string method_;
-        const Clock::time_point began_ = Clock::now();
-    };
-
-    void count(const std::string& method, const grpc::Status& status,
-               std::chrono::nanoseconds took) {
-        const auto& labels = LabelInfo<AdminCall>::values;
-        const auto* const found =
-            std::find(labels.begin(), labels.end(), method + "," + code_of(status));
-        if (found == labels.end()) return;
-        const std::lock_guard lock(mutex_);
-        metrics_.add<Metric::AdminRequests>(static_cast<AdminCall>(found - labels.begin()));
-        if (method != "TraceTail" && method != "BackupCreate")
-            metrics_.observe<Metric::AdminRequest>(took);
-    }
-
-    std::mutex mutex_;
-    MetricsShard& metrics_;  // guarded by mutex_
+    CallMeter& meter_;
 };
 
-}  // namespace
-
-void meter_calls(grpc::ServerBuilder& builder, MetricsShard& metrics) {
+void CallMeter::watch(grpc::ServerBuilder& builder) {
     std::vector<std::unique_ptr<hooks::ServerInterceptorFactoryInterface>> all;
-    all.push_back(std::make_unique<Meter>(metrics));
+    all.push_back(std::make_unique<Factory>(*this));
     builder.experimental().SetInterceptorCreators(std::move(all));
+}
+
+const AdminMethod& CallMeter::method_of(const grpc::ServerContextBase& call) const {
+    static constexpr AdminMethod kUnlisted{"", AdminRole::Admin, "call",
+                                           AdminMethod::Exposure::ApiOnly};
+    const std::lock_guard lock(mutex_);
+    const auto found = under_way_.find(&call);
+    return found == under_way_.end() ? kUnlisted : *found->second;
+}
+
+std::string CallMeter::page() const {
+    Families out;
+    out.begin(
+        "quorate_admin_requests_total",
+        "Admin API requests by method and result; refused: invalid, not found or in conflict.");
+    const std::lock_guard lock(mutex_);
+    for (const AdminMethod& method : admin_methods()) {
+        const auto found = counts_.find(&method);
+        for (std::size_t at = 0; at < kCallOutcomes.size(); ++at) {
+            out.add({{"method", method.name.substr(method.name.find('/') + 1)},
+                     {"code", kCallOutcomes[at]}},
+                    found == counts_.end() ? 0 : static_cast<double>(found->second[at]));
+        }
+    }
+    return out.take();
 }
 
 }  // namespace quorate::broker

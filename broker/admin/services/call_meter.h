@@ -1,18 +1,46 @@
-// Counts and times every call of the administration services, whoever answers it.
+// Knows the method of each admin call that is under way, and counts and times the calls.
 //
-// Thread: gRPC's, one at a time by a lock. Owner: the server that is built. Errors: none. Bounded:
-// a method that proto/base/metric_list.h does not name is not counted.
+// Thread: any. Owner: the node; it outlives the server. Errors: none.
 #pragma once
 
-#include "proto/base/metrics.h"
+#include <array>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
 
 namespace grpc {
 class ServerBuilder;
+class ServerContextBase;
+}  // namespace grpc
+
+namespace quorate {
+class MetricsShard;
 }
 
 namespace quorate::broker {
 
-// Nobody else writes to `metrics`, which outlives the server.
-void meter_calls(grpc::ServerBuilder& builder, MetricsShard& metrics);
+struct AdminMethod;
+
+class CallMeter {
+  public:
+    // Nobody else writes to `metrics`. Null: calls are not timed.
+    explicit CallMeter(MetricsShard* metrics = nullptr) : metrics_(metrics) {}
+
+    void watch(grpc::ServerBuilder& builder);
+    // A method without a row needs the role admin.
+    [[nodiscard]] const AdminMethod& method_of(const grpc::ServerContextBase& call) const;
+    // Its part of /metrics.
+    [[nodiscard]] std::string page() const;
+
+  private:
+    class Call;
+    class Factory;
+
+    mutable std::mutex mutex_;  // guards the rest
+    MetricsShard* const metrics_;
+    std::map<const grpc::ServerContextBase*, const AdminMethod*> under_way_;
+    std::map<const AdminMethod*, std::array<uint64_t, 4>> counts_;  // by outcome
+};
 
 }  // namespace quorate::broker

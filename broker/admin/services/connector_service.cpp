@@ -113,7 +113,7 @@ class ConnectorService final : public v1::Connectors::Service {
                               v1::ConnectorChangeReply* reply) override {
         Audited audited;
         return gate_.perform(
-            *context, AdminRole::Admin, act_name("connector put", request->dry_run()), audited.on,
+            {*context, request->dry_run()}, audited.on,
             [&] { return put(*context, *request, *reply, audited); }, audited.change);
     }
     // A definition names files of a node and where to send them, so this needs the role of put.
@@ -122,7 +122,7 @@ class ConnectorService final : public v1::Connectors::Service {
                                v1::ConnectorTestReply* reply) override {
         Audited audited{request->name()};
         return gate_.perform(
-            *context, AdminRole::Admin, "connector test", audited.on,
+            {*context}, audited.on,
             [&] {
                 return tests_.run(*context,
                                   [&] { return test(*context, *request, *reply, audited); });
@@ -141,8 +141,7 @@ class ConnectorService final : public v1::Connectors::Service {
             audited.note({*entry});
             return browses_.browse(*context, *entry, *request, *reply);
         };
-        return gate_.perform(*context, AdminRole::Admin, "connector browse", audited.on, act,
-                             audited.change);
+        return gate_.perform({*context}, audited.on, act, audited.change);
     }
     // The audit log gets the definition, and nothing of the message.
     grpc::Status ConnectorTry(grpc::ServerContext* context, const v1::ConnectorTryRequest* request,
@@ -154,31 +153,28 @@ class ConnectorService final : public v1::Connectors::Service {
             if (!tried.name.empty()) audited.note({tried});
             return status.ok() ? grpc::Status::OK : connector_refusal(status.error());
         };
-        return gate_.perform(*context, AdminRole::Admin, "connector try", audited.on, act,
-                             audited.change);
+        return gate_.perform({*context}, audited.on, act, audited.change);
     }
     grpc::Status ConnectorPause(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                 v1::ConnectorChangeReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Operate, act_name("connector pause", request->dry_run()),
-            request->name(), [&] { return set_paused(*context, *request, true, *reply, change); },
-            change);
+            {*context, request->dry_run()}, request->name(),
+            [&] { return set_paused(*context, *request, true, *reply, change); }, change);
     }
     grpc::Status ConnectorResume(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                  v1::ConnectorChangeReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Operate, act_name("connector resume", request->dry_run()),
-            request->name(), [&] { return set_paused(*context, *request, false, *reply, change); },
-            change);
+            {*context, request->dry_run()}, request->name(),
+            [&] { return set_paused(*context, *request, false, *reply, change); }, change);
     }
     grpc::Status ConnectorRemove(grpc::ServerContext* context, const v1::ConnectorRequest* request,
                                  v1::ConnectorChangeReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Admin, act_name("connector remove", request->dry_run()),
-            request->name(), [&] { return remove(*context, *request, *reply, change); }, change);
+            {*context, request->dry_run()}, request->name(),
+            [&] { return remove(*context, *request, *reply, change); }, change);
     }
 
     grpc::Status ConnectorSkip(grpc::ServerContext* context,
@@ -186,8 +182,7 @@ class ConnectorService final : public v1::Connectors::Service {
                                v1::ConnectorSkipReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Operate, act_name("connector skip", request->dry_run()),
-            request->name(),
+            {*context, request->dry_run()}, request->name(),
             [&] {
                 return skip_head({target_, *context}, *request, *reply, change);
             },
@@ -202,18 +197,16 @@ class ConnectorService final : public v1::Connectors::Service {
     grpc::Status DeadLetterShow(grpc::ServerContext* context,
                                 const v1::DeadLetterShowRequest* request,
                                 v1::DeadLetterShowReply* reply) override {
-        return gate_.perform(*context, AdminRole::Inspect, "connector dead-letters show",
-                             request->name(), [&] {
-                                 return show_dead_letter({target_, *context}, *request, *reply);
-                             });
+        return gate_.perform({*context}, request->name(), [&] {
+            return show_dead_letter({target_, *context}, *request, *reply);
+        });
     }
     grpc::Status DeadLetterRedrive(grpc::ServerContext* context,
                                    const v1::DeadLetterChangeRequest* request,
                                    v1::DeadLetterChangeReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Operate,
-            act_name("connector dead-letters redrive", request->dry_run()), request->name(),
+            {*context, request->dry_run()}, request->name(),
             [&] {
                 return redrive_dead_letters({target_, *context}, *request, *reply, change);
             },
@@ -224,8 +217,7 @@ class ConnectorService final : public v1::Connectors::Service {
                                  v1::DeadLetterChangeReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Admin,
-            act_name("connector dead-letters purge", request->dry_run()), request->name(),
+            {*context, request->dry_run()}, request->name(),
             [&] {
                 return purge_dead_letters({target_, *context}, *request, *reply, change);
             },
@@ -368,7 +360,7 @@ class ConnectorService final : public v1::Connectors::Service {
         limits.set_bytes_max(wanted.history->bytes_max);
         const Result<std::string> answer = Leaders(target_).ask(question, true);
         v1::RemoveReply excess;
-        if (!answer.ok() || !excess.ParseFromString(*answer)) {
+        if (!read_answer(answer, excess).ok()) {
             reply.add_warnings(
                 fmt::format("connector {}: its shard did not say how many recorded "
                             "messages the lower limit would delete",

@@ -84,8 +84,8 @@ class LetterQueues {
         const Result<std::string> answer = Leaders(target_).ask(question, true);
         if (!answer.ok()) return answer.error();
         v1::DeadLetterPart part;
-        if (part.ParseFromString(*answer)) return part;
-        return Error{ErrorCode::Corrupt, "a node sent an invalid response"};
+        if (const Status read = read_answer(answer, part); !read.ok()) return read.error();
+        return part;
     }
     [[nodiscard]] Result<v1::DeadLetterPart> read(const LetterId& from, uint32_t limit,
                                                   bool payload) const {

@@ -48,7 +48,7 @@ Gathering gather_parts(const NodeAsker& asker, const std::vector<NodeSummary>& n
     }
     const std::unique_ptr<google::protobuf::Message> part(reply.New());
     for (const NodeAnswer& answer : asker.ask(running, question)) {
-        if (answer.bytes.ok() && part->ParseFromString(*answer.bytes)) {
+        if (answer.read(*part)) {
             reply.MergeFrom(*part);
             ++out.answered;
             continue;

@@ -66,7 +66,7 @@ class HistoryService final : public v1::Histories::Service {
                              v1::HistoryReadReply* reply) override {
         const AdminRole role = request->no_payloads() ? AdminRole::Read : AdminRole::Inspect;
         const auto audited = [&](const grpc::Status& status) {
-            return gate_.perform(*context, role, "history read",
+            return gate_.perform({*context, false, role},
                                  range_text(request->name(), request->range()),
                                  [&status] { return status; });
         };
@@ -92,8 +92,7 @@ class HistoryService final : public v1::Histories::Service {
                 request->has_to_client() ? request->to_client() : request->to_connector());
             return status;
         };
-        return gate_.perform(*context, AdminRole::Admin,
-                             act_name("history replay", request->dry_run()),
+        return gate_.perform({*context, request->dry_run()},
                              range_text(request->name(), request->range()), act, change);
     }
 
@@ -101,8 +100,8 @@ class HistoryService final : public v1::Histories::Service {
                               v1::HistoryPurgeReply* reply) override {
         AdminChange change;
         return gate_.perform(
-            *context, AdminRole::Admin, act_name("history purge", request->dry_run()),
-            request->name(), [&] { return purge(*context, *request, *reply, change); }, change);
+            {*context, request->dry_run()}, request->name(),
+            [&] { return purge(*context, *request, *reply, change); }, change);
     }
 
   private:

@@ -26,8 +26,7 @@ class MessageService final : public v1::Messages::Service {
         change.after = fmt::format("{} bytes, QoS {}, {}", request->payload().size(),
                                    request->qos(), request->retain() ? "retained" : "not retained");
         const auto act = [&] { return publish(*context, *request, *reply); };
-        return gate_.perform(*context, AdminRole::Admin, "topic publish", request->topic(), act,
-                             change);
+        return gate_.perform({*context}, request->topic(), act, change);
     }
 
     grpc::Status TopicSearch(grpc::ServerContext* context, const v1::TopicSearchRequest* request,

@@ -166,13 +166,11 @@ class NodeService final : public v1::Nodes::Service {
     }
     grpc::Status CertificateReload(grpc::ServerContext* context, const v1::NodeRequest* request,
                                    v1::ReloadReply* reply) override {
-        return reload(*context, *request, *reply,
-                      {"tls reload", &v1::OwnQuestion::set_reload_certificates});
+        return reload(*context, *request, *reply, &v1::OwnQuestion::set_reload_certificates);
     }
     grpc::Status ConfigReload(grpc::ServerContext* context, const v1::NodeRequest* request,
                               v1::ReloadReply* reply) override {
-        return reload(*context, *request, *reply,
-                      {"config reload", &v1::OwnQuestion::set_reload_config});
+        return reload(*context, *request, *reply, &v1::OwnQuestion::set_reload_config);
     }
 
     grpc::Status ReplicaList(grpc::ServerContext* context, const v1::GroupRequest* request,
@@ -226,18 +224,14 @@ class NodeService final : public v1::Nodes::Service {
             change = {fmt::format("node {}", reply->from()), fmt::format("node {}", reply->to())};
             return status;
         };
-        return gate_.perform(*context, AdminRole::Operate,
-                             act_name("raft transfer-leader", request->dry_run()), request->group(),
-                             act, change);
+        return gate_.perform({*context, request->dry_run()}, request->group(), act, change);
     }
 
     grpc::Status ClientBan(grpc::ServerContext* context, const v1::BanRequest* request,
                            v1::Ban* reply) override {
         AdminChange change;
         const auto act = [&] { return ban(*request, *reply, change); };
-        return gate_.perform(*context, AdminRole::Operate,
-                             act_name("client ban", request->dry_run()), request->client_id(), act,
-                             change);
+        return gate_.perform({*context, request->dry_run()}, request->client_id(), act, change);
     }
     grpc::Status ClientUnban(grpc::ServerContext* context, const v1::BanRequest* request,
                              v1::Ban* reply) override {
@@ -250,9 +244,7 @@ class NodeService final : public v1::Nodes::Service {
             change = {told(*reply), "none"};
             return request->dry_run() ? grpc::Status::OK : change_ban(found->first, std::nullopt);
         };
-        return gate_.perform(*context, AdminRole::Operate,
-                             act_name("client unban", request->dry_run()), request->client_id(),
-                             act, change);
+        return gate_.perform({*context, request->dry_run()}, request->client_id(), act, change);
     }
     grpc::Status BanList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                          v1::BanListReply* reply) override {
@@ -264,11 +256,6 @@ class NodeService final : public v1::Nodes::Service {
     }
 
   private:
-    struct Reload {
-        const char* verb;
-        About about;
-    };
-
     template <typename Reply>
     void gather(const std::vector<NodeSummary>& nodes, About about, Reply& reply) const {
         v1::NodeQuestion question;
@@ -286,10 +273,10 @@ class NodeService final : public v1::Nodes::Service {
     }
 
     grpc::Status reload(const grpc::ServerContext& context, const v1::NodeRequest& request,
-                        v1::ReloadReply& reply, const Reload& what) const {
+                        v1::ReloadReply& reply, About about) const {
         AdminChange change;
         const auto act = [&] {
-            grpc::Status status = ask(request, what.about, reply);
+            grpc::Status status = ask(request, about, reply);
             const auto complete =
                 std::count_if(reply.nodes().begin(), reply.nodes().end(),
                               [](const v1::Reloaded& each) { return each.complete(); });
@@ -297,7 +284,7 @@ class NodeService final : public v1::Nodes::Service {
                                        reply.nodes_size() + reply.missing_size());
             return status;
         };
-        return gate_.perform(context, AdminRole::Operate, what.verb, request.node(), act, change);
+        return gate_.perform({context}, request.node(), act, change);
     }
 
     grpc::Status replicas(const ClusterSummary& summary, const std::string& name,

@@ -88,7 +88,7 @@ class OverviewSource {
         std::vector<NodeId> affected;
         for (const NodeAnswer& answer : input.answers) {
             v1::OverviewPart part;
-            if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) continue;
+            if (!answer.read(part)) continue;
             const bool stopped = std::ranges::any_of(part.problems(), [](const v1::Problem& each) {
                 return is_kind(each, ProblemKind::ReplicaStopped) ||
                        is_kind(each, ProblemKind::FollowersStalled);
@@ -99,7 +99,7 @@ class OverviewSource {
         question.mutable_own()->set_replicas(true);
         for (const NodeAnswer& answer : ask_details(affected, question, replicas_, input)) {
             v1::ReplicaListReply list;
-            if (!answer.bytes.ok() || !list.ParseFromString(*answer.bytes)) continue;
+            if (!answer.read(list)) continue;
             for (const auto& [group, node] : failing_replicas(list))
                 input.stopped_replicas.emplace(GroupId(group), NodeId(node));
         }
@@ -121,7 +121,7 @@ class OverviewSource {
         std::size_t answered = 0;
         for (const NodeAnswer& answer : ask_details(responsive, question, connectors_, input)) {
             v1::ConnectorStatusPart part;
-            if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) continue;
+            if (!answer.read(part)) continue;
             status.MergeFrom(part);
             ++answered;
         }
@@ -181,7 +181,7 @@ class SampleSource {
         }
         for (const NodeAnswer& answer : asker_.ask_each(questions)) {
             v1::HistoryPart part;
-            if (answer.bytes.ok() && part.ParseFromString(*answer.bytes)) {
+            if (answer.read(part)) {
                 merged_.add(answer.node, part);
             } else {
                 fill(answer, missing_.emplace_back());

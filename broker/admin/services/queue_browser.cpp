@@ -4,6 +4,7 @@
 #include <charconv>
 #include <optional>
 
+#include "broker/admin/node_asker.h"
 #include "proto/base/hash.h"
 #include "proto/base/hex.h"
 #include "proto/mqtt/topic.h"
@@ -89,9 +90,7 @@ Result<v1::QueuePart> QueueBrowser::step() {
             *asked.mutable_memory_queue() = question_;
         }
         const Result<std::string> answer = ask_(holder_, asked);
-        if (!answer.ok()) return answer.error();
-        if (part.ParseFromString(*answer)) return {};
-        return Error{ErrorCode::Corrupt, "a node sent an invalid response"};
+        return read_answer(answer, part);
     };
     Status status = ask();
     if (status.ok() && part.node() != 0) {

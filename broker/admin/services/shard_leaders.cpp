@@ -49,7 +49,7 @@ std::map<ShardId, std::string> Leaders::first_pages(const v1::NodeQuestion& ques
     waited_ += Clock::now() - began;
     for (const NodeAnswer& answer : answers) {
         v1::FirstPages got;
-        if (answer.bytes.ok() && got.ParseFromString(*answer.bytes)) {
+        if (answer.read(got)) {
             for (const v1::FirstPages::Page& page : got.pages())
                 out[ShardId(page.shard())] = page.answer();
         } else if (waited_ >= kLeaderWithin) {

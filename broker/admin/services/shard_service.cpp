@@ -98,9 +98,8 @@ class ShardService final : public v1::Shards::Service {
     }
     grpc::Status SessionDelete(grpc::ServerContext* context, const v1::RemoveRequest* request,
                                v1::RemoveReply* reply) override {
-        return remove(
-            *context, *request, *reply,
-            {"session delete", client_shard(request->name()), &Question::mutable_end_session});
+        return remove(*context, *request, *reply,
+                      {client_shard(request->name()), &Question::mutable_end_session});
     }
     grpc::Status SessionDeleteAway(grpc::ServerContext* context,
                                    const v1::RemoveAwayRequest* request,
@@ -126,10 +125,9 @@ class ShardService final : public v1::Shards::Service {
             if (context->IsCancelled()) return cancelled();
             return read_removal(leaders.ask(question, false), *reply, change);
         };
-        const std::string verb =
-            fmt::format("session delete --away-for {}s", request->away_seconds());
-        return gate_.perform(*context, AdminRole::Admin, act_name(verb, request->dry_run()),
-                             request->client_id(), act, change);
+        const std::string away = fmt::format(" {}s", request->away_seconds());
+        return gate_.perform({*context, request->dry_run(), {}, away}, request->client_id(), act,
+                             change);
     }
 
     grpc::Status SharedQueueList(grpc::ServerContext* context, const v1::ListRequest* request,
@@ -177,13 +175,12 @@ class ShardService final : public v1::Shards::Service {
             return look(question, *reply);
         };
         const std::string& on = request->group().empty() ? request->client_id() : request->group();
-        return gate_.perform(*context, AdminRole::Inspect, "queue peek", on, peek);
+        return gate_.perform({*context}, on, peek);
     }
     grpc::Status QueuePurge(grpc::ServerContext* context, const v1::RemoveRequest* request,
                             v1::RemoveReply* reply) override {
-        return remove(
-            *context, *request, *reply,
-            {"queue purge", client_shard(request->name()), &Question::mutable_purge_queue});
+        return remove(*context, *request, *reply,
+                      {client_shard(request->name()), &Question::mutable_purge_queue});
     }
 
     grpc::Status SubscriptionList(grpc::ServerContext* context, const v1::ListRequest* request,
@@ -205,14 +202,12 @@ class ShardService final : public v1::Shards::Service {
                              v1::RetainedGetReply* reply) override {
         v1::NodeQuestion question = of(topic_shard(request->name()));
         question.mutable_shard()->set_retained_topic(request->name());
-        return gate_.perform(*context, AdminRole::Inspect, "retained get", request->name(),
-                             [&] { return look(question, *reply); });
+        return gate_.perform({*context}, request->name(), [&] { return look(question, *reply); });
     }
     grpc::Status RetainedDelete(grpc::ServerContext* context, const v1::RemoveRequest* request,
                                 v1::RemoveReply* reply) override {
-        return remove(
-            *context, *request, *reply,
-            {"retained delete", topic_shard(request->name()), &Question::mutable_remove_retained});
+        return remove(*context, *request, *reply,
+                      {topic_shard(request->name()), &Question::mutable_remove_retained});
     }
     grpc::Status RetainedDeleteMatching(grpc::ServerContext* context,
                                         const v1::RemoveMatchingRequest* request,
@@ -234,9 +229,7 @@ class ShardService final : public v1::Shards::Service {
             if (!request->dry_run()) change.after = sweep_outcome(*reply);
             return grpc::Status::OK;
         };
-        return gate_.perform(*context, AdminRole::Admin,
-                             act_name("retained delete", request->dry_run()), request->filter(),
-                             act, change);
+        return gate_.perform({*context, request->dry_run()}, request->filter(), act, change);
     }
 
     grpc::Status TopicTree(grpc::ServerContext* context, const v1::TopicTreeRequest* request,
@@ -255,8 +248,7 @@ class ShardService final : public v1::Shards::Service {
             return grpc::Status::OK;
         };
         if (request->payloads())
-            return gate_.perform(*context, AdminRole::Inspect, "topic tree", request->prefix(),
-                                 list);
+            return gate_.perform({*context, false, AdminRole::Inspect}, request->prefix(), list);
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return list();
     }
@@ -271,12 +263,11 @@ class ShardService final : public v1::Shards::Service {
                     "too many traces and watches are running through this node; use another node"};
         };
         // Audited before it shows a payload: it may run for days, or end with the node.
-        grpc::Status status = gate_.perform(*context, AdminRole::Inspect, "topic tree --watch",
-                                            request->prefix(), begin);
+        grpc::Status status = gate_.perform({*context}, request->prefix(), begin);
         if (!status.ok()) return status;
         const Status ended = watch_topics(target_, *request, [&](const auto& reply) {
             // Its token may be revoked, or expire.
-            status = gate_.may_look(*context, AdminRole::Inspect);
+            status = gate_.may_look(*context);
             if (status.ok() && (context->IsCancelled() || !writer->Write(reply)))
                 status = cancelled();
             return status.ok();
@@ -288,7 +279,6 @@ class ShardService final : public v1::Shards::Service {
     static constexpr std::chrono::seconds kSweepFor{10};
 
     struct Removal {
-        const char* verb;
         ShardId shard;
         v1::RemoveRequest* (Question::*about)();
     };
@@ -311,9 +301,8 @@ class ShardService final : public v1::Shards::Service {
         return question;
     }
     static grpc::Status read(const Result<std::string>& answer, google::protobuf::Message& reply) {
-        if (!answer.ok()) return status_of(answer.error());
-        if (reply.ParseFromString(*answer)) return grpc::Status::OK;
-        return {grpc::StatusCode::INTERNAL, "a node sent an invalid response"};
+        const Status parsed = read_answer(answer, reply);
+        return parsed.ok() ? grpc::Status::OK : status_of(parsed.error());
     }
     [[nodiscard]] QueueBrowser browser(const grpc::ServerContext& context, Leaders& leaders) const {
         return {target_.layout,
@@ -406,8 +395,7 @@ class ShardService final : public v1::Shards::Service {
             asked.set_dry_run(false);
             return read_removal(leaders.ask(question, false), reply, change);
         };
-        return gate_.perform(context, AdminRole::Admin, act_name(what.verb, request.dry_run()),
-                             request.name(), act, change);
+        return gate_.perform({context, request.dry_run()}, request.name(), act, change);
     }
 
     // A place is "PART:" and what that part has said as its own.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "broker/admin/node_asker.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -62,9 +64,7 @@ Result<SpreadQueues::Parts> SpreadQueues::fetch(ShardId shard) const {
     v1::SharedQueueListReply page;
     do {
         const Result<std::string> answer = ask_(shard, page.next());
-        if (!answer.ok()) return answer.error();
-        if (!page.ParseFromString(*answer))
-            return Error{ErrorCode::Corrupt, "a node sent an invalid response"};
+        if (const Status read = read_answer(answer, page); !read.ok()) return read.error();
         for (const v1::SharedQueue& part : page.groups())
             parts.emplace(part.group(), part);
     } while (!page.next().empty());

@@ -108,21 +108,18 @@ class UpkeepService final : public v1::Upkeep::Service {
     // Reading them is not noted: who follows a log would fill it.
     grpc::Status LogTail(grpc::ServerContext* context, const v1::TailRequest* request,
                          v1::TailReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Operate); !refused.ok())
-            return refused;
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_log, *request), *reply);
     }
     grpc::Status AuditTail(grpc::ServerContext* context, const v1::TailRequest* request,
                            v1::TailReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Admin); !refused.ok())
-            return refused;
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_audit, *request), *reply);
     }
 
     grpc::Status OptionList(grpc::ServerContext* context, const v1::PickRequest* request,
                             v1::OptionListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Operate); !refused.ok())
-            return refused;
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         return ask(request->node(), of(&Question::mutable_options, *request), *reply);
     }
     grpc::Status OptionExplain(grpc::ServerContext* context, const v1::PickRequest* request,
@@ -154,9 +151,9 @@ class UpkeepService final : public v1::Upkeep::Service {
         const bool log_level =
             request->set_size() == 1 && request->set(0).starts_with("log.level=") &&
             request->unset().empty() && !request->replace() && request->document().empty();
-        return gate_.perform(*context, log_level ? AdminRole::Operate : AdminRole::Admin,
-                             act_name("config set", request->dry_run()), request->node(), act,
-                             change);
+        return gate_.perform(
+            {*context, request->dry_run(), log_level ? AdminRole::Operate : AdminRole::Admin},
+            request->node(), act, change);
     }
 
     grpc::Status ListenerSwitch(grpc::ServerContext* context, const v1::SwitchRequest* request,
@@ -167,15 +164,14 @@ class UpkeepService final : public v1::Upkeep::Service {
             const bool none = status.ok() && reply->listeners().empty() && reply->missing().empty();
             return none ? not_found("listener", request->listener()) : status;
         };
-        const char* verb = request->enabled() ? "listener enable" : "listener disable";
+        const char* verb = request->enabled() ? " enable" : " disable";
         const std::string on =
             request->listener() + (request->node().empty() ? "" : " of " + request->node());
-        return gate_.perform(*context, AdminRole::Operate, act_name(verb, request->dry_run()), on,
-                             act);
+        return gate_.perform({*context, request->dry_run(), {}, verb}, on, act);
     }
     grpc::Status Snapshot(grpc::ServerContext* context, const v1::PickRequest* request,
                           v1::SnapshotReply* reply) override {
-        return gate_.perform(*context, AdminRole::Operate, "raft snapshot", request->node(), [&] {
+        return gate_.perform({*context}, request->node(), [&] {
             return ask(request->node(), of(&Question::mutable_snapshot, *request), *reply);
         });
     }
@@ -184,9 +180,8 @@ class UpkeepService final : public v1::Upkeep::Service {
         const auto act = [&] {
             return ask(request->node(), of(&Question::mutable_scrub, *request), *reply);
         };
-        if (request->start())
-            return gate_.perform(*context, AdminRole::Operate, "node scrub", request->node(), act);
-        const grpc::Status allowed = gate_.may_look(*context, AdminRole::Operate);
+        if (request->start()) return gate_.perform({*context}, request->node(), act);
+        const grpc::Status allowed = gate_.may_look(*context);
         return allowed.ok() ? act() : allowed;
     }
 
@@ -203,13 +198,13 @@ class UpkeepService final : public v1::Upkeep::Service {
 
     grpc::Status TraceStart(grpc::ServerContext* context, const v1::RecordRequest* request,
                             v1::TraceTailReply* reply) override {
-        return gate_.perform(
-            *context, AdminRole::Operate, "trace start", request->ShortDebugString(),
-            [&] { return ask("", of(&Question::mutable_start_trace, *request), *reply); });
+        return gate_.perform({*context}, request->ShortDebugString(), [&] {
+            return ask("", of(&Question::mutable_start_trace, *request), *reply);
+        });
     }
     grpc::Status TraceStop(grpc::ServerContext* context, const v1::RecordRequest* request,
                            v1::TraceTailReply* reply) override {
-        return gate_.perform(*context, AdminRole::Operate, "trace stop", request->name(), [&] {
+        return gate_.perform({*context}, request->name(), [&] {
             grpc::Status status = ask("", of(&Question::mutable_stop_trace, *request), *reply);
             join_recording(*reply);
             return status;
@@ -218,8 +213,7 @@ class UpkeepService final : public v1::Upkeep::Service {
 
     grpc::Status TokenIssue(grpc::ServerContext* context, const v1::TokenRequest* request,
                             v1::Token* reply) override {
-        return gate_.perform(*context, AdminRole::Admin,
-                             act_name("token issue", request->dry_run()), request->name(),
+        return gate_.perform({*context, request->dry_run()}, request->name(),
                              [&] { return issue(*request, *reply); }, {"none", request->role()});
     }
     grpc::Status TokenRevoke(grpc::ServerContext* context, const v1::TokenRequest* request,
@@ -233,14 +227,11 @@ class UpkeepService final : public v1::Upkeep::Service {
             change = {found->role, "none"};
             return request->dry_run() ? grpc::Status::OK : keep({found->name, "", ""});
         };
-        return gate_.perform(*context, AdminRole::Admin,
-                             act_name("token revoke", request->dry_run()), request->name(), act,
-                             change);
+        return gate_.perform({*context, request->dry_run()}, request->name(), act, change);
     }
     grpc::Status TokenList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                            v1::TokenListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Admin); !refused.ok())
-            return refused;
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         for (const IssuedToken& each : target_.tokens())
             describe(each, *reply->add_tokens());
         return grpc::Status::OK;

@@ -45,7 +45,7 @@ class TopicWatch {
         const auto before = std::ssize(waiting_);
         for (const NodeAnswer& answer : nodes_.ask_all(question_)) {
             v1::TopicTailPart part;
-            if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) {
+            if (!answer.read(part)) {
                 if (!answer.bytes.ok() && answer.bytes.error().code == ErrorCode::LimitExceeded)
                     status = answer.bytes.error();
                 v1::MissingPart& missing = *reply.add_missing();

@@ -65,7 +65,7 @@ void TreeAsker::ask(std::set<uint32_t> shards,
             Reply part;
             if (!answer.bytes.ok()) {
                 failed[answer.node] = answer.bytes.error().message;
-            } else if (part.ParseFromString(*answer.bytes)) {
+            } else if (answer.read(part)) {
                 for (const uint32_t shard : part.shards())
                     shards.erase(shard);
                 take(part);
