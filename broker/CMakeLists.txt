@@ -18,7 +18,7 @@ quorate_inline_more(broker_frontend)
 
 foreach(folder net auth hook tracing mqtt access audit config content history queues security
                metrics frontend connector publish udp mqttsn quic admin console import inspect
-               server ctl)
+               admin_types server ctl)
     add_subdirectory(${folder})
 endforeach()
 

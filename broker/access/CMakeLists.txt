@@ -3,3 +3,4 @@ target_sources(broker_security PRIVATE
     rules_mosquitto.cpp rules_yaml.cpp will_author.cpp words.cpp)
 target_sources(broker_net PRIVATE filter_sets.cpp topic_pattern.cpp)
 target_sources(broker_edge PRIVATE access_rules.cpp)
+target_sources(broker_auth PRIVATE client_rules.cpp)

@@ -30,16 +30,12 @@ bool fits(const AccessRule& rule, const Principal& who, const OwnNames& names) {
                                [&](const AddressRange& range) { return range.holds(who.peer); });
 }
 
-std::span<const std::string> token_filters(const Principal& who, AccessKinds kinds) {
-    if (who.access == nullptr) return {};
-    return (kinds & kAllPublish) != 0 ? who.access->publish : who.access->subscribe;
+bool is_exclusive(const Principal& who) {
+    return who.access != nullptr && who.access->exclusive;
 }
 
-bool token_allows(const Principal& who, std::string_view topic, AccessKinds kinds) {
-    return (who.access != nullptr && who.access->everything) ||
-           std::ranges::any_of(token_filters(who, kinds), [topic](const std::string& filter) {
-               return mqtt::filter_matches(filter, topic);
-           });
+bool decides_filters_only(const AccessRule& rule) {
+    return rule.scope == AccessRule::Scope::Filter || rule.scope == AccessRule::Scope::ExactFilter;
 }
 
 // How likely two URLs name the same listener, on nodes that may differ in address and port.
@@ -90,9 +86,10 @@ bool AccessRules::names_addresses() const {
                                [](const AccessRule& rule) { return !rule.addresses.empty(); });
 }
 
-bool AccessRules::names_shares() const {
-    return std::ranges::any_of(rules_,
-                               [](const AccessRule& rule) { return !rule.share_names.empty(); });
+bool AccessRules::has_newer_keys() const {
+    return std::ranges::any_of(rules_, [](const AccessRule& rule) {
+        return !rule.share_names.empty() || rule.scope != AccessRule::Scope::Topics;
+    });
 }
 
 AccessRules AccessRules::joined(std::span<const AccessRules* const> lists) {
@@ -132,6 +129,10 @@ void AccessRules::each(const Principal& who, std::string_view topic, AccessKinds
         if (apart || (gate.kinds & kinds) == 0) continue;
         if (!visit(rules_[at])) return;
     }
+    if (who.access == nullptr) return;
+    for (const AccessRule& rule : who.access->rules) {
+        if ((rule.kinds & kinds) != 0 && !visit(rule)) return;
+    }
 }
 
 // The author of a will may have used another node, or a listener that has changed since.
@@ -161,14 +162,15 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
         return ask_listener(who, tie,
                             [&](const AccessRules& own) { return own.decide(who, topic, kinds); });
     }
-    if (who.access != nullptr && who.access->exclusive && !token_allows(who, topic, kinds))
+    if (is_exclusive(who) && size() > 0 && !AccessRules().decide(who, topic, kinds).allowed)
         return {};
     const OwnNames names(who);
     AccessVerdict verdict;
     AccessKinds open = kinds;  // not denied yet
     bool yielded = false;      // no rule may allow it any more, but a token may
     each(who, topic, kinds, [&](const AccessRule& rule) {
-        if ((rule.kinds & open) == 0 || rule.subscribe_only || (rule.allow && yielded)) return true;
+        if ((rule.kinds & open) == 0 || decides_filters_only(rule)) return true;
+        if (rule.allow && yielded && !rule.of_client) return true;
         // The message may have come through another group.
         if (!rule.allow && !rule.share_names.empty()) return true;
         const bool there = std::ranges::any_of(rule.topics, [&](const TopicPattern& pattern) {
@@ -183,7 +185,8 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
         return !rule.allow && open != 0;
     });
     if (verdict.allowed || open == 0) return verdict;
-    return token_allows(who, topic, kinds) ? AccessVerdict{true, false, nullptr} : verdict;
+    return who.allow_undecided && !is_exclusive(who) ? AccessVerdict{true, false, nullptr}
+                                                     : verdict;
 }
 
 AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string_view filter,
@@ -198,24 +201,42 @@ AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string
     // Of a shared subscription a message that its member may not read would reach nobody.
     const bool shared = (kind & kShared) != 0;
     if (verdict.allowed || shared || subscribing_ == Subscribing::Whole) return verdict;
+    // Where only the filter is refused, nothing would stop its messages.
+    if ((verdict.rule != nullptr && decides_filters_only(*verdict.rule)) ||
+        allows_messages_alone(who, filter))
+        return verdict;
     return {true, true, verdict.rule};
+}
+
+bool AccessRules::allows_messages_alone(const Principal& who, std::string_view filter) const {
+    const OwnNames names(who);
+    bool found = false;
+    each(who, filter, kAllSubscribe, [&](const AccessRule& rule) {
+        found = rule.allow && rule.scope == AccessRule::Scope::Messages && fits(rule, who, names);
+        return !found;
+    });
+    return found;
 }
 
 // A topic is denied when a rule that denies is the first to match it. So what such a rule has in
 // common with the filter must be allowed by earlier ones, and the whole filter by all of them.
 AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_view filter,
                                               AccessKinds kind, std::string_view share_name) const {
-    const bool exclusive = who.access != nullptr && who.access->exclusive;
-    if (exclusive && !covered(filter, token_filters(who, kind))) return {};
+    using Scope = AccessRule::Scope;
+    if (is_exclusive(who) && size() > 0) {
+        const AccessVerdict own = AccessRules().judge_subscription(who, filter, kind, share_name);
+        if (!own.allowed) return own;
+    }
     const OwnNames names(who);
     std::vector<std::string> allowed;
     std::optional<AccessVerdict> verdict;
     const AccessRule* last = nullptr;     // that allowed some of it
     const AccessRule* yielded = nullptr;  // that denied all of it, unless a token allows it
-    // The rules of go-auth allow a subscription, and then judge each of its messages.
+    // Some rules allow a subscription, and leave each of its messages to others.
     bool partly = false;
     each(who, filter, kind, [&](const AccessRule& rule) {
-        if (!fits(rule, who, names) || (rule.allow && yielded != nullptr)) return true;
+        if (!fits(rule, who, names) || (rule.allow && yielded != nullptr && !rule.of_client))
+            return true;
         const auto is_named = [&](const TopicPattern& name) {
             return name.matches(share_name, names, !rule.allow);
         };
@@ -225,8 +246,10 @@ AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_
             const auto own = pattern.filter_for(names, !rule.allow);
             if (!own) continue;
             auto common = common_filter(filter, *own);
-            if (!common) continue;
-            partly = partly || rule.yields || rule.subscribe_only;
+            if (!common || (rule.scope == Scope::ExactFilter && *own != filter)) continue;
+            if (rule.scope == Scope::Filter && !rule.allow && *common != filter) continue;
+            partly = partly || rule.yields || rule.scope != Scope::Topics;
+            if (rule.scope == Scope::Messages) continue;
             if (rule.yields) {
                 if (*common == filter) yielded = &rule;
             } else if (rule.allow) {
@@ -241,10 +264,8 @@ AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_
         return true;
     });
     if (verdict) return *verdict;
-    for (const std::string& own : token_filters(who, kind))
-        allowed.push_back(own);
-    const bool everything = who.access != nullptr && who.access->everything;
-    if (everything || covered(filter, allowed)) return {true, partly, last};
+    if ((who.allow_undecided && !is_exclusive(who)) || covered(filter, allowed))
+        return {true, partly, last};
     return {false, false, yielded};
 }
 

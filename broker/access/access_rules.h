@@ -1,8 +1,7 @@
 // `AccessRules`: who may publish and subscribe where. An ordered list; the first rule that fits a
 // request decides it, and what no rule fits is denied.
 //
-// What a token says of its bearer (Principal::access) stands behind the list: as rules that allow
-// what it names and that come last.
+// The rules that a client has from its token or from the auth hook follow the list.
 //
 // Where listeners have ACLs of their own, one `AccessRules` holds them all, and a request is
 // decided by the ACL of the client's listener.
@@ -11,6 +10,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -42,8 +42,21 @@ inline constexpr AccessKinds kShared = 0x0A80;  // of these, to share
     return static_cast<AccessKinds>(publish_kind(qos, shared) << 6U);
 }
 
+// Of one kind; QoS 0 for none.
+[[nodiscard]] constexpr mqtt::QoS qos_of(AccessKinds kind) {
+    return static_cast<mqtt::QoS>(kind == 0 ? 0 : std::countr_zero(kind) % 6 / 2);
+}
+
 // Every condition that is set has to hold; of a list, one of its values.
 struct AccessRule {
+    // What a rule about subscribing decides.
+    enum class Scope : uint8_t {
+        Topics,       // subscriptions and their messages, by the topics that they match
+        Filter,       // a subscription that lies within `topics`, but none of its messages
+        ExactFilter,  // the same, for a subscription that is one of `topics`
+        Messages,     // deliveries alone
+    };
+
     bool allow = false;
     AccessKinds kinds = 0;
     std::vector<TopicPattern> topics;  // one of them; never empty
@@ -54,14 +67,21 @@ struct AccessRule {
     std::vector<AddressRange> addresses;
     std::vector<std::string> listeners;  // their URLs
     bool plain_names = false;            // see OwnNames::plain()
-    // These two are of mosquitto-go-auth's files, where what one back end denies another may allow.
+    // Of mosquitto-go-auth's files, where what one back end denies another may allow.
     // A deny that a token or the auth hook overrules. It refuses only subscriptions that it covers.
     bool yields = false;
-    bool subscribe_only = false;  // it allows a subscription, but none of its messages
-    uint32_t line = 0;            // in its file or list
+    Scope scope = Scope::Topics;
+    bool of_client = false;  // see ClientRules
+    uint32_t line = 0;       // in its file or list
     std::string file{};
     std::string text{};                       // as it is told to people
     std::vector<TopicPattern> share_names{};  // of shared subscriptions
+};
+
+// The rights that came with a login.
+struct ClientRules {
+    std::vector<AccessRule> rules;
+    bool exclusive = false;  // nothing allows more than these rules do
 };
 
 struct AccessVerdict {
@@ -127,9 +147,12 @@ class AccessRules {
     [[nodiscard]] std::size_t size() const { return rules_.size(); }
     // Whether a verdict may depend on the client's address. Without those of listeners().
     [[nodiscard]] bool names_addresses() const;
-    [[nodiscard]] bool names_shares() const;
+    // Whether a rule has share_name or applies_to, which older nodes cannot read.
+    [[nodiscard]] bool has_newer_keys() const;
     // Rules that never match or are likely misread, each as "FILE:LINE: cause; remedy".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
+    // Before it is shared.
+    void set_warnings(std::vector<std::string> warnings) { warnings_ = std::move(warnings); }
 
   private:
     // What a rule has to do with a request, seen without looking at the rule: a thousand of these
@@ -146,6 +169,7 @@ class AccessRules {
     [[nodiscard]] AccessVerdict judge_subscription(const Principal& who, std::string_view filter,
                                                    AccessKinds kind,
                                                    std::string_view share_name) const;
+    [[nodiscard]] bool allows_messages_alone(const Principal& who, std::string_view filter) const;
     // ask(rules) with the rules of the listener that `who` names.
     template <typename Ask>
     [[nodiscard]] AccessVerdict ask_listener(const Principal& who, Tie tie, Ask ask) const;

@@ -57,6 +57,11 @@ void BanList::add_client(std::string_view client_id, Time until) {
     known = std::max(known, until);
 }
 
+void BanList::add_user(std::string_view user, Time until) {
+    Time& known = users_[std::string(user)];
+    known = std::max(known, until);
+}
+
 bool BanList::holds(std::string_view user, std::string_view client_id, const PeerAddress& address,
                     Time now) const {
     return holds_name(users_, user, now) || holds_name(client_ids_, client_id, now) ||

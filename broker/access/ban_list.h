@@ -32,6 +32,7 @@ class BanList {
 
     // Before the list is shared.
     void add_client(std::string_view client_id, Time until);
+    void add_user(std::string_view user, Time until);
 
     // Empty names are nobody's.
     [[nodiscard]] bool holds(std::string_view user, std::string_view client_id,

@@ -139,6 +139,7 @@ void RuleWarnings::check_order(std::span<const AccessRule> rules) {
     std::vector<const AccessRule*> allows;
     std::size_t comparisons = 0;
     for (const AccessRule& rule : rules) {
+        if (rule.scope != AccessRule::Scope::Topics) continue;
         if (rule.allow) {
             allows.push_back(&rule);
             continue;

@@ -16,7 +16,7 @@ namespace {
 bool set_permission(std::string_view word, AccessRule& rule) {
     rule.allow = word != "deny";
     rule.yields = word == "deny";
-    rule.subscribe_only = word == "subscribe";
+    if (word == "subscribe") rule.scope = AccessRule::Scope::Filter;
     if (word == "write" || word == "readwrite" || word == "deny") rule.kinds |= kAllPublish;
     if (word == "read" || word == "subscribe" || word == "readwrite" || word == "deny")
         rule.kinds |= kAllSubscribe;
@@ -32,7 +32,7 @@ std::string_view apply_sharing(std::string_view topic, AccessRule& rule) {
         return topic;
     }
     rule.kinds &= kShared;
-    rule.subscribe_only = true;
+    rule.scope = AccessRule::Scope::Filter;
     topic.remove_prefix(kPrefix.size());
     return topic.substr(topic.find('/') + 1);  // all of "#"
 }

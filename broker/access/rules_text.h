@@ -46,7 +46,7 @@ inline constexpr std::size_t kAccessRulesMax = 100'000;
 struct StorableRules {
     std::string text;  // YAML that every release reads alike; the given text, if that is such
     std::vector<std::string> warnings;
-    bool names_shares = false;  // which a node below Feature::Isolation cannot read
+    bool has_newer_keys = false;  // which a node below Feature::Isolation cannot read
 };
 // Checks a list that the cluster is to store.
 [[nodiscard]] Result<StorableRules> storable_rules(const AccessText& from);

@@ -69,11 +69,14 @@ class AccessReader final : public RuleReader {
             conditions_.shared = flag(key, value);
         } else if (key == "share_name") {
             take_share_names(value);
+        } else if (key == "applies_to") {
+            take_scope(value);
         } else {
             fail(name,
                  fmt::format(
                      "unknown key \"{:.40}\"; expected allow or deny, topic, user, group, "
-                     "client_id, anonymous, address, listener, qos, retain, shared, share_name",
+                     "client_id, anonymous, address, listener, qos, retain, shared, share_name, "
+                     "applies_to",
                      key));
         }
     }
@@ -125,6 +128,15 @@ class AccessReader final : public RuleReader {
         }
     }
 
+    void take_scope(const YAML::Node& node) {
+        // By AccessRule::Scope.
+        constexpr std::array<std::string_view, 3> kScopes{"filter", "exact_filter", "messages"};
+        const auto* const found = std::ranges::find(kScopes, node.Scalar());
+        if (found == kScopes.end())
+            return fail(node, "applies_to: expected filter, exact_filter or messages");
+        rule_.scope = static_cast<AccessRule::Scope>(found - kScopes.begin() + 1);
+    }
+
     void take_addresses(const YAML::Node& node) {
         for (const std::string& text : texts("address", node)) {
             const auto range = AddressRange::parse(text);
@@ -172,6 +184,11 @@ class AccessReader final : public RuleReader {
         if (conditions_.shared && !conditions_.subscribe) {
             fail(node, "shared: applies only to rules that allow or deny subscribe");
         }
+        if (has("applies_to") && conditions_.publish)
+            fail(node, "applies_to: applies only to rules that allow or deny subscribe");
+        if (rule_.scope == AccessRule::Scope::Messages &&
+            (has("qos") || has("shared") || has("share_name")))
+            fail(node, "applies_to: messages cannot be combined with qos, shared or share_name");
         if (has("share_name")) {
             if (conditions_.publish || conditions_.shared == false)
                 fail(node,
@@ -281,7 +298,7 @@ Result<StorableRules> storable_rules(const AccessText& from) {
     // A stored list that cannot be read would stop every node's start.
     const Result<AccessRules> again = parse_yaml_rules({*portable, from.file, {}, true});
     if (!again) return again.error();
-    return StorableRules{std::move(portable).value(), rules->warnings(), rules->names_shares()};
+    return StorableRules{std::move(portable).value(), rules->warnings(), rules->has_newer_keys()};
 }
 
 Result<AccessRules> parse_yaml_rules(const AccessText& from) {

@@ -62,6 +62,10 @@ class TopicPattern {
     TopicPattern() = default;
     [[nodiscard]] static Result<TopicPattern> parse(std::string_view text, Places places);
 
+    // Every topic, or #.
+    [[nodiscard]] bool is_catch_all() const {
+        return levels_.empty() || levels_.front().text == "#";
+    }
     // The first level that all of these topics have; empty when there is none such.
     [[nodiscard]] std::string_view first_level() const;
     // Whether the topic is one of them for this client. `denies`: the rule is one that denies.

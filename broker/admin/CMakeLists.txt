@@ -12,7 +12,7 @@ target_sources(broker_admin PRIVATE
     overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
     overview/node_problems.cpp overview/outcome_watch.cpp
     overview/problems.cpp overview/top_lists.cpp rules_impact.cpp
-    services/browse_calls.cpp services/call_meter.cpp
+    services/acl_calls.cpp services/user_calls.cpp services/browse_calls.cpp services/call_meter.cpp
     services/call_queue.cpp services/change_wait.cpp
     services/client_service.cpp services/connector_choice.cpp services/connector_service.cpp
     services/connector_trial.cpp services/dead_letter_calls.cpp services/gathering.cpp

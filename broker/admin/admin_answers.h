@@ -38,4 +38,8 @@ void fill(const NodeAnswer& from, v1::MissingNode& to);
 [[nodiscard]] const cluster::NodeSummary* find_node(const cluster::ClusterSummary& summary,
                                                     const std::string& text);
 
+// Of a change of a user or an ACL list.
+[[nodiscard]] grpc::Status change_status(const char* kind, const std::string& name,
+                                         const Result<cluster::MetaCode>& code);
+
 }  // namespace quorate::broker

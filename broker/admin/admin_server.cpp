@@ -1,4 +1,3 @@
-// Long, because it has a function for each method of the service.
 #include "broker/admin/admin_server.h"
 
 #include <chrono>
@@ -16,7 +15,7 @@
 #include "broker/admin/admin_gate.h"
 #include "broker/admin/client_views.h"
 #include "broker/admin/node_views.h"
-#include "broker/admin/rules_impact.h"
+#include "broker/admin/services/acl_calls.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/client_service.h"
 #include "broker/admin/services/connector_service.h"
@@ -26,6 +25,7 @@
 #include "broker/admin/services/overview_service.h"
 #include "broker/admin/services/shard_service.h"
 #include "broker/admin/services/upkeep_service.h"
+#include "broker/admin/services/user_calls.h"
 #include "broker/admin/topic_views.h"
 #include "cluster/link/system/bounded_port.h"
 
@@ -53,12 +53,6 @@ cluster::NodeState state_after(NodeOrder::Verb verb) {
             break;
     }
     return cluster::NodeState::Gone;
-}
-
-// A user's text is "HASH" or "HASH:group,group".
-std::string without_hash(const std::string& text) {
-    const std::size_t groups = text.find(':');
-    return groups == std::string::npos ? "a user" : "a user in " + text.substr(groups + 1);
 }
 
 std::string told_state(cluster::NodeState state, const std::string& note) {
@@ -152,109 +146,50 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return carry_out(NodeOrder::Verb::Forget, *context, *request, *reply);
     }
 
-    grpc::Status UserList(grpc::ServerContext* context, const v1::UserListRequest*,
+    grpc::Status UserList(grpc::ServerContext* context, const v1::UserListRequest* request,
                           v1::UserListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        for (const auto& [name, text] : target_.users()) {
-            v1::User& user = *reply->add_users();
-            user.set_name(name);
-            const std::size_t groups = text.find(':');
-            if (groups != std::string::npos) user.set_groups(text.substr(groups + 1));
-        }
-        return grpc::Status::OK;
+        return users_.list(*context, *request, *reply);
     }
     grpc::Status UserPut(grpc::ServerContext* context, const v1::UserPutRequest* request,
                          v1::UserReply*) override {
-        if (!request->name().empty() || !request->password().empty() || !request->groups().empty())
-            return put_user_form(*context, *request);
-        const std::string& line = request->line();
-        const std::string name = line.substr(0, line.find(':'));
-        AdminChange told;
-        const auto put = [&]() -> grpc::Status {
-            if (name.size() == line.size()) {
-                return {grpc::StatusCode::INVALID_ARGUMENT,
-                        "expected a password file line of the form NAME:HASH"};
-            }
-            const std::string text = line.substr(name.size() + 1);
-            told = {user_now(name), without_hash(text)};
-            return change({name, text, request->dry_run()});
-        };
-        return gate_.perform({*context, request->dry_run()}, name, put, told);
+        return users_.put(*context, *request);
     }
     grpc::Status UserSetPassword(grpc::ServerContext* context,
                                  const v1::UserSetPasswordRequest* request,
                                  v1::UserReply*) override {
-        // What follows a colon may be a hash or a password, and stays out of the logs.
-        const std::string name = request->name().substr(0, request->name().find(':'));
-        AdminChange audited;
-        const auto set = [&]() -> grpc::Status {
-            if (!target_.set_password) return users_disabled();
-            grpc::Status status =
-                told("user", name,
-                     target_.set_password({request->name(), request->password(), request->hash_as(),
-                                           request->dry_run()}));
-            if (!status.ok()) return status;
-            const std::string user = user_now(name);
-            audited = {user, user + ", with a new password"};
-            return status;
-        };
-        return gate_.perform({*context, request->dry_run()}, name, set, audited);
+        return users_.set_password(*context, *request);
     }
     grpc::Status UserRemove(grpc::ServerContext* context, const v1::UserRemoveRequest* request,
                             v1::UserReply*) override {
-        AdminChange told;
-        const auto remove = [&] {
-            told = {user_now(request->name()), "none"};
-            return change({request->name(), std::nullopt, request->dry_run()});
-        };
-        return gate_.perform({*context, request->dry_run()}, request->name(), remove, told);
+        return users_.remove(*context, *request);
     }
-
-    grpc::Status AclList(grpc::ServerContext* context, const v1::AclListRequest*,
+    grpc::Status UserImport(grpc::ServerContext* context, const v1::UserImportRequest* request,
+                            v1::UserImportReply* reply) override {
+        return users_.import_users(*context, *request, *reply);
+    }
+    grpc::Status AclList(grpc::ServerContext* context, const v1::AclListRequest* request,
                          v1::AclListReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        for (const auto& [name, text] : target_.rules()) {
-            v1::AclSummary& list = *reply->add_lists();
-            list.set_name(name);
-            list.set_bytes(static_cast<uint32_t>(text.size()));
-        }
-        return grpc::Status::OK;
+        return lists_.list(*context, *request, *reply);
     }
     grpc::Status AclGet(grpc::ServerContext* context, const v1::AclGetRequest* request,
                         v1::AclGetReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const cluster::MetaRules rules = target_.rules();
-        const auto found = rules.find(request->name());
-        if (found == rules.end()) return not_found("ACL", request->name());
-        reply->set_text(found->second);
-        return grpc::Status::OK;
+        return lists_.get(*context, *request, *reply);
     }
     grpc::Status AclPut(grpc::ServerContext* context, const v1::AclPutRequest* request,
                         v1::AclReply* reply) override {
-        AdminChange change;
-        const auto put = [&] {
-            change = {rules_now(request->name()), request->text()};
-            return change_rules({request->name(), request->text(), request->dry_run()}, *reply);
-        };
-        return gate_.perform({*context, request->dry_run()}, request->name(), put, change);
+        return lists_.put(*context, *request, *reply);
     }
     grpc::Status AclRemove(grpc::ServerContext* context, const v1::AclRemoveRequest* request,
                            v1::AclReply* reply) override {
-        AdminChange change;
-        const auto remove = [&] {
-            change = {rules_now(request->name()), "none"};
-            return change_rules({request->name(), std::nullopt, request->dry_run()}, *reply);
-        };
-        return gate_.perform({*context, request->dry_run()}, request->name(), remove, change);
+        return lists_.remove(*context, *request, *reply);
+    }
+    grpc::Status AclApply(grpc::ServerContext* context, const v1::AclApplyRequest* request,
+                          v1::AclReply* reply) override {
+        return lists_.apply(*context, *request, *reply);
     }
     grpc::Status AclTest(grpc::ServerContext* context, const v1::AclTestRequest* request,
                          v1::AclTestReply* reply) override {
-        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto verdict = target_.test_rules({request->words().begin(), request->words().end()});
-        if (!verdict.ok()) return status_of(verdict.error());
-        reply->set_allowed(verdict->allowed);
-        reply->set_reason(verdict->text);
-        return grpc::Status::OK;
+        return lists_.test(*context, *request, *reply);
     }
 
     grpc::Status ClientList(grpc::ServerContext* context, const v1::ClientListRequest* request,
@@ -369,82 +304,6 @@ class AdminServer::Impl final : public v1::Admin::Service {
     uint16_t port = 0;
 
   private:
-    [[nodiscard]] std::string user_now(const std::string& name) const {
-        const cluster::MetaUsers users = target_.users();
-        const auto found = users.find(name);
-        return found == users.end() ? "none" : without_hash(found->second);
-    }
-    [[nodiscard]] std::string rules_now(const std::string& name) const {
-        const cluster::MetaRules rules = target_.rules();
-        const auto found = rules.find(name);
-        return found == rules.end() ? "none" : found->second;
-    }
-
-    grpc::Status change(const UserOrder& order) {
-        if (!target_.change_user) return users_disabled();
-        return told("user", order.name, target_.change_user(order));
-    }
-    grpc::Status put_user_form(const grpc::ServerContext& context,
-                               const v1::UserPutRequest& request) {
-        // What follows a colon may be a hash or a password, and stays out of the logs.
-        const std::string name = request.name().substr(0, request.name().find(':'));
-        AdminChange audited;
-        const auto put = [&]() -> grpc::Status {
-            if (!request.line().empty()) {
-                return {grpc::StatusCode::INVALID_ARGUMENT,
-                        "expected either `line`, or `name` with `password` and `groups`"};
-            }
-            if (!target_.put_user) return users_disabled();
-            std::string before = user_now(name);
-            grpc::Status status = told("user", name,
-                                       target_.put_user({request.name(), request.password(),
-                                                         request.groups(), request.dry_run()}));
-            if (!status.ok()) return status;
-            audited = {std::move(before),
-                       without_hash(request.groups().empty() ? "" : ":" + request.groups())};
-            if (!request.password().empty()) audited.after += ", with a new password";
-            return status;
-        };
-        return gate_.perform({context, request.dry_run()}, name, put, audited);
-    }
-    static grpc::Status users_disabled() {
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                "cluster users are disabled on this node; set auth.cluster_users: "
-                "true and restart it"};
-    }
-    grpc::Status change_rules(RulesOrder order, v1::AclReply& reply) {
-        // A list that cannot be read is refused before the nodes are asked about it.
-        if (order.text) {
-            Result<CheckedRules> checked = target_.check_rules(order.name, *order.text);
-            if (!checked.ok()) return status_of(checked.error());
-            order.text = std::move(checked->text);
-            for (const std::string& warning : checked->warnings)
-                reply.add_warnings(warning);
-        } else if (order.dry_run) {
-            grpc::Status valid = told("ACL", order.name, target_.change_rules(order));
-            if (!valid.ok()) return valid;
-        }
-        count_ended_subscriptions(nodes_, order.name, order.text.value_or(""), reply);
-        if (order.dry_run) return grpc::Status::OK;
-        grpc::Status status = told("ACL", order.name, target_.change_rules(order));
-        if (status.ok() && reply.subscriptions_ended() > 0) {
-            log_.warn({"acl_change_ended_subscriptions", "ACL change ended subscriptions"},
-                      {{"list", order.name},
-                       {"subscriptions", reply.subscriptions_ended()},
-                       {"clients", reply.clients_affected()},
-                       {"counted_all", reply.counted_all()}});
-        }
-        return status;
-    }
-    static grpc::Status told(const char* kind, const std::string& name,
-                             const Result<MetaCode>& code) {
-        if (!code.ok()) return status_of(code.error());
-        if (*code == MetaCode::Applied) return grpc::Status::OK;
-        if (*code == MetaCode::NotFound) return not_found(kind, name);
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                fmt::format("cannot change {} \"{}\": {}", kind, name, to_string(*code))};
-    }
-
     grpc::Status carry_out(NodeOrder::Verb verb, const grpc::ServerContext& context,
                            const v1::NodeOrderRequest& request, v1::NodeOrderReply& reply) {
         AdminChange change;
@@ -483,6 +342,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     CallMeter own_calls_;
     CallMeter& calls_ = target_.calls != nullptr ? *target_.calls : own_calls_;
     const AdminGate gate_;
+    const UserCalls users_{target_, gate_};
+    const AclCalls lists_{target_, gate_, log_};
     const std::unique_ptr<grpc::Service> client_service_ = make_client_service(target_, gate_);
     const std::unique_ptr<grpc::Service> shard_service_ =
         make_shard_service(target_, gate_, tails_);

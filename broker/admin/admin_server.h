@@ -55,7 +55,8 @@ struct OverviewTarget {
     // Unlike AdminTarget::summary it asks no other node, so it never waits.
     std::function<Result<cluster::ClusterSummary>()> summary;
     bool standalone = false;
-    std::chrono::milliseconds history{0};  // console.history
+    std::chrono::milliseconds history{0};   // console.history
+    std::function<bool()> acl_left_open{};  // see AclStore::left_open(); may be null
 };
 
 // What it needs of the cluster.
@@ -67,18 +68,20 @@ struct AdminTarget {
     std::function<Result<cluster::MetaCode>(const cluster::PlaceGroup&)> place;
     std::function<ClusterBans()> bans;
     // Without a time it is taken back.
-    std::function<Result<cluster::MetaCode>(const std::string&,
+    std::function<Result<cluster::MetaCode>(const Banned&,
                                             std::optional<std::chrono::milliseconds>)>
         change_ban;
-    std::function<cluster::MetaUsers()> users;
+    std::function<bool(cluster::Feature)> has;
+    std::function<std::shared_ptr<const cluster::MetaUsers>()> users;
     // Null: this node does not ask them.
     std::function<Result<cluster::MetaCode>(const UserOrder&)> change_user;
     std::function<Result<cluster::MetaCode>(const UserForm&)> put_user;            // null likewise
     std::function<Result<cluster::MetaCode>(const PasswordChange&)> set_password;  // likewise
+    std::function<Result<cluster::MetaCode>(UserBatch&)> change_users;             // likewise
     std::function<cluster::MetaRules()> rules;
     std::function<Result<CheckedRules>(const std::string& name, const std::string& text)>
         check_rules;
-    std::function<Result<cluster::MetaCode>(const RulesOrder&)> change_rules;
+    std::function<Result<cluster::MetaCode>(const RulesChanges&, bool dry_run)> change_rules;
     // publish TOPIC or subscribe FILTER, then NAME=VALUE.
     std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;
     std::function<Status(const Sink&)> backup;
@@ -104,7 +107,7 @@ class AdminServer {
 
   public:
     static constexpr int kThreads = 160;
-    static constexpr int kRequestBytesMax = 320 << 10;  // a list of access rules and its name
+    static constexpr int kRequestBytesMax = 2 << 20;  // the ACL lists of one change
 
     AdminServer(Passkey, std::unique_ptr<Impl> impl);
     [[nodiscard]] static Result<std::unique_ptr<AdminServer>> open(const AdminOptions& options,

@@ -45,6 +45,7 @@ struct ConnectorEntry {
     bool makes_records = false;  // it is a sink or a rule
     bool can_browse = false;
     std::string dead_letter_topic{};
+    std::string redacted_text{};  // without what may be a key
     std::optional<HistoryDefinition> history{};
 };
 

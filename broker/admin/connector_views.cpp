@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/services/gathering.h"
+#include "broker/admin_types/quotes.h"
 #include "broker/history/history_position.h"
 #include "proto/base/environment.h"
 
@@ -181,7 +182,9 @@ std::string why_not_in_force(const ConnectorEntry& entry, uint64_t revision,
         if (holder->subscribed()) continue;
         return fmt::format(
             "partition {} has not subscribed{}", number,
-            holder->last_error().empty() ? "" : " (last error: " + holder->last_error() + ")");
+            holder->last_error().empty()
+                ? ""
+                : " (last error: " + error_without_quotes(holder->last_error()) + ")");
     }
     return {};
 }

@@ -31,6 +31,7 @@ void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
         const bool read = answer.read(part);
         if (!read || !part.counts().counted_all()) out.set_counted_all(false);
         if (!read) continue;
+        if (part.counts().opens_all_topics()) out.set_opens_all_topics(true);
         out.set_subscriptions_ended(out.subscriptions_ended() +
                                     part.counts().subscriptions_ended());
         out.set_clients_affected(out.clients_affected() + part.counts().clients_affected());
@@ -60,13 +61,14 @@ void list_ended_subscription(std::string_view client_id, std::string_view user,
     std::rotate(list.pointer_begin() + at, list.pointer_end() - 1, list.pointer_end());
 }
 
-void count_ended_subscriptions(const NodeAsker& nodes, const std::string& name,
-                               const std::string& text, v1::AclReply& out) {
+void count_ended_subscriptions(const NodeAsker& nodes, const RulesChanges& changes,
+                               v1::AclReply& out) {
     const auto deadline = std::chrono::steady_clock::now() + kImpactWithin;
     const auto late = [deadline] { return std::chrono::steady_clock::now() >= deadline; };
     v1::NodeQuestion trial;
-    trial.mutable_rules_trial()->set_name(name);
-    trial.mutable_rules_trial()->set_text(text);
+    trial.mutable_rules_trial()->set_name(changes.begin()->first);
+    trial.mutable_rules_trial()->set_text(changes.begin()->second);
+    trial.mutable_rules_trial()->mutable_more()->insert(std::next(changes.begin()), changes.end());
     v1::NodeQuestion lookup;
     v1::SessionQuestion& durable = *lookup.mutable_sessions();
     durable.set_subscriptions(true);

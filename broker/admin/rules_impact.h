@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "broker/admin/node_asker.h"
+#include "broker/admin_types/security.h"
 
 namespace quorate::v1 {
 class AclReply;
@@ -22,8 +23,8 @@ namespace quorate::broker {
 void list_ended_subscription(std::string_view client_id, std::string_view user,
                              std::string_view filter, v1::AclReply& out);
 
-// Before the change. `text` is empty when the list is to be removed.
-void count_ended_subscriptions(const NodeAsker& nodes, const std::string& name,
-                               const std::string& text, v1::AclReply& out);
+// Before the change. Requires: there is one.
+void count_ended_subscriptions(const NodeAsker& nodes, const RulesChanges& changes,
+                               v1::AclReply& out);
 
 }  // namespace quorate::broker

@@ -17,6 +17,15 @@ struct UserOrder {
     std::string name;
     std::optional<std::string> text;  // "HASH" or "HASH:group,group"
     bool dry_run = false;
+    uint32_t line = 1;  // in its file
+    std::optional<std::string> before{};
+};
+
+struct UserBatch {
+    std::vector<UserOrder> orders;
+    std::string file;  // for messages
+    bool dry_run = false;
+    uint32_t created_before = 0;  // by earlier dry runs of the same import
 };
 
 // A user given as fields. The views live as long as the call.
@@ -35,12 +44,8 @@ struct PasswordChange {
     bool dry_run = false;
 };
 
-// As UserOrder, for a list of access rules.
-struct RulesOrder {
-    std::string name;
-    std::optional<std::string> text;  // YAML
-    bool dry_run = false;
-};
+// Lists of access rules by name, as YAML; empty: the list is to go.
+using RulesChanges = std::map<std::string, std::string>;
 struct CheckedRules {
     std::string text;  // as it is to be stored
     std::vector<std::string> warnings;
@@ -50,8 +55,15 @@ struct RulesVerdict {
     std::string text;  // with the reason, for people
 };
 
-// Until when, since the Unix epoch, by Client Identifier; max(): until it is taken back.
-using ClusterBans = std::map<std::string, std::chrono::milliseconds>;
+struct Banned {
+    bool user = false;  // else a Client Identifier
+    std::string name;
+
+    auto operator<=>(const Banned&) const = default;
+};
+
+// Until when, since the Unix epoch; max(): until it is taken back.
+using ClusterBans = std::map<Banned, std::chrono::milliseconds>;
 
 // What an administrator asked for, and what came of it: for the audit log. Views live as long as
 // the call.

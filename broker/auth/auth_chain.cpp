@@ -136,7 +136,7 @@ void AuthChain::load_tokens(const TokenOptions& options, std::vector<AuthFault>&
 }
 
 std::shared_ptr<const AuthChain> AuthChain::with_cluster_users(
-    std::shared_ptr<const PasswordFile> users) const {
+    std::shared_ptr<const UserDirectory> users) const {
     auto made = std::make_shared<AuthChain>(*this);
     made->cluster_users_ = std::move(users);
     return made;
@@ -145,10 +145,11 @@ std::shared_ptr<const AuthChain> AuthChain::with_cluster_users(
 std::shared_ptr<const AuthChain> AuthChain::with_token_keys(const TokenKeys& keys) const {
     auto made = std::make_shared<AuthChain>(*this);
     made->tokens_ = tokens_.with(keys);
+    ++made->key_changes_;
     return made;
 }
 
-const PasswordFile* AuthChain::users_of(AuthMethod method, uint16_t listener) const {
+const UserDirectory* AuthChain::users_of(AuthMethod method, uint16_t listener) const {
     if (method == AuthMethod::PasswordFile) return listeners_[listener].passwords.get();
     return method == AuthMethod::ClusterUsers ? cluster_users_.get() : nullptr;
 }
@@ -157,31 +158,31 @@ template <typename Visit>
 void AuthChain::each_users(uint16_t listener, Visit visit) const {
     if (listener >= listeners_.size()) return;
     for (const AuthMethod method : listeners_[listener].chain) {
-        if (const PasswordFile* const users = users_of(method, listener)) visit(method, *users);
+        if (const UserDirectory* const users = users_of(method, listener)) visit(method, *users);
     }
 }
 
-const PasswordUser* AuthChain::user_of(std::string_view name, uint16_t listener) const {
-    const PasswordUser* user = nullptr;
-    each_users(listener, [&](AuthMethod, const PasswordFile& users) {
-        if (user == nullptr) user = users.find(name);
+std::optional<PasswordUser> AuthChain::user_of(std::string_view name, uint16_t listener) const {
+    std::optional<PasswordUser> user;
+    each_users(listener, [&](AuthMethod, const UserDirectory& users) {
+        if (!user) user = users.lookup(name);
     });
     return user;
 }
 
-const PasswordUser* AuthChain::user(AuthMethod list, std::string_view name,
-                                    std::string_view listener_url, uint64_t mark) const {
-    const auto among = [name](const std::shared_ptr<const PasswordFile>& users) {
-        return users != nullptr ? users->find(name) : nullptr;
+std::optional<PasswordUser> AuthChain::user(AuthMethod list, std::string_view name,
+                                            std::string_view listener_url, uint64_t mark) const {
+    const auto among = [name](const auto& users) {
+        return users != nullptr ? users->lookup(name) : std::nullopt;
     };
     if (list == AuthMethod::ClusterUsers) return among(cluster_users_);
     const auto own = std::ranges::find(listeners_, listener_url, &Listener::url);
     if (own != listeners_.end()) return among(own->passwords);
-    const PasswordUser* first = nullptr;
+    std::optional<PasswordUser> first;
     for (const Listener& listener : listeners_) {
-        const PasswordUser* const found = among(listener.passwords);
-        if (found != nullptr && found->hash.may_have(mark)) return found;
-        if (first == nullptr) first = found;
+        auto found = among(listener.passwords);
+        if (found && found->hash.may_have(mark)) return found;
+        if (!first) first = std::move(found);
     }
     return first;
 }
@@ -193,35 +194,34 @@ std::unique_ptr<const Proof> AuthChain::proof_of(const PasswordUser& known,
     proof->groups = known.groups;
     proof->method = method;
     proof->entry = known.entry;
-    proof->of_cluster = user(AuthMethod::ClusterUsers, known.name) == &known;
+    proof->stored_hash = known.stored_hash;
+    proof->of_cluster = method == AuthMethod::ClusterUsers || known.stored_hash != 0;
     proof->password_mark = known.hash.stored_mark();
     return proof;
 }
 
-const PasswordUser* AuthChain::stand_in(std::string_view name, uint16_t listener) const {
+std::optional<PasswordHash> AuthChain::stand_in(std::string_view name, uint16_t listener) const {
     std::size_t all = 0;
-    each_users(listener, [&](AuthMethod, const PasswordFile& users) { all += users.size(); });
-    if (all == 0) return nullptr;
+    each_users(listener, [&](AuthMethod, const UserDirectory& users) { all += users.size(); });
+    if (all == 0) return std::nullopt;
     std::size_t place = hash64(name, hash64(scram_key_)) % all;
-    const PasswordUser* found = nullptr;
-    each_users(listener, [&](AuthMethod, const PasswordFile& users) {
-        if (found == nullptr && place < users.size()) found = &users.stand_in(name);
+    std::optional<PasswordHash> found;
+    each_users(listener, [&](AuthMethod, const UserDirectory& users) {
+        if (!found && place < users.size()) found = users.stand_in(name).hash;
         place -= std::min(place, users.size());
     });
     return found;
 }
 
 bool AuthChain::offers(ScramHash hash) const {
-    const auto has = [hash](const std::shared_ptr<const PasswordFile>& users) {
-        return users != nullptr && users->offers(hash);
-    };
+    const auto has = [hash](const auto& users) { return users != nullptr && users->offers(hash); };
     return has(cluster_users_) || std::ranges::any_of(listeners_, has, &Listener::passwords);
 }
 
 std::string AuthChain::challenge(ScramExchange& exchange, uint16_t listener) const {
     const std::string& name = exchange.username();
-    const PasswordUser* const user = user_of(name, listener);
-    auto secret = user != nullptr ? user->hash.scram(exchange.hash()) : std::nullopt;
+    const auto user = user_of(name, listener);
+    auto secret = user ? user->hash.scram(exchange.hash()) : std::nullopt;
     auto proof = secret ? proof_of(*user, AuthMethod::Scram) : nullptr;
     if (!secret) secret = ScramSecret::stand_in(exchange.hash(), name, scram_key_);
     return exchange.challenge(std::move(*secret), std::move(proof), ScramExchange::make_nonce());
@@ -247,12 +247,11 @@ AuthDecision AuthChain::judge(const Credentials& shown) const {
         }
     }
     if (!shown.username && !shown.password) return {};
-    const PasswordUser* const other =
-        shown.username && shown.password ? stand_in(*shown.username, shown.listener) : nullptr;
-    if (other == nullptr)
-        return refused(std::nullopt, "no authentication method accepts the credentials");
+    const auto other =
+        shown.username && shown.password ? stand_in(*shown.username, shown.listener) : std::nullopt;
+    if (!other) return refused(std::nullopt, "no authentication method accepts the credentials");
     // As slow as for a user that there is.
-    return to_check(*shown.password, other->hash, nullptr);
+    return to_check(*shown.password, *other, nullptr);
 }
 
 std::optional<AuthDecision> AuthChain::ask(AuthMethod method, const Credentials& shown) const {
@@ -299,11 +298,11 @@ std::optional<AuthDecision> AuthChain::ask_certificate(const Credentials& shown)
 
 std::optional<AuthDecision> AuthChain::ask_passwords(AuthMethod method,
                                                      const Credentials& shown) const {
-    const PasswordFile* const users = users_of(method, shown.listener);
+    const UserDirectory* const users = users_of(method, shown.listener);
     if (users == nullptr || !shown.username || !shown.password || shows_token(shown))
         return std::nullopt;
-    const PasswordUser* const user = users->find(*shown.username);
-    if (user == nullptr) return std::nullopt;
+    const auto user = users->lookup(*shown.username);
+    if (!user) return std::nullopt;
     AuthDecision decision = to_check(*shown.password, user->hash, proof_of(*user, method));
     if (decision.check) decision.check->use(verified_, shown.now.loop);
     return decision;
@@ -344,8 +343,11 @@ bool AuthChain::holds(const Proof& proof, uint16_t listener) const {
         case AuthMethod::ClusterUsers:
         case AuthMethod::PasswordFile:
         case AuthMethod::Scram: {
-            const PasswordUser* const user = user_of(proof.username, listener);
-            return user != nullptr && user->entry == proof.entry;
+            std::optional<bool> same;
+            each_users(listener, [&](AuthMethod, const UserDirectory& users) {
+                if (!same.has_value()) same = users.holds(proof);
+            });
+            return same.value_or(false);
         }
         case AuthMethod::Jwt:
             return asks(proof.method, listener) && tokens_.holds(proof.entry);

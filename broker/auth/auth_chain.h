@@ -86,6 +86,8 @@ class PasswordCheck {
         return right ? std::move(proof_) : nullptr;
     }
     [[nodiscard]] bool outdated() const { return hash_.outdated(); }
+    // Of the user's Proof, before run(); 0: there is no such user.
+    [[nodiscard]] uint64_t entry() const { return proof_ != nullptr ? proof_->entry | 1U : 0; }
     // After run().
     [[nodiscard]] SecretText take_password() { return std::move(password_); }
 
@@ -134,16 +136,20 @@ class AuthChain {
     [[nodiscard]] std::string challenge(ScramExchange& exchange, uint16_t listener) const;
     // The same with other users of the cluster; null: none.
     [[nodiscard]] std::shared_ptr<const AuthChain> with_cluster_users(
-        std::shared_ptr<const PasswordFile> users) const;
+        std::shared_ptr<const UserDirectory> users) const;
+    // Whether only the cluster's users can differ.
+    [[nodiscard]] bool has_files_of(const AuthChain& other) const {
+        return verified_ == other.verified_ && key_changes_ == other.key_changes_;
+    }
     [[nodiscard]] const TokenKeys& token_keys() const { return tokens_.keys(); }
     // The same with these keys of tokens, which came from a URL.
     [[nodiscard]] std::shared_ptr<const AuthChain> with_token_keys(const TokenKeys& keys) const;
-    // Of the cluster, or of the file of the listener with this URL; null: there is no such user.
+    // Of the cluster, or of the file of the listener with this URL; none: there is no such user.
     // The URL may be another node's: then any file counts, first one where the user has this
     // `mark`.
-    [[nodiscard]] const PasswordUser* user(AuthMethod list, std::string_view name,
-                                           std::string_view listener_url = {},
-                                           uint64_t mark = 0) const;
+    [[nodiscard]] std::optional<PasswordUser> user(AuthMethod list, std::string_view name,
+                                                   std::string_view listener_url = {},
+                                                   uint64_t mark = 0) const;
     // `entry`: of a token's Proof, also one of an earlier process.
     [[nodiscard]] bool has_token_key(uint64_t entry) const { return tokens_.holds(entry); }
     // Whether what an earlier chain let in at this listener still would be: by the same name of a
@@ -162,14 +168,16 @@ class AuthChain {
     void load_tokens(const TokenOptions& options, std::vector<AuthFault>& faults);
     [[nodiscard]] bool asks(AuthMethod method, uint16_t listener) const;
     // Null: it is another method, or has no users.
-    [[nodiscard]] const PasswordFile* users_of(AuthMethod method, uint16_t listener) const;
+    [[nodiscard]] const UserDirectory* users_of(AuthMethod method, uint16_t listener) const;
     // Calls visit(method, users) for each of this listener, in their order.
     template <typename Visit>
     void each_users(uint16_t listener, Visit visit) const;
-    // As the first of this listener's lists has it that knows the name; null: none does.
-    [[nodiscard]] const PasswordUser* user_of(std::string_view name, uint16_t listener) const;
-    // One of this listener's users, always the same for a name; null: it has none.
-    [[nodiscard]] const PasswordUser* stand_in(std::string_view name, uint16_t listener) const;
+    // As the first of this listener's lists has it that knows the name.
+    [[nodiscard]] std::optional<PasswordUser> user_of(std::string_view name,
+                                                      uint16_t listener) const;
+    // Of one of this listener's users, if it has any.
+    [[nodiscard]] std::optional<PasswordHash> stand_in(std::string_view name,
+                                                       uint16_t listener) const;
     [[nodiscard]] std::unique_ptr<const Proof> proof_of(const PasswordUser& known,
                                                         AuthMethod method) const;
     // Nothing: the method does not know what was shown.
@@ -184,10 +192,11 @@ class AuthChain {
     [[nodiscard]] bool shows_token(const Credentials& shown) const;
 
     std::vector<Listener> listeners_;
-    std::shared_ptr<const PasswordFile> cluster_users_;  // null: there are none
-    TokenVerifier tokens_;                               // without keys when no chain asks it
-    std::string scram_key_;                              // of what nobody can answer
-    std::shared_ptr<VerifiedPasswords> verified_;        // null: none are kept
+    std::shared_ptr<const UserDirectory> cluster_users_;  // null: there are none
+    TokenVerifier tokens_;                                // without keys when no chain asks it
+    uint64_t key_changes_ = 0;                            // since the load
+    std::string scram_key_;                               // of what nobody can answer
+    std::shared_ptr<VerifiedPasswords> verified_;         // null: none are kept
 };
 
 }  // namespace quorate::broker

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/config/mosquitto/dynamic_security.h"
 #include "proto/base/hash.h"
 #include "proto/base/text.h"
 #include "proto/base/user_line.h"
@@ -180,6 +181,23 @@ class SavedUsers {
     Warnings warnings_;
 };
 
+// Sorted by name.
+Result<std::vector<PasswordUser>> dynamic_security_users(std::string_view bytes,
+                                                         const std::string& file) {
+    const auto read =
+        mosquitto_conf::read_dynamic_security(bytes, file, mosquitto_conf::RulesBy::User);
+    if (!read) return read.error();
+    std::vector<PasswordUser> users;
+    for (const UserLine& line : read->users) {
+        auto user = parse_user(line.name, line.entry, {file, 1, {}}, UserSource::Cluster);
+        if (!user)
+            return Error{ErrorCode::InvalidArgument,
+                         fmt::format("{} (client \"{}\")", user.error().message, line.name)};
+        users.push_back(std::move(*user));
+    }
+    return users;
+}
+
 // Sorted. Hidden files are left out, such as those of Kubernetes and of editors.
 Result<std::vector<std::string>> password_entries(const std::string& directory) {
     std::vector<std::string> names;
@@ -232,9 +250,9 @@ PasswordFile::PasswordFile(std::vector<PasswordUser> users, uint64_t seed)
 }
 
 Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::string& file,
-                                         uint64_t seed) {
+                                         uint64_t seed, std::size_t first_line) {
     std::vector<PasswordUser> users;
-    TextLine line{file, 1, {}};
+    TextLine line{file, first_line, {}};
     for (; !text.empty(); ++line.number) {
         line.text = take_line(text);
         if (line.text.empty() || line.text.starts_with('#')) continue;
@@ -257,6 +275,11 @@ Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::strin
 
 Result<PasswordFile> PasswordFile::parse_saved(std::string_view bytes, const std::string& file,
                                                uint64_t seed) {
+    if (mosquitto_conf::is_dynamic_security(bytes)) {
+        auto users = dynamic_security_users(bytes, file);
+        if (!users) return users.error();
+        return PasswordFile(std::move(*users), seed);
+    }
     SavedUsers saved;
     const Status read =
         for_each_line(bytes, file, [&saved](const TextLine& line) { return saved.take(line); });
@@ -321,7 +344,17 @@ const PasswordUser* PasswordFile::find(std::string_view name) const {
     return found == users_.end() || found->name != name ? nullptr : &*found;
 }
 
-const PasswordUser& PasswordFile::stand_in(std::string_view name) const {
+std::optional<PasswordUser> PasswordFile::lookup(std::string_view name) const {
+    const PasswordUser* const user = find(name);
+    return user != nullptr ? std::optional(*user) : std::nullopt;
+}
+
+std::optional<bool> PasswordFile::holds(const Proof& proof) const {
+    const PasswordUser* const user = find(proof.username);
+    return user != nullptr ? std::optional(user->entry == proof.entry) : std::nullopt;
+}
+
+PasswordUser PasswordFile::stand_in(std::string_view name) const {
     return users_[hash64(name, seed_) % users_.size()];
 }
 

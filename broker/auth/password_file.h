@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/auth/password_hash.h"
+#include "broker/auth/principal.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker {
@@ -23,16 +24,34 @@ struct PasswordUser {
     // Differs as soon as the line does, but for PasswordHash::renewed(); of no use for finding out
     // what stands there.
     uint64_t entry = 0;
+    uint64_t stored_hash = 0;  // see Proof
 };
 
-class PasswordFile {
+// Users with passwords: of a file, or of the cluster.
+class UserDirectory {
+  public:
+    virtual ~UserDirectory() = default;
+
+    [[nodiscard]] virtual std::optional<PasswordUser> lookup(std::string_view name) const = 0;
+    // Whether the user of the proof is as it was. Nothing: there is no such user.
+    [[nodiscard]] virtual std::optional<bool> holds(const Proof& proof) const = 0;
+    // A user against whom an unknown one is checked, to be refused whatever comes out: so that
+    // nobody learns from the time it takes who is known. Requires: size() > 0.
+    [[nodiscard]] virtual PasswordUser stand_in(std::string_view name) const = 0;
+    [[nodiscard]] virtual std::size_t size() const = 0;
+    // Whether some user can use SCRAM with this hash.
+    [[nodiscard]] virtual bool offers(ScramHash hash) const = 0;
+};
+
+class PasswordFile final : public UserDirectory {
   public:
     // Lines in the exact form that the cluster stores, which every release must read alike: at
     // least one user, and no name twice.
     // `file` is for messages; `seed` is secret and stays the same while the process runs.
     [[nodiscard]] static Result<PasswordFile> parse(std::string_view text, const std::string& file,
-                                                    uint64_t seed);
-    // A file as people save it. It may be empty, and the last line of a name counts.
+                                                    uint64_t seed, std::size_t first_line = 1);
+    // A file as people save it. It may be empty, and the last line of a name counts. It may also be
+    // that of mosquitto's dynamic security plugin.
     [[nodiscard]] static Result<PasswordFile> parse_saved(std::string_view bytes,
                                                           const std::string& file, uint64_t seed);
     // Reads the file, then parse_saved.
@@ -47,13 +66,13 @@ class PasswordFile {
 
     // Null: unknown.
     [[nodiscard]] const PasswordUser* find(std::string_view name) const;
-    // A user against whom an unknown one is checked, to be refused whatever comes out: so that
-    // nobody learns from the time it takes who is known. Always the same for a name.
-    // Requires: size() > 0.
-    [[nodiscard]] const PasswordUser& stand_in(std::string_view name) const;
-    [[nodiscard]] std::size_t size() const { return users_.size(); }
-    // Whether some user can use SCRAM with this hash.
-    [[nodiscard]] bool offers(ScramHash hash) const { return offers_[static_cast<size_t>(hash)]; }
+    [[nodiscard]] std::optional<PasswordUser> lookup(std::string_view name) const override;
+    [[nodiscard]] std::optional<bool> holds(const Proof& proof) const override;
+    [[nodiscard]] PasswordUser stand_in(std::string_view name) const override;
+    [[nodiscard]] std::size_t size() const override { return users_.size(); }
+    [[nodiscard]] bool offers(ScramHash hash) const override {
+        return offers_[static_cast<size_t>(hash)];
+    }
     // Lines that are skipped or likely misread, each as "FILE:LINE: cause".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 

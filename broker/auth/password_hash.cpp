@@ -13,6 +13,7 @@
 #include "proto/base/base64.h"
 #include "proto/base/hash.h"
 #include "proto/base/number.h"
+#include "proto/base/user_line.h"
 
 namespace quorate::broker {
 namespace {
@@ -189,7 +190,7 @@ PasswordHash PasswordHash::in_memory(std::string_view user, std::string_view pas
 
 bool PasswordHash::outdated() const {
     if (kind_ == Kind::Argon2id) return memory_kib_ * passes_ < kOwnMemoryKib * kOwnPasses;
-    return kind_ != Kind::Scram;
+    return kind_ != Kind::Scram && !salt_.starts_with(kGeneratedSalt);
 }
 
 std::string PasswordHash::renewed(std::string_view password) const {

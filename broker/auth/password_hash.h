@@ -49,7 +49,7 @@ class PasswordHash {
     // it.
     [[nodiscard]] uint64_t stored_mark() const;
     [[nodiscard]] bool may_have(uint64_t stored) const;
-    // Cheaper to guess than what make() gives, and not needed for SCRAM.
+    // Cheaper to guess than what make() gives, not needed for SCRAM, and not of a generated secret.
     [[nodiscard]] bool outdated() const;
     // As make(), with the mark of this one: who is connected stays. Requires: matches(password).
     [[nodiscard]] std::string renewed(std::string_view password) const;

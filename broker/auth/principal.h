@@ -17,13 +17,7 @@
 
 namespace quorate::broker {
 
-// Topic Filters that a token allows its bearer; what is in neither list it does not allow.
-struct TokenAccess {
-    std::vector<std::string> publish;
-    std::vector<std::string> subscribe;
-    bool everything = false;  // that no rule denies, whatever the lists say
-    bool exclusive = false;   // no rule allows more than the lists do
-};
+struct ClientRules;  // broker/access/access_rules.h
 
 enum class AuthMethod : uint8_t { Certificate, ClusterUsers, PasswordFile, Jwt, Scram, Hook };
 
@@ -35,7 +29,7 @@ inline constexpr std::string_view kUnknownGroups = "\x01";
 struct Proof {
     std::string username;                       // never empty
     std::vector<std::string> groups;            // in the order they were given
-    std::shared_ptr<const TokenAccess> access;  // null: nothing was said of access
+    std::shared_ptr<const ClientRules> access;  // null: nothing was said of access
     // On the loop's clock; the connection ends then. None: it does not end by itself.
     std::optional<std::chrono::milliseconds> ends_at;
     AuthMethod method = AuthMethod::PasswordFile;
@@ -43,6 +37,8 @@ struct Proof {
     // Of a user with a password: which list has him, and PasswordHash::mark().
     bool of_cluster = false;
     uint64_t password_mark = 0;
+    uint64_t stored_hash = 0;  // of the text that the cluster holds for the user
+    bool unused_acl_claim = false;
 };
 
 // All that is known of a connection. Empty texts are unknown, never a wildcard.
@@ -51,9 +47,11 @@ struct Principal {
     std::string_view client_id;    // also one that the server assigned
     std::string_view common_name;  // of the verified certificate
     std::span<const std::string> groups;
-    const TokenAccess* access = nullptr;  // null: no token spoke of access
+    const ClientRules* access = nullptr;  // null: no token spoke of access
     PeerAddress peer;
     std::string_view listener;  // its URL, on whatever node
+    // What no rule decides counts as allowed: to find out what is left to the auth hook.
+    bool allow_undecided = false;
 
     [[nodiscard]] bool anonymous() const { return username.empty(); }
 };

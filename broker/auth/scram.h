@@ -66,7 +66,7 @@ class ScramExchange {
 
     // Requires: challenge(). Nothing when it is refused.
     [[nodiscard]] std::optional<std::string> finish(std::string_view client_final);
-    // Requires: finish() gave something. Once.
+    // Who the client is if finish() gave something; null: there is no such user. Once.
     [[nodiscard]] std::unique_ptr<const Proof> take_proof() { return std::move(proof_); }
 
   private:

@@ -10,6 +10,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "broker/access/client_rules.h"
 #include "proto/base/base64.h"
 #include "proto/base/hash.h"
 #include "proto/base/json_text.h"
@@ -24,7 +25,6 @@ using nlohmann::json;
 constexpr std::size_t kNameBytesMax = 1024;
 constexpr std::size_t kHeaderBytesMax = 4096;  // read before anybody has signed it
 constexpr std::size_t kGroupsMax = 1024;
-constexpr std::size_t kFiltersMax = 256;
 // Clocks of issuers that are a little ahead.
 constexpr double kAheadSecondsMax = 60;
 // Far enough for any token, near enough for the sums of times: a hundred years.
@@ -158,38 +158,16 @@ const char* read_groups(const json& claims, const std::string& name,
     return nullptr;
 }
 
-// A list of Topic Filters; nothing when it is anything else. One that is missing has none.
-std::optional<std::vector<std::string>> filters_of(const json& access, const char* name,
-                                                   const char*& why) {
-    std::vector<std::string> filters;
-    const auto found = access.find(name);
-    if (found == access.end()) return filters;
-    if (!found->is_array()) return std::nullopt;
-    if (found->size() > kFiltersMax) {
-        why = kTooManyFilters;
-        return std::nullopt;
-    }
-    for (const json& each : *found) {
-        if (!each.is_string() || !mqtt::valid_topic_filter(each.get_ref<const std::string&>())) {
-            return std::nullopt;
-        }
-        filters.push_back(each.get<std::string>());
-    }
-    return filters;
-}
-
 // Null, and `why`, when it is malformed.
-std::shared_ptr<const TokenAccess> access_of(const json& claims, const std::string& name,
+std::shared_ptr<const ClientRules> access_of(const json& claims, const std::string& name,
                                              const char*& why) {
     why = "the JWT has a malformed ACL claim";
     const json* const found = find_claim(claims, name);
-    if (found == nullptr) return std::make_shared<const TokenAccess>();
-    if (!found->is_object()) return nullptr;
-    auto publish = filters_of(*found, "publish", why);
-    auto subscribe = filters_of(*found, "subscribe", why);
-    if (!publish || !subscribe) return nullptr;
-    return std::make_shared<const TokenAccess>(
-        TokenAccess{std::move(*publish), std::move(*subscribe)});
+    if (found == nullptr) return std::make_shared<const ClientRules>();
+    auto rules = read_client_rules(*found, RightsSource::Token);
+    if (rules) return std::move(rules).value();
+    if (rules.error().code == ErrorCode::LimitExceeded) why = kTooManyFilters;
+    return nullptr;
 }
 
 }  // namespace
@@ -283,6 +261,8 @@ std::unique_ptr<const Proof> TokenVerifier::verify(std::string_view token,
     proof->ends_at = now.loop + std::chrono::milliseconds(static_cast<int64_t>(
                                     1000 * std::min(*expires - wall, kLifeSecondsMax)));
     proof->method = AuthMethod::Jwt;
+    const std::string& used = options_.access_claim;
+    proof->unused_acl_claim = claims.contains("acl") && used != "acl" && !used.starts_with("acl.");
     proof->entry = entry_of(*signer);
     return proof;
 }

@@ -24,7 +24,7 @@ struct TokenOptions {
     std::string username_claim{};   // whose text is the user name
     std::string client_id_claim{};  // whose text must be the Client Identifier; empty: any client
     std::string groups_claim{};     // texts, or one; empty, or not in the token: no groups
-    // {"publish": [filters], "subscribe": [filters]}; not in the token: it allows nothing. Empty:
+    // See read_client_rules(); not in the token: it allows nothing. Empty:
     // no token speaks of access.
     std::string access_claim{};
 };

@@ -382,6 +382,8 @@ struct HookConfig {
     std::string headers_file;
     std::string user_agent;
     std::string acl_url;
+    std::string acl_body;
+    bool deny_special_chars = true;
     std::string superuser_url;
     Milliseconds acl_remember{30'000};
     ByteSize acl_cache_bytes = mib(32);
@@ -400,6 +402,7 @@ struct AuthConfig {
     std::vector<AuthMethodOption> chain;
     CertificateNameOption certificate_name = CertificateNameOption::None;
     bool cluster_users = false;
+    bool rehash_passwords = false;
     std::string password_file;
     std::string password_dir;
     uint32_t password_workers = 0;

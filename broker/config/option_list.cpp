@@ -410,6 +410,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(auth.cluster_users, 0, 0, Restart,
            "Authenticate clients against the users managed with `quoratectl user`. They are the "
            "same on every node and need no file."),
+    OPTION(auth.rehash_passwords, 0, 0, Restart,
+           "Replace a fast hash of a cluster user, such as one of mosquitto, with argon2id at the "
+           "next login. Each login then takes about 20 ms of CPU time. Generated secrets keep "
+           "their hashes."),
     OPTION(auth.password_file, 0, 0, Live,
            "File of users and password hashes, one `name:HASH` or `name:HASH:group,group` per "
            "line, from `quorate --hash-password` or mosquitto_passwd. SIGHUP reloads it and "
@@ -444,9 +448,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Claim with the user's groups: a list or one string. Tokens may omit it. In every "
            "`*_claim` option, dots lead into nested objects: `realm_access.roles`."),
     OPTION(auth.jwt.access_claim, 0, 0, Live,
-           "Claim with the topic filters that a client may use: `{\"publish\": [...], "
-           "\"subscribe\": [...]}`. It is checked as if appended to the ACL rules; without rules, "
-           "it alone decides. A token without the claim grants nothing. Empty: not checked."),
+           "Claim with the rights of a client, such as EMQX's `acl` (docs/access-control.md). Its "
+           "rules follow the ACL rules; without those, it alone decides. A token without the claim "
+           "grants nothing. Empty: not checked."),
     OPTION(auth.hook.target, 0, 0, Restart,
            "Address of your own gRPC authentication service, `host:port` or `unix:PATH` "
            "(docs/auth-hook.md). It decides on credentials that no other method recognizes. "
@@ -458,7 +462,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(auth.hook.cert, 0, 0, Restart,
            "Client certificate file (PEM) presented to the auth hook. Empty: none."),
     OPTION(auth.hook.key, 0, 0, Restart, "Private key file (PEM) for `auth.hook.cert`."),
-    OPTION(auth.hook.timeout, 10, kMinute, Restart, "Timeout of a request to the auth hook."),
+    OPTION(auth.hook.timeout, 10, kMinute, Restart,
+           "Timeout of a request to the auth hook, from when it is sent."),
     OPTION(auth.hook.remember, 0, kHour, Restart,
            "How long a successful auth hook result is cached. SIGHUP clears the cache."),
     OPTION(auth.hook.url, 0, 0, Restart,
@@ -488,8 +493,15 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(auth.hook.user_agent, 0, 0, Restart,
            "User-Agent header of requests to the endpoint. Empty: `quorate`."),
     OPTION(auth.hook.acl_url, 0, 0, Restart,
-           "URL of a `go_auth` ACL check. It decides on each publish, subscription and delivery "
-           "that no ACL rule decides, on the listeners that use the hook."),
+           "URL of an ACL check, in the format `go_auth` or `emqx`. It decides on what no ACL rule "
+           "decides, on the listeners that use the hook."),
+    OPTION(auth.hook.acl_body, 0, 0, Restart,
+           "Fields of an `emqx` ACL check, like `auth.hook.body`. Empty: `username`, `clientid`, "
+           "`topic` and `action`."),
+    OPTION(auth.hook.deny_special_chars, 0, 0, Restart,
+           "Make no ACL check for a client ID with `+` or `#`, or a user name with such a level, "
+           "so that they get only what rules allow. Turn it off only if the endpoint puts no names "
+           "into topic filters."),
     OPTION(auth.hook.superuser_url, 0, 0, Restart,
            "URL of a `go_auth` superuser check, which is made before the ACL check."),
     OPTION(auth.hook.acl_remember, kSecond, kHour, Restart,
@@ -556,9 +568,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "(Banned) until the rate allows another. Recommended for untrusted clients: `15/min`."),
     OPTION(limits.auth_failure_rate, 0, kCountMax, Live,
            "Maximum rate of failed authentications per user and address. Above it, attempts are "
-           "refused unchecked with 0x8A (Banned) until the rate allows another. Repeats of the "
-           "same wrong password count once against the user, so a device with an old password does "
-           "not lock out others."),
+           "refused unchecked with 0x8A (Banned). An address may fail ten times as often over all "
+           "names, and is slowed beyond that. Repeats of the same wrong password count once."),
     OPTION(limits.publish_rate, 0, kCountMax, Live,
            "Maximum rate of PUBLISH packets per client; see `limits.publish_rate_exceeded`."),
     OPTION(limits.publish_bytes, 0, kTib, Live,

@@ -284,6 +284,7 @@ std::string value_text(const OptionRow& row, const Config& config) {
             url->replace(query, std::string::npos, "?(secret)");
     }
     if (!hook.body.empty()) hook.body = "(secret)";
+    if (!hook.acl_body.empty()) hook.acl_body = "(secret)";
     return std::visit(
         Overloaded{
             [](const bool* value) { return std::string(*value ? "true" : "false"); },

@@ -256,8 +256,11 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
         if (status.ok()) return std::nullopt;
         const grpc::StatusCode code = status.error_code();
         const std::string text = status.error_message();
-        if (code == grpc::StatusCode::UNIMPLEMENTED && text.empty())
-            return Refusal{ExitCode::Failure, exchange.why_unknown(server, what.method)};
+        if (code == grpc::StatusCode::UNIMPLEMENTED)
+            return Refusal{
+                ExitCode::Failure,
+                text.empty() ? exchange.why_unknown(server, what.method) : plain_reason(text),
+                true};
         const bool from_grpc = std::ranges::any_of(
             kTransportErrors, [&text](std::string_view begin) { return text.starts_with(begin); });
         const std::string reason =

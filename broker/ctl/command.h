@@ -50,6 +50,7 @@ struct Command {
     bool group = false;                                  // it takes a further word
     bool lasting = false;                                // the default timeout is an hour
     std::optional<std::chrono::milliseconds> timeout{};  // another default
+    bool asks_itself = false;  // its handler decides whether --yes is needed
 
     [[nodiscard]] std::string path() const {
         return names.empty() ? "" : parent + (parent.empty() ? "" : " ") + names.front();

@@ -134,9 +134,9 @@ void add_commands(CommandTable& table, Typed& typed) {
                            add_history_commands, add_trace_commands,    add_metrics_commands,
                            add_debug_commands,   add_config_commands,   add_listener_commands,
                            add_cert_commands,    add_user_commands,     add_acl_commands,
-                           add_backup_commands,  add_audit_commands,    add_check_commands,
-                           add_context_commands, add_token_commands,    add_api_commands,
-                           add_publish_commands})
+                           add_apply_command,    add_backup_commands,   add_audit_commands,
+                           add_check_commands,   add_context_commands,  add_token_commands,
+                           add_api_commands,     add_publish_commands})
         add(table);
     table.add(
         "completion", nullptr, "Print a shell completion script.",
@@ -373,6 +373,7 @@ std::string finish_request(Request& request, const Command& command, const Typed
     request.command = command.path();
     request.handler = command.handler;
     request.destroys =
+        !command.asks_itself &&
         std::ranges::any_of(command.flags, [](const Flag& flag) { return flag.name() == "--yes"; });
     request.headers = !typed.no_headers;
     request.output = *output_of(typed.form);

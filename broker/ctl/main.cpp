@@ -29,12 +29,9 @@ bool agreed(const Request& request) {
         return false;
     }
     const uint32_t away = request.clients.away_seconds;
-    fmt::print(stderr, "`{} {}` cannot be undone. Type yes to continue: ", request.command,
-               away == 0 ? escaped(request.name) : "--away-for " + rounded_duration(away));
-    std::string answer;
-    for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar())
-        answer.push_back(static_cast<char>(c));
-    return answer == "yes";
+    return confirmed(
+        fmt::format("`{} {}` cannot be undone.", request.command,
+                    away == 0 ? escaped(request.name) : "--away-for " + rounded_duration(away)));
 }
 
 ExitCode run_once(AdminClient& client, const Request& request) {

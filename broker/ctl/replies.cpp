@@ -46,6 +46,14 @@ void remark(const std::string& text) {
     std::fputs(("quoratectl: " + escaped(text) + "\n").c_str(), stderr);
 }
 
+bool confirmed(const std::string& sentence) {
+    fmt::print(stderr, "{} Type yes to continue: ", sentence);
+    std::string answer;
+    for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar())
+        answer.push_back(static_cast<char>(c));
+    return answer == "yes";
+}
+
 std::string missing_text(const google::protobuf::Message& reply, const Output& form) {
     const auto* field = reply.GetDescriptor()->FindFieldByName("missing");
     const int count = field == nullptr ? 0 : reply.GetReflection()->FieldSize(reply, field);

@@ -19,6 +19,8 @@ bool print(const std::string& text);
 void clear_screen();
 // To standard error, escaped.
 void remark(const std::string& text);
+// Prints the sentence, and reads whether the person types yes.
+[[nodiscard]] bool confirmed(const std::string& sentence);
 // One sentence about all that the reply's field `missing` lists; empty: nothing is missing.
 [[nodiscard]] std::string missing_text(const google::protobuf::Message& reply, const Output& form);
 [[nodiscard]] ExitCode tell_missing(const Request& request, const google::protobuf::Message& reply);

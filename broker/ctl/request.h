@@ -30,6 +30,7 @@ enum class ExitCode : uint8_t {
 struct Refusal {
     ExitCode code = ExitCode::Failure;
     std::string text;
+    bool unimplemented = false;  // by this server, or until the cluster is upgraded
 };
 
 template <typename T>

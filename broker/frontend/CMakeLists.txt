@@ -1,5 +1,5 @@
 target_sources(broker_frontend PRIVATE
-    access_desk.cpp admission.cpp auth_failures.cpp authenticator.cpp client.cpp
+    access_desk.cpp admission.cpp auth_failures.cpp slowed_logins.cpp authenticator.cpp client.cpp
     client_event_recorder.cpp client_history.cpp client_rates.cpp cluster_publisher.cpp
     connection_log.cpp end_reason.cpp event_notices.cpp front_end.cpp front_end_metrics.cpp
     gateway_desk.cpp history_deliveries.cpp history_desk.cpp hook_acl.cpp hook_rights.cpp

@@ -9,7 +9,9 @@
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/event_format.h"
+#include "proto/mqtt/topic.h"
 #include "proto/sparkplug/topic.h"
 
 namespace quorate::broker {
@@ -23,12 +25,12 @@ constexpr std::string_view kSparkplugRoot = "$sparkplug/";
 
 const AccessRules AccessDesk::kNone{};
 
-const AccessRules* AccessDesk::acl_of(const Client& client) const {
+const AccessRules* AccessDesk::acl_of(const Client& client, const AccessRules* in_force) {
     if (client.policy().trusted) return nullptr;
-    if (rules_ == nullptr || rules_->listeners().empty()) return rules_.get();
+    if (in_force == nullptr || in_force->listeners().empty()) return in_force;
     // Without a connection it can neither send nor receive, and a denial would harm its session.
     const ClientTransport* const transport = client.transport();
-    return transport != nullptr ? rules_->of_listener(transport->listener()) : nullptr;
+    return transport != nullptr ? in_force->of_listener(transport->listener()) : nullptr;
 }
 
 const AccessRules& AccessDesk::rules(const Client& client) const {
@@ -88,7 +90,7 @@ bool AccessDesk::may_publish(const Client& client, const mqtt::MessageView& mess
     const bool allowed =
         ask(client, kind, message.topic) ||
         (asks_hook(client) && by_rules(client, kind, message.topic) == Clearance::Unknown &&
-         hook_.ask(client, HookAct::Publish, message.topic, HookAcl::Need::None) ==
+         hook_.ask(client, HookAct::Publish, message.topic, HookAcl::Need::None, kind) ==
              Clearance::Allowed);
     if (!allowed) [[unlikely]]
         note_denied(client, "publish", message.topic);
@@ -101,17 +103,28 @@ bool AccessDesk::may_leave_will(const Client& client, std::string_view topic, Ac
     const bool allowed =
         ask(client, kind, topic) ||
         (asks_hook(client) && by_rules(client, kind, topic) == Clearance::Unknown &&
-         hook_.ask(client, HookAct::Publish, topic, HookAcl::Need::None) != Clearance::Denied);
+         hook_.ask(client, HookAct::Publish, topic, HookAcl::Need::None, kind) !=
+             Clearance::Denied);
     if (!allowed) note_denied(client, "will", topic);
     return count(AclResult::WillAllowed, AclResult::WillDenied, allowed);
 }
 
+AccessVerdict AccessDesk::judge(const Client& client, const SubscribeEntry& entry,
+                                const AccessRules* in_force) {
+    const AccessRules* const own = acl_of(client, in_force);
+    const Principal who = client.principal();
+    if (own == nullptr && who.access == nullptr && !asks_hook(client))
+        return {true, false, nullptr};
+    const AccessRules& acl = own != nullptr ? *own : kNone;
+    const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
+    AccessVerdict verdict = acl.decide_subscription(who, entry.filter, kind, entry.share_name);
+    if (!verdict.allowed && asks_hook(client)) add_hook(client, entry, acl, verdict);
+    return verdict;
+}
+
 AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEntry& entry) {
     if (free(client)) return {true, false, nullptr};
-    const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-    AccessVerdict verdict =
-        rules(client).decide_subscription(client.principal(), entry.filter, kind, entry.share_name);
-    if (!verdict.allowed && asks_hook(client)) add_hook(client, entry, verdict);
+    AccessVerdict verdict = judge(client, entry, rules_.get());
     // Each certificate is checked by the topic of its birth as well.
     if (verdict.allowed && entry.filter.starts_with(kSparkplugRoot)) verdict.partly = true;
     if (!verdict.allowed) note_denied(client, "subscribe", entry.filter);
@@ -119,9 +132,38 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
     return verdict;
 }
 
-bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
+// On any topic, since a letter outlives its connector. A forged one only loses readers.
+std::string_view AccessDesk::find_original_topic(const mqtt::MessageView& message) {
+    for (const mqtt::Property& each : mqtt::PropertyView(message.forward)) {
+        if (each.id == mqtt::PropertyId::UserProperty && each.text == mqtt::kDeadLetterTopic &&
+            mqtt::valid_topic_name(each.value))
+            return each.value;
+    }
+    return {};
+}
+
+// Who is allowed the dead letters by name needs no right to the originals. A closing deny of
+// everything only spells out that it has none.
+bool AccessDesk::denies_original(const Client& client, const mqtt::MessageView& message) {
+    const std::string_view topic = original_topic(message);
+    if (topic.empty() || ask(client, kAllSubscribe, topic)) return false;
+    Principal who = client.principal();
+    const AccessRule* const grant = rules(client).decide(who, message.topic, kAllSubscribe).rule;
+    const bool named = grant != nullptr && !grant->topics.front().is_catch_all();
+    const auto denied_by = [&](const AccessRules& acl) {
+        const AccessVerdict verdict = acl.decide(who, topic, kAllSubscribe);
+        return !verdict.allowed && verdict.rule != nullptr &&
+               (!named || !verdict.rule->topics.front().is_catch_all());
+    };
+    if (denied_by(kNone)) return true;
+    who.access = nullptr;
+    return denied_by(rules(client));
+}
+
+bool AccessDesk::may_receive(const Client& client, const mqtt::MessageView& message) {
+    const std::string_view topic = message.topic;
     if (free(client) || asks_hook(client)) return true;  // see clear()
-    bool allowed = ask(client, kAllSubscribe, topic);
+    bool allowed = ask(client, kAllSubscribe, topic) && !denies_original(client, message);
     if (allowed && guards_certificates(topic) && topic.starts_with(sparkplug::kCertificatePrefix))
         [[unlikely]] {
         const std::string_view birth = topic.substr(sparkplug::kCertificatePrefix.size());

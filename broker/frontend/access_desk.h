@@ -54,7 +54,9 @@ class AccessDesk {
     // Of all listeners. Null: there are none.
     [[nodiscard]] const AccessRules* rules_in_force() const { return rules_.get(); }
     // Null: its listener has no ACL.
-    [[nodiscard]] const AccessRules* acl_of(const Client& client) const;
+    [[nodiscard]] const AccessRules* acl_of(const Client& client) const {
+        return acl_of(client, rules_.get());
+    }
     // Nothing limits this client.
     [[nodiscard]] bool free(const Client& client) const;
     [[nodiscard]] bool may_publish(const Client& client, const mqtt::MessageView& message);
@@ -63,11 +65,21 @@ class AccessDesk {
     static void revoke_will(Client& client) { client.acl.will_denied = true; }
     // A new subscription, or one that is looked at again.
     [[nodiscard]] AccessVerdict may_subscribe(const Client& client, const SubscribeEntry& entry);
-    [[nodiscard]] bool may_receive(const Client& client, std::string_view topic);
+    // The same by other rules, which may be null, and without counting or auditing it.
+    [[nodiscard]] AccessVerdict judge(const Client& client, const SubscribeEntry& entry,
+                                      const AccessRules* in_force);
+    // For HookedFilters. `judged`: what was just asked about; null for a resumed subscription.
+    void on_subscribed(Client& client, const SubscribeEntry& entry, const SubscribeEntry* judged);
+    static void on_unsubscribed(Client& client, const SubscribeEntry& entry);
+    [[nodiscard]] bool may_receive(const Client& client, const mqtt::MessageView& message);
+    // The topic of the message that a dead letter stands for; empty for any other.
+    [[nodiscard]] static std::string_view original_topic(const mqtt::MessageView& message) {
+        return message.forward.empty() ? std::string_view() : find_original_topic(message);
+    }
     // Whether a message is for this client: always, when all it subscribed to is allowed.
-    [[nodiscard]] bool may_deliver(const Client& client, std::string_view topic) {
+    [[nodiscard]] bool may_deliver(const Client& client, const mqtt::MessageView& message) {
         const bool whole = !client.session.durable && !client.subscriptions.partly && !looks_again_;
-        return whole || may_receive(client, topic);
+        return (whole && original_topic(message).empty()) || may_receive(client, message);
     }
 
     // The auth hook decides what the rules leave open for this client. The functions above then
@@ -79,7 +91,8 @@ class AccessDesk {
     [[nodiscard]] bool awaits_publish(const Client& client, const mqtt::MessageView& message);
     [[nodiscard]] bool awaits_subscription(const Client& client, const SubscribeEntry& entry);
     // See ChannelHost::clear().
-    [[nodiscard]] Clearance clear(const Client& client, std::string_view topic, bool next);
+    [[nodiscard]] Clearance clear(const Client& client, const mqtt::MessageView& message,
+                                  bool next);
     // See ChannelHost::check_fails().
     [[nodiscard]] bool check_fails(const Client& client, std::string_view topic) {
         return hook_.fails(client, topic);
@@ -107,6 +120,15 @@ class AccessDesk {
   private:
     [[nodiscard]] bool may_leave_will(const Client& client, std::string_view topic,
                                       AccessKinds kind);
+    [[nodiscard]] static const AccessRules* acl_of(const Client& client,
+                                                   const AccessRules* in_force);
+    [[nodiscard]] static std::string_view find_original_topic(const mqtt::MessageView& message);
+    // Whether it is a dead letter, and a rule denies reading its original.
+    [[nodiscard]] bool denies_original(const Client& client, const mqtt::MessageView& message);
+    [[nodiscard]] Clearance clear_by_filters(const Client& client, std::string_view topic,
+                                             HookAcl::Need need);
+    [[nodiscard]] Clearance ask_hook(const Client& client, const SubscribeEntry& entry,
+                                     HookAcl::Need need);
     void look_again();
     void look_again(Client& client);
     [[nodiscard]] const AccessRules& rules(const Client& client) const;
@@ -117,7 +139,8 @@ class AccessDesk {
                                      std::string_view topic);
     [[nodiscard]] Clearance clear_topic(const Client& client, std::string_view topic, bool next);
     // Completes a verdict of the rules.
-    void add_hook(const Client& client, const SubscribeEntry& entry, AccessVerdict& verdict);
+    void add_hook(const Client& client, const SubscribeEntry& entry, const AccessRules& acl,
+                  AccessVerdict& verdict);
     void resume(Client& client);
     bool count(AclResult allowed, AclResult denied, bool verdict);
     void note_denied(const Client& client, std::string_view act, std::string_view topic) const;

@@ -15,6 +15,10 @@ uint64_t tag_of(uint64_t key) {
     return (key >> kTimeBits) | 1U;
 }
 
+uint32_t memory_tag(uint64_t key) {
+    return static_cast<uint32_t>(key >> 32U) | 1U;
+}
+
 int64_t time_of(uint64_t bucket) {
     return static_cast<int64_t>(bucket & kTimeMask);
 }
@@ -34,13 +38,15 @@ void AuthFailures::set_rate(uint64_t count, Time period) {
     period_ms_.store(whole, std::memory_order_relaxed);
 }
 
-AuthFailures::Keys AuthFailures::keys(std::string_view user, const PeerAddress& peer) const {
+AuthFailures::Keys AuthFailures::keys(std::string_view user, const PeerAddress& peer,
+                                      AttemptMark mark) const {
     const std::size_t significant = peer.family == PeerAddress::Family::V6
                                         ? 8  // one customer has a /64
                                         : peer.bytes.size();
     const std::string_view text(reinterpret_cast<const char*>(peer.bytes.data()), significant);
     const uint64_t address = hash64(text, ~seed_);
-    return {address, hash64(user, address ^ seed_)};
+    const uint64_t name = hash64(user, address ^ seed_);
+    return {address, name, name ^ mark.hash, mark.kind};
 }
 
 int64_t AuthFailures::whole_at(uint64_t key) const {
@@ -77,40 +83,75 @@ AttemptMark AuthFailures::mark_of(AttemptMark::Kind kind, std::string_view text)
     return {kind, hash64(text, seed_ + static_cast<uint64_t>(kind))};
 }
 
-int64_t AuthFailures::cost_of(AttemptMark mark) const {
+int64_t AuthFailures::cost_of(AttemptMark::Kind kind) const {
     const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
-    if (mark.kind != AttemptMark::Kind::ClientId) return cost;
+    if (kind != AttemptMark::Kind::ClientId) return cost;
     // Fewer than four attempts a period are too few to share.
     return 4 * cost <= period_ms_.load(std::memory_order_relaxed) ? 2 * cost : cost;
 }
 
-bool AuthFailures::banned(std::string_view user, const PeerAddress& peer, Time now,
-                          AttemptMark mark) const {
-    const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
-    if (cost == 0) return false;
-    const int64_t full = now.count() + period_ms_.load(std::memory_order_relaxed);
-    const auto exhausted = [&](uint64_t key, int64_t next) {
-        return std::max(whole_at(key), now.count()) + next > full;
-    };
-    const Keys of = keys(user, peer);
-    return exhausted(of.user, cost) ||
-           exhausted(of.address, address_cost_ms_.load(std::memory_order_relaxed)) ||
-           (mark.kind != AttemptMark::Kind::None && exhausted(of.user ^ mark.hash, cost_of(mark)));
+bool AuthFailures::Memory::has(uint64_t key) const {
+    return std::ranges::any_of(tags_[key % tags_.size()], [key](const auto& tag) {
+        return tag.load(std::memory_order_relaxed) == memory_tag(key);
+    });
 }
 
-void AuthFailures::failed(std::string_view user, const PeerAddress& peer, Time now,
-                          AttemptMark mark) {
+void AuthFailures::Memory::add(uint64_t key) {
+    if (has(key)) return;
+    // The oldest falls out.
+    uint32_t moved = memory_tag(key);
+    for (auto& tag : tags_[key % tags_.size()])
+        moved = tag.exchange(moved, std::memory_order_relaxed);
+}
+
+void AuthFailures::Memory::remove(uint64_t key) {
+    for (auto& tag : tags_[key % tags_.size()]) {
+        if (tag.load(std::memory_order_relaxed) == memory_tag(key))
+            tag.store(0, std::memory_order_relaxed);
+    }
+}
+
+bool AuthFailures::has_room(uint64_t key, int64_t cost, Time now) const {
+    return cost_ms_.load(std::memory_order_relaxed) == 0 ||
+           std::max(whole_at(key), now.count()) + cost <=
+               now.count() + period_ms_.load(std::memory_order_relaxed);
+}
+
+bool AuthFailures::banned(const Keys& of, Time now) const {
+    return !has_room(of.user, cost_of(AttemptMark::Kind::None), now) ||
+           !has_room(of.own, cost_of(of.kind), now);
+}
+
+bool AuthFailures::may_guess(const Keys& of, Time now) const {
+    const int64_t kept = known_.has(of.user) ? 0 : period_ms_.load(std::memory_order_relaxed) / 10;
+    return repeats(of) ||
+           has_room(of.address, address_cost_ms_.load(std::memory_order_relaxed) + kept, now);
+}
+
+bool AuthFailures::may_refuse(const Keys& of, Time now) const {
+    return refused_.has(of.own) ||
+           has_room(~of.address, address_cost_ms_.load(std::memory_order_relaxed), now);
+}
+
+bool AuthFailures::take_refusal(const Keys& of, Time now) {
+    const int64_t cost = address_cost_ms_.load(std::memory_order_relaxed);
+    if (cost == 0 || refused_.has(of.own)) return true;
+    if (!has_room(~of.address, cost, now)) return false;
+    take(~of.address, cost, now.count());
+    if (of.kind == AttemptMark::Kind::Password) refused_.add(of.own);
+    return true;
+}
+
+void AuthFailures::failed(const Keys& of, Time now, bool guess) {
     const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
     if (cost == 0) return;
-    const Keys of = keys(user, peer);
-    if (mark.kind != AttemptMark::Kind::None) {
-        const uint64_t own = of.user ^ mark.hash;
-        const bool repeat = mark.kind == AttemptMark::Kind::Password && whole_at(own) != 0;
-        take(own, cost_of(mark), now.count());
-        if (repeat) return;
-    }
+    if (of.kind != AttemptMark::Kind::None) take(of.own, cost_of(of.kind), now.count());
+    if (repeats(of)) return;
+    if (of.kind == AttemptMark::Kind::Password) failed_.add(of.own);
+    // Each of its repeats is charged, and would use up what is kept for others.
+    if (of.kind == AttemptMark::Kind::ClientId) known_.remove(of.user);
     take(of.user, cost, now.count());
-    take(of.address, address_cost_ms_.load(std::memory_order_relaxed), now.count());
+    if (guess) take(of.address, address_cost_ms_.load(std::memory_order_relaxed), now.count());
 }
 
 }  // namespace quorate::broker

@@ -12,6 +12,7 @@
 #include "broker/hook/auth_hook.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
+#include "proto/base/user_line.h"
 
 namespace quorate::broker {
 namespace {
@@ -21,6 +22,12 @@ AuthOutcome refused(mqtt::ReasonCode reason, const char* text) {
     outcome.kind = AuthOutcome::Kind::Refused;
     outcome.reason = reason;
     outcome.text = text;
+    return outcome;
+}
+
+AuthOutcome pending_outcome() {
+    AuthOutcome outcome;
+    outcome.kind = AuthOutcome::Kind::Pending;
     return outcome;
 }
 
@@ -110,6 +117,23 @@ const char* admission_option(mqtt::ReasonCode reason) {
 
 }  // namespace
 
+Authenticator::Authenticator(LoopContext& loop, Admission& admission)
+    : loop_(loop), admission_(admission), slowed_(loop, [this](ClientKey who) {
+          settle(who, refused(mqtt::ReasonCode::ServerBusy, kFailedTooOften));
+      }) {}
+
+template <typename Resume>
+AuthOutcome Authenticator::slow_down(ClientKey who, const Attempt& attempt,
+                                     SlowedLogins::Awaits awaits, Resume resume) {
+    loop_.metrics.add<Metric::Throttled>(LimitLabel::AuthFailures);
+    loop_.log_limit({{"login_slowed", "login delayed: too many failed logins from this address"},
+                     attempt.peer.host(),
+                     "limits.auth_failure_rate"});
+    slowed_.add(who, attempt.keys, awaits,
+                [this, who, next = std::move(resume)]() mutable { settle(who, next()); });
+    return pending_outcome();
+}
+
 // Nothing that others see may lead to it: whoever knows the name may take the session.
 std::string Authenticator::make_client_id(const Client& client) {
     return loop_.options.client_ids.make(
@@ -152,7 +176,12 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     if (!request.method.empty()) return begin_exchange(client, request);
     if (on_ban_list(attempt, attempt.username))
         return refused(mqtt::ReasonCode::Banned, kOnBanList);
-    const TlsPeer* const peer = transport != nullptr ? transport->tls() : nullptr;
+    return ask_chain(client, request, std::move(attempt));
+}
+
+AuthOutcome Authenticator::ask_chain(Client& client, const AuthenticateRequest& request,
+                                     Attempt attempt) {
+    const TlsPeer* const peer = client.transport() != nullptr ? client.transport()->tls() : nullptr;
     if (auto proof = AuthChain::proof_of_key(peer))
         return let_in(client, attempt, std::move(proof));
     AuthDecision decision;
@@ -173,10 +202,12 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     }
     attempt.method = decision.method;
     attempt.why = decision.why;
-    if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
-    if (decision.kind == AuthDecision::Kind::Check) {
-        return check_password(client, std::move(attempt), std::move(*decision.check));
-    }
+    // A password that was wrong may be right for the user as it is now.
+    const uint64_t entry = decision.check ? decision.check->entry() : 0;
+    attempt.keys.own ^= entry;
+    attempt.guess = entry != 0 || decision.kind == AuthDecision::Kind::Ask;
+    if (banned(attempt)) return refuse_banned(client.key(), attempt);
+    if (decision.check) return check_password(client.key(), attempt, std::move(*decision.check));
     if (decision.kind == AuthDecision::Kind::Ask)
         return ask_hook(client, attempt, request.password.value_or(""));
     if (!decision.unknown_key_id.empty() && loop_.options.key_url != nullptr) {
@@ -185,8 +216,8 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     }
     const bool by_words =
         decision.kind == AuthDecision::Kind::Refused && decision.method != AuthMethod::Certificate;
-    return turn_away(attempt, by_words ? mqtt::ReasonCode::BadUserNameOrPassword
-                                       : mqtt::ReasonCode::NotAuthorized);
+    if (!by_words) attempt.refusal = mqtt::ReasonCode::NotAuthorized;
+    return turn_away(client.key(), attempt);
 }
 
 Authenticator::Attempt Authenticator::attempt_of(Client& client,
@@ -199,29 +230,35 @@ Authenticator::Attempt Authenticator::attempt_of(Client& client,
         attempt.listener = transport->listener();
     }
     attempt.since = loop_.now;
-    attempt.mark = loop_.status.auth_failures.mark_of(AttemptMark::Kind::Password,
-                                                      request.password.value_or(""));
+    set_mark(attempt, AttemptMark::Kind::Password, request.password.value_or(""));
     return attempt;
+}
+
+void Authenticator::set_mark(Attempt& attempt, AttemptMark::Kind kind,
+                             std::string_view text) const {
+    const AuthFailures& failures = loop_.status.auth_failures;
+    attempt.keys = failures.keys(attempt.username, attempt.peer, failures.mark_of(kind, text));
 }
 
 AuthOutcome Authenticator::begin_exchange(Client& client, const AuthenticateRequest& request) {
     Attempt attempt = attempt_of(client, request);
     attempt.method = AuthMethod::Scram;
-    attempt.mark =
-        loop_.status.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
+    attempt.refusal = mqtt::ReasonCode::NotAuthorized;
     const auto hash = scram_hash(request.method);
     auto begun = hash ? ScramExchange::begin(*hash, request.data) : std::nullopt;
     // Since the method was offered the file may have changed.
     if (!begun || loop_.options.auth == nullptr || !loop_.options.auth->offers(*hash)) {
         // Nobody is named by it: a stranger could keep a user out.
         attempt.username.clear();
+        set_mark(attempt, AttemptMark::Kind::ClientId, attempt.client_id);
         attempt.why = "the first SCRAM message is malformed or asks for an unsupported feature";
-        return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
+        return turn_away(client.key(), attempt);
     }
     attempt.username = begun->username();
+    set_mark(attempt, AttemptMark::Kind::ClientId, attempt.client_id);
     if (on_ban_list(attempt, attempt.username))
         return refused(mqtt::ReasonCode::Banned, kOnBanList);
-    if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
+    if (banned(attempt)) return refuse_banned(client.key(), attempt);
     AuthOutcome outcome;
     outcome.kind = AuthOutcome::Kind::Continue;
     outcome.data = loop_.options.auth->challenge(*begun, attempt.listener);
@@ -238,24 +275,21 @@ AuthOutcome Authenticator::end_exchange(Client& client, const AuthenticateReques
     Attempt attempt = attempt_of(client, request);
     attempt.method = AuthMethod::Scram;
     attempt.client_id = exchange.client_id;
-    attempt.mark =
-        loop_.status.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
+    attempt.refusal = mqtt::ReasonCode::NotAuthorized;
     attempt.username = exchange.scram.username();
+    set_mark(attempt, AttemptMark::Kind::ClientId, attempt.client_id);
     attempt.why = "wrong SCRAM proof or no such user";
-    if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
     const auto answer = exchange.scram.finish(request.data);
-    auto proof = answer ? exchange.scram.take_proof() : nullptr;
-    if (proof == nullptr || loop_.options.auth == nullptr ||
-        !loop_.options.auth->holds(*proof, attempt.listener)) {
-        return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
-    }
-    if (client.auth.proof != nullptr && client.auth.proof->username != proof->username) {
+    auto proof = exchange.scram.take_proof();
+    attempt.guess = proof != nullptr;
+    if (!answer) {
+        proof = nullptr;
+    } else if (client.auth.proof != nullptr && client.auth.proof->username != attempt.username) {
         attempt.why = "re-authentication as a different user is not allowed";
-        return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
+        proof = nullptr;
     }
-    AuthOutcome outcome = let_in(client, attempt, std::move(proof));
-    outcome.data = *answer;
-    return outcome;
+    attempt.data = answer.value_or("");
+    return conclude(client.key(), attempt, std::move(proof));
 }
 
 AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
@@ -271,6 +305,13 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
         const char* text = "the user may not use this client ID; see auth.client_ids";
         log_refusal(attempt, text);
         return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
+    }
+    if (client.auth.proof == nullptr && proof != nullptr &&
+        !may_use_client_id(proof->groups, attempt.client_id)) {
+        loop_.metrics.add<Metric::Auth>(AuthResult::Refused);
+        const char* text = "the user is bound to another client ID";
+        log_refusal(attempt, text);
+        return refused(mqtt::ReasonCode::NotAuthorized, text);
     }
     // Counted only now: or anybody could keep a client out who knows its id.
     const bool counted = client.auth.proof == nullptr && client.policy().connection_rates;
@@ -291,6 +332,14 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
     }
     loop_.metrics.add<Metric::Auth>(proof == nullptr ? AuthResult::Anonymous
                                                      : accepted_by(proof->method));
+    if (proof != nullptr && proof->unused_acl_claim &&
+        !loop_.status.unused_acl_claim_seen.exchange(true)) {
+        loop_.log.warn({"jwt_acl_claim_unused",
+                        "a token has an acl claim that is ignored; set auth.jwt.access_claim: acl"},
+                       {{"user", proof->username}, {"client", attempt.client_id}});
+    }
+    if (attempt.guess) loop_.status.auth_failures.succeeded(attempt.keys);
+    outcome.data = attempt.data;
     client.auth.proof = std::move(proof);
     return outcome;
 }
@@ -306,19 +355,51 @@ bool Authenticator::on_ban_list(const Attempt& attempt, std::string_view user) {
 }
 
 bool Authenticator::banned(const Attempt& attempt) {
-    if (!loop_.status.auth_failures.banned(attempt.username, attempt.peer, loop_.now, attempt.mark))
-        return false;
+    if (!loop_.status.auth_failures.banned(attempt.keys, loop_.now)) return false;
     loop_.metrics.add<Metric::Throttled>(LimitLabel::AuthFailures);
     over_limit(attempt, mqtt::ReasonCode::Banned, "limits.auth_failure_rate");
     log_refusal(attempt, kFailedTooOften);
     return true;
 }
 
-AuthOutcome Authenticator::turn_away(const Attempt& attempt, mqtt::ReasonCode reason) {
-    loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now, attempt.mark);
+// While refusals wait, a prompt one would tell that the user exists.
+AuthOutcome Authenticator::refuse_banned(ClientKey who, const Attempt& attempt) {
+    const auto answer = [] { return refused(mqtt::ReasonCode::Banned, kFailedTooOften); };
+    if (loop_.status.auth_failures.may_refuse(attempt.keys, loop_.now)) return answer();
+    return slow_down(who, attempt, SlowedLogins::Awaits::Refusal, answer);
+}
+
+AuthOutcome Authenticator::turn_away(ClientKey who, const Attempt& attempt) {
+    if (attempt.guess) loop_.status.auth_failures.failed(attempt.keys, loop_.now);
     loop_.metrics.add<Metric::Auth>(refused_by(attempt.method));
     log_refusal(attempt, attempt.why);
-    return refused(reason, attempt.why);
+    const auto answer = [this, attempt] {
+        // Only at the rate of refusals, or made-up names would push all others out of the table.
+        if (!attempt.guess) loop_.status.auth_failures.failed(attempt.keys, loop_.now, false);
+        return refused(attempt.refusal, attempt.why);
+    };
+    if (loop_.status.auth_failures.take_refusal(attempt.keys, loop_.now)) return answer();
+    return slow_down(who, attempt, SlowedLogins::Awaits::Refusal, answer);
+}
+
+// A failure counts also if its client is gone, or guessing would cost nothing to who does not wait
+// for the answer. And who sent many guesses at once learns from no more of them than from as many
+// one after the other.
+AuthOutcome Authenticator::conclude(ClientKey who, const Attempt& attempt,
+                                    std::unique_ptr<const Proof> proof) {
+    Client* const found = loop_.find(who);
+    // The user may have been removed meanwhile.
+    const bool right = proof != nullptr && loop_.options.auth != nullptr &&
+                       loop_.options.auth->holds(*proof, attempt.listener);
+    if (right && found == nullptr) return pending_outcome();
+    if (banned(attempt)) return refuse_banned(who, attempt);
+    if (must_wait(attempt, loop_.now)) {
+        return slow_down(who, attempt, SlowedLogins::Awaits::Guess,
+                         [this, who, attempt, held = std::move(proof)]() mutable {
+                             return conclude(who, attempt, std::move(held));
+                         });
+    }
+    return right ? let_in(*found, attempt, std::move(proof)) : turn_away(who, attempt);
 }
 
 AuthOutcome Authenticator::over_limit(const Attempt& attempt, mqtt::ReasonCode reason,
@@ -347,23 +428,44 @@ void Authenticator::log_refusal(const Attempt& attempt, const char* why) const {
     loop_.options.audit->note(std::move(entry), AuditSide::Client);
 }
 
-AuthOutcome Authenticator::check_password(Client& client, Attempt attempt, PasswordCheck check) {
-    const ClientKey who = client.key();
+AuthOutcome Authenticator::check_password(ClientKey who, const Attempt& attempt,
+                                          PasswordCheck check) {
+    constexpr std::size_t kShortQueue = 8;
+    AuthFailures& failures = loop_.status.auth_failures;
+    if (banned(attempt)) return refuse_banned(who, attempt);
+    if (must_wait(attempt, loop_.now)) {
+        return slow_down(who, attempt, SlowedLogins::Awaits::Guess,
+                         [this, who, attempt, held = std::move(check)]() mutable {
+                             return check_password(who, attempt, std::move(held));
+                         });
+    }
+    // A name without a user is hashed only to take as long as others, and a delay hides that too.
+    const bool hidden = !attempt.guess && !failures.take_refusal(attempt.keys, loop_.now);
+    const bool known_wrong =
+        failures.repeats(attempt.keys) && loop_.options.hook_follows_at.empty();
+    if (hidden || (known_wrong && loop_.options.passwords->waiting() >= kShortQueue))
+        return turn_away(who, attempt);
+    return submit_check(who, attempt, std::move(check));
+}
+
+AuthOutcome Authenticator::submit_check(ClientKey who, const Attempt& attempt,
+                                        PasswordCheck check) {
     const auto queued_at = SystemClock().now();
     const std::vector<bool>& follows = loop_.options.hook_follows_at;
     const bool hook_follows = attempt.listener < follows.size() && follows[attempt.listener];
-    auto task = [this, who, attempt, queued_at, hook_follows, check = std::move(check),
-                 rehash = loop_.options.rehash,
+    auto task = [this, who, attempt = attempt, queued_at, queued = loop_.now, hook_follows,
+                 check = std::move(check), rehash = loop_.options.rehash,
                  abandoned = password_checks_.begin(who.slot, loop_.now)]() mutable {
         if (abandoned->load()) return;
         // Guesses that were queued before their ban cost nothing, and tell nothing by their time.
         const auto waited = std::chrono::duration_cast<LoopTime>(SystemClock().now() - queued_at);
-        if (loop_.status.auth_failures.banned(attempt.username, attempt.peer,
-                                              attempt.since + waited, attempt.mark)) {
-            return loop_.post([this, who, attempt = std::move(attempt)] {
-                (void)banned(attempt);  // counts and logs it
-                settle(who, refused(mqtt::ReasonCode::Banned, kFailedTooOften));
-            });
+        if (loop_.status.auth_failures.banned(attempt.keys, queued + waited) ||
+            must_wait(attempt, queued + waited)) {
+            return loop_.post(
+                [this, who, attempt = std::move(attempt), back = std::move(check)]() mutable {
+                    if (loop_.find(who) != nullptr)
+                        settle(who, check_password(who, attempt, std::move(back)));
+                });
         }
         auto proof = check.run();
         if (proof == nullptr && hook_follows) {
@@ -385,32 +487,14 @@ AuthOutcome Authenticator::check_password(Client& client, Attempt attempt, Passw
         loop_.metrics.add<Metric::QueueRefused>(StageLabel::Pool);
         return over_limit(attempt, mqtt::ReasonCode::ServerBusy, "auth.password_workers");
     }
-    AuthOutcome outcome;
-    outcome.kind = AuthOutcome::Kind::Pending;
-    return outcome;
+    return pending_outcome();
 }
 
-// The client may be gone; a failure counts all the same, or guessing would cost nothing to who does
-// not wait for the answer. And who sent many guesses at once learns from no more of them than from
-// as many one after the other.
 void Authenticator::on_password_checked(ClientKey who, const Attempt& attempt,
                                         std::unique_ptr<const Proof> proof) {
     loop_.metrics.observe<Metric::PasswordCheck>(
         std::chrono::nanoseconds(loop_.now - attempt.since));
-    Client* const found = loop_.find(who);
-    // The user may have been taken out of the file meanwhile.
-    const bool right = proof != nullptr && loop_.options.auth != nullptr &&
-                       loop_.options.auth->holds(*proof, attempt.listener);
-    if (right && found == nullptr) return;
-    AuthOutcome outcome;
-    if (banned(attempt)) {
-        outcome = refused(mqtt::ReasonCode::Banned, kFailedTooOften);
-    } else if (right) {
-        outcome = let_in(*found, attempt, std::move(proof));
-    } else {
-        outcome = turn_away(attempt, mqtt::ReasonCode::BadUserNameOrPassword);
-    }
-    settle(who, outcome);
+    settle(who, conclude(who, attempt, std::move(proof)));
 }
 
 // In mosquitto-go-auth, any back end may let a client in.
@@ -420,13 +504,13 @@ void Authenticator::on_password_wrong(ClientKey who, Attempt attempt, const Secr
     attempt.wrong_password = true;
     const AuthOutcome outcome = ask_hook(*found, attempt, password.view());
     if (outcome.kind == AuthOutcome::Kind::Pending) return;
-    loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now, attempt.mark);
+    loop_.status.auth_failures.failed(attempt.keys, loop_.now);
     settle(who, outcome);
 }
 
 void Authenticator::settle(ClientKey who, const AuthOutcome& outcome) {
     Client* const found = loop_.find(who);
-    if (found == nullptr) return;
+    if (found == nullptr || outcome.kind == AuthOutcome::Kind::Pending) return;
     password_checks_.end(who.slot);
     found->channel().on_authenticated(loop_.now, outcome);
     loop_.after_event(*found);
@@ -434,6 +518,13 @@ void Authenticator::settle(ClientKey who, const AuthOutcome& outcome) {
 
 AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
                                     std::string_view password) {
+    const ClientKey who = client.key();
+    if (must_wait(attempt, loop_.now)) {
+        return slow_down(who, attempt, SlowedLogins::Awaits::Guess,
+                         [this, &client, attempt, held = SecretText(password)] {
+                             return ask_hook(client, attempt, held.view());
+                         });
+    }
     HookClient asked;
     asked.client_id = attempt.client_id;
     asked.username = attempt.username;
@@ -451,20 +542,25 @@ AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
         asked.uris = peer->uris;
         asked.emails = peer->emails;
     }
-    const ClientKey who = client.key();
+    // A wrong password for the file has to be charged, so that question is never dropped.
+    const HookTurn turn{
+        attempt.peer.network_hash(0),
+        attempt.wrong_password ? nullptr : password_checks_.begin(who.slot, loop_.now),
+        loop_.status.auth_failures.repeats(attempt.keys)};
     const bool taken = loop_.options.hook != nullptr &&
-                       loop_.options.hook->ask(asked, [this, who, attempt](HookVerdict got) {
-                           loop_.post([this, who, attempt, verdict = std::move(got)]() mutable {
-                               on_hook_answered(who, attempt, std::move(verdict));
-                           });
-                       });
+                       loop_.options.hook->ask(
+                           std::move(asked),
+                           [this, who, attempt](HookVerdict got) {
+                               loop_.post([this, who, attempt, verdict = std::move(got)]() mutable {
+                                   on_hook_answered(who, attempt, std::move(verdict));
+                               });
+                           },
+                           turn);
     if (!taken) {
         loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
         return refused(mqtt::ReasonCode::ServerBusy, "the auth hook is overloaded or unavailable");
     }
-    AuthOutcome outcome;
-    outcome.kind = AuthOutcome::Kind::Pending;
-    return outcome;
+    return pending_outcome();
 }
 
 void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict) {
@@ -472,26 +568,13 @@ void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, Hook
     if (!verdict.answered) {
         // An unavailable hook is not a failed login. A wrong password for the file still is, or
         // guesses would be unlimited during an outage.
-        if (attempt.wrong_password)
-            loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now,
-                                              attempt.mark);
+        if (attempt.wrong_password) loop_.status.auth_failures.failed(attempt.keys, loop_.now);
         loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
         const char* text = "the auth hook did not respond";
         log_refusal(attempt, text);
         return settle(who, refused(mqtt::ReasonCode::ServerUnavailable, text));
     }
-    Client* const found = loop_.find(who);
-    // As with passwords: since the question others may have failed, or the chain have changed.
-    const bool right = verdict.proof != nullptr && loop_.options.auth != nullptr &&
-                       loop_.options.auth->holds(*verdict.proof, attempt.listener);
-    if (right && found == nullptr) return;
-    if (banned(attempt)) {
-        settle(who, refused(mqtt::ReasonCode::Banned, kFailedTooOften));
-    } else if (!right) {
-        settle(who, turn_away(attempt, mqtt::ReasonCode::BadUserNameOrPassword));
-    } else {
-        settle(who, let_in(*found, attempt, std::move(verdict.proof)));
-    }
+    settle(who, conclude(who, attempt, std::move(verdict.proof)));
 }
 
 AuthOutcome Authenticator::await_keys(Client& client, WaitingToken waiting, std::string key_id) {
@@ -506,9 +589,7 @@ AuthOutcome Authenticator::await_keys(Client& client, WaitingToken waiting, std:
         return refused(mqtt::ReasonCode::ServerBusy, text);
     }
     tokens_.insert_or_assign(who.slot, std::move(waiting));
-    AuthOutcome outcome;
-    outcome.kind = AuthOutcome::Kind::Pending;
-    return outcome;
+    return pending_outcome();
 }
 
 void Authenticator::on_keys_fetched(ClientKey who, bool answered) {
@@ -529,7 +610,7 @@ void Authenticator::on_keys_fetched(ClientKey who, bool answered) {
     }
     if (decision.kind == AuthDecision::Kind::Accepted)
         return settle(who, let_in(*found, attempt, std::move(decision.proof)));
-    if (answered) return settle(who, turn_away(attempt, mqtt::ReasonCode::BadUserNameOrPassword));
+    if (answered) return settle(who, turn_away(who, attempt));
     // The token may be good, so it is no failed attempt, and the client should try again.
     loop_.metrics.add<Metric::Auth>(AuthResult::JwtRefused);
     const char* text = "the JWT names an unknown key, and the JWKS could not be fetched";

@@ -13,6 +13,7 @@
 #include "broker/auth/scram.h"
 #include "broker/frontend/admission.h"
 #include "broker/frontend/password_checks.h"
+#include "broker/frontend/slowed_logins.h"
 
 namespace quorate::broker {
 
@@ -20,11 +21,12 @@ struct HookVerdict;
 
 class Authenticator {
   public:
-    Authenticator(LoopContext& loop, Admission& admission) : loop_(loop), admission_(admission) {}
+    Authenticator(LoopContext& loop, Admission& admission);
 
     [[nodiscard]] AuthOutcome authenticate(Client& client, const AuthenticateRequest& request);
     // For a client that is authenticated and gave none.
     [[nodiscard]] std::string make_client_id(const Client& client);
+    void tick() { slowed_.tick(); }
     void end_expired(Client& client);
     // Ends those whose credentials the present chain would not take any more, and who are banned.
     void end_withdrawn();
@@ -48,7 +50,10 @@ class Authenticator {
         std::optional<AuthMethod> method;
         const char* why = "";
         LoopTime since{0};
-        AttemptMark mark;
+        AuthFailures::Keys keys;
+        bool guess = false;  // another password could have succeeded
+        mqtt::ReasonCode refusal = mqtt::ReasonCode::BadUserNameOrPassword;
+        std::string data;             // for a client that is let in by SCRAM
         bool wrong_password = false;  // by the file, and the hook is asked nevertheless
     };
     struct WaitingToken {
@@ -57,6 +62,8 @@ class Authenticator {
     };
     // Of a client that shows something now; what became of it is still open.
     [[nodiscard]] Attempt attempt_of(Client& client, const AuthenticateRequest& request) const;
+    [[nodiscard]] AuthOutcome ask_chain(Client& client, const AuthenticateRequest& request,
+                                        Attempt attempt);
     // SCRAM, in CONNECT and AUTH packets.
     [[nodiscard]] AuthOutcome begin_exchange(Client& client, const AuthenticateRequest& request);
     [[nodiscard]] AuthOutcome end_exchange(Client& client, const AuthenticateRequest& request);
@@ -71,11 +78,26 @@ class Authenticator {
     }
     // Whether this user of this address failed too often lately.
     [[nodiscard]] bool banned(const Attempt& attempt);
+    [[nodiscard]] AuthOutcome refuse_banned(ClientKey who, const Attempt& attempt);
     void log_refusal(const Attempt& attempt, const char* why) const;
     // Logs that `option` refuses the attempt.
     AuthOutcome over_limit(const Attempt& attempt, mqtt::ReasonCode reason, const char* option);
-    [[nodiscard]] AuthOutcome turn_away(const Attempt& attempt, mqtt::ReasonCode reason);
-    [[nodiscard]] AuthOutcome check_password(Client& client, Attempt attempt, PasswordCheck check);
+    [[nodiscard]] AuthOutcome turn_away(ClientKey who, const Attempt& attempt);
+    // After a check. `proof`: null if it has failed. The client may be gone.
+    [[nodiscard]] AuthOutcome conclude(ClientKey who, const Attempt& attempt,
+                                       std::unique_ptr<const Proof> proof);
+    // The outcome is that of resume(), once the address has room for it.
+    template <typename Resume>
+    [[nodiscard]] AuthOutcome slow_down(ClientKey who, const Attempt& attempt,
+                                        SlowedLogins::Awaits awaits, Resume resume);
+    [[nodiscard]] bool must_wait(const Attempt& attempt, LoopTime now) const {
+        return attempt.guess && !loop_.status.auth_failures.may_guess(attempt.keys, now);
+    }
+    void set_mark(Attempt& attempt, AttemptMark::Kind kind, std::string_view text) const;
+    [[nodiscard]] AuthOutcome check_password(ClientKey who, const Attempt& attempt,
+                                             PasswordCheck check);
+    [[nodiscard]] AuthOutcome submit_check(ClientKey who, const Attempt& attempt,
+                                           PasswordCheck check);
     void on_password_checked(ClientKey who, const Attempt& attempt,
                              std::unique_ptr<const Proof> proof);
     [[nodiscard]] AuthOutcome ask_hook(Client& client, const Attempt& attempt,
@@ -93,6 +115,7 @@ class Authenticator {
     LoopContext& loop_;
     Admission& admission_;
     PasswordChecks password_checks_;
+    SlowedLogins slowed_;
     std::unordered_map<uint32_t, Exchange> exchanges_;   // by slot, while a client is in SCRAM
     std::unordered_map<uint32_t, WaitingToken> tokens_;  // by slot, while keys are fetched
 };

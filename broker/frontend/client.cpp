@@ -274,8 +274,8 @@ bool Client::check_fails(std::string_view topic) {
     return front_end_.access().check_fails(*this, topic);
 }
 
-Clearance Client::clear(std::string_view topic, bool next) {
-    return front_end_.access().clear(*this, topic, next);
+Clearance Client::clear(const mqtt::MessageView& message, bool next) {
+    return front_end_.access().clear(*this, message, next);
 }
 
 bool Client::awaits_will(const mqtt::MessageView& will) {
@@ -283,8 +283,8 @@ bool Client::awaits_will(const mqtt::MessageView& will) {
     return access.asks_hook(*this) && access.awaits_publish(*this, will);
 }
 
-bool Client::may_receive(std::string_view topic) {
-    return front_end_.access().may_receive(*this, topic);
+bool Client::may_receive(const mqtt::MessageView& message) {
+    return front_end_.access().may_receive(*this, message);
 }
 
 }  // namespace quorate::broker

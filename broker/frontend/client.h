@@ -19,6 +19,7 @@
 #include "broker/frontend/client_policy.h"
 #include "broker/frontend/client_transport.h"
 #include "broker/frontend/connection_order.h"
+#include "broker/frontend/hooked_filters.h"
 #include "broker/frontend/publish_pacer.h"
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/host.h"
@@ -137,6 +138,7 @@ class Client : public ChannelHost {
         uint64_t largest = 0;    // of these deliveries
         std::string will_topic;  // as the client gave it; access rules can take the right away
         AccessKinds will_kind = 0;
+        std::unique_ptr<HookedFilters> hooked_filters;
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
         std::unique_ptr<PaceAccount> pace;
         std::unique_ptr<Quota> quota;
@@ -191,6 +193,10 @@ class Client : public ChannelHost {
     // Allocates them at the first call.
     Extras& extras();
     [[nodiscard]] bool has_extras() const { return extras_ != nullptr; }
+    // Null: it has none.
+    [[nodiscard]] HookedFilters* hooked_filters() const {
+        return extras_ != nullptr ? extras_->hooked_filters.get() : nullptr;
+    }
     [[nodiscard]] std::span<const SharedMembership> memberships() const {
         return extras_ ? extras_->memberships : std::span<const SharedMembership>();
     }
@@ -236,8 +242,8 @@ class Client : public ChannelHost {
     void on_sent(const mqtt::PublishFields& publish) override;
     uint32_t on_sampled(const mqtt::MessageView& message) override;
     void on_direct(const DirectMessage& message) override;
-    bool may_receive(std::string_view topic) override;
-    Clearance clear(std::string_view topic, bool next) override;
+    bool may_receive(const mqtt::MessageView& message) override;
+    Clearance clear(const mqtt::MessageView& message, bool next) override;
     bool check_fails(std::string_view topic) override;
     void on_crowded(ShardId rule_shard, uint64_t publisher) override;
     bool awaits_will(const mqtt::MessageView& will) override;

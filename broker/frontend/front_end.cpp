@@ -139,8 +139,10 @@ bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) 
 
 PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
     const std::string_view topic = publish.message.topic;
-    if (topic.starts_with('$') && reserved(client, publish.message)) [[unlikely]]
-        return refuse_reserved(access_, client, publish);
+    if (topic.starts_with('$')) [[unlikely]] {
+        loop_.note_foreign(client, topic);
+        if (reserved(client, publish.message)) return refuse_reserved(access_, client, publish);
+    }
     if (sparkplug_.active() && !sparkplug_.before_publish(client, topic)) [[unlikely]] {
         admission_.await_certificates(client);
         return {PublishVerdict::Kind::Busy, {}};
@@ -588,6 +590,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     });
     update_packet_limit();
     admission_.tick();
+    authenticator_.tick();
     access_.tick();
     shared_.tell_room();
     windows_.tick();

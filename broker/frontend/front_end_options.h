@@ -44,6 +44,8 @@ struct NodeStatus {
     std::atomic<uint64_t> unauthenticated{0};        // sockets without a session, on all loops
     std::atomic<uint64_t> unauthenticated_bytes{0};  // received there and not yet used
     std::atomic<uint32_t> history_readers{0};        // subscriptions to histories, on all loops
+    std::atomic<uint32_t> foreign_topics_seen{0};    // a bit for each of mqtt::kForeignTopics
+    std::atomic<bool> unused_acl_claim_seen{false};
     AuthFailures auth_failures{system_seed()};
     ClientHistory client_history{system_seed()};
     ClientRates takeovers;

@@ -177,7 +177,7 @@ std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
             break;
         }
         if (!subscription.entry.no_local || item->message.publisher != client.publisher()) {
-            const Clearance clearance = clear(client, item->message.topic);
+            const Clearance clearance = clear(client, item->message);
             if (clearance == Clearance::Unknown) break;  // the hook's answer resumes the client
             if (clearance == Clearance::Allowed) send(client, subscription, *item);
         }
@@ -189,9 +189,9 @@ std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
 
 // The channel of a hook's client asks again and counts the verdict, so this asks as for a later
 // message unless it has to wait.
-Clearance HistoryDesk::clear(const Client& client, std::string_view topic) {
-    const Clearance known = access_.clear(client, topic, false);
-    return known == Clearance::Unknown ? access_.clear(client, topic, true) : known;
+Clearance HistoryDesk::clear(const Client& client, const mqtt::MessageView& message) {
+    const Clearance known = access_.clear(client, message, false);
+    return known == Clearance::Unknown ? access_.clear(client, message, true) : known;
 }
 
 void HistoryDesk::send(Client& client, Subscription& subscription,

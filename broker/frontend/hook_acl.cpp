@@ -4,6 +4,7 @@
 
 #include "broker/hook/auth_hook.h"
 #include "broker/mqtt/subscriber_flow.h"
+#include "broker/net/stages/tls_context.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -26,26 +27,52 @@ bool has_wildcard_level(std::string_view name) {
     return false;
 }
 
-// The format needs a user name. Endpoints put names into topic filters, and rely on mosquitto to
-// keep wildcards out. A user name is the operator's choice, and may be an e-mail address with a +.
-bool may_be_asked_about(const Client& client) {
-    if (client.auth.proof == nullptr) return false;
-    return !has_wildcard_level(client.auth.proof->username) &&
-           !mqtt::has_wildcard(client.client_id());
+// Null: it has shown no valid certificate.
+const TlsPeer* certificate_shown(const Client& client) {
+    const TlsPeer* const peer = client.transport()->tls();
+    return peer != nullptr && peer->verified ? peer : nullptr;
 }
 
 }  // namespace
 
-void HookAcl::set_key(const Client& client, HookAct act, std::string_view topic) {
+bool HookAcl::judges_filters() const {
+    return loop_.options.hook->options().http.format == HookFormat::Emqx;
+}
+
+// go-auth's format needs a user name. Endpoints put names into topic filters, and rely on the
+// broker to keep wildcards out. A user name is the operator's choice, and may be an e-mail address
+// with a +.
+bool HookAcl::may_be_asked_about(const Client& client) {
+    const Proof* const proof = client.auth.proof.get();
+    if (client.transport() == nullptr || (proof == nullptr && !judges_filters())) return false;
+    const bool special = mqtt::has_wildcard(client.client_id()) ||
+                         (proof != nullptr && has_wildcard_level(proof->username));
+    if (!special || !loop_.options.hook->options().http.deny_special_chars) return true;
+    loop_.log_limit(
+        {{"auth_hook_special_chars", "access denied: the client ID or user name has + or #"},
+         client.client_id(),
+         "auth.hook.deny_special_chars"});
+    return false;
+}
+
+void HookAcl::set_key(const Client& client, HookAct act, std::string_view topic, AccessKinds kind) {
     // No part can hold a NUL.
     key_.assign(1, static_cast<char>(act));
-    key_.append(client.auth.proof->username).append(1, '\0');
-    key_.append(client.client_id()).append(1, '\0').append(topic);
+    if (client.auth.proof != nullptr) key_.append(client.auth.proof->username);
+    key_.append(1, '\0').append(client.client_id()).append(1, '\0').append(topic);
+    if (!judges_filters()) return;
+    const PeerAddress peer = client.transport()->peer();
+    key_.append(1, '\0').append(1, static_cast<char>(std::countr_zero(kind)));
+    key_.append(peer.bytes.begin(), peer.bytes.end());
+    if (const TlsPeer* const shown = certificate_shown(client)) key_.append(shown->subject);
 }
 
 bool HookAcl::fails(const Client& client, std::string_view topic) {
     if (!may_be_asked_about(client)) return false;
-    set_key(client, HookAct::Receive, topic);
+    set_key(client, HookAct::Receive, topic, 0);
+    // It may wait for the check of its subscription, or of the original of a dead letter.
+    if (!open_.contains(key_) && awaited_by_ == client.key() && !client.channel().retained_waits())
+        key_ = awaited_;
     const auto found = open_.find(key_);
     // One failure may be chance, but a client does not wait for that with each further topic.
     if (found == open_.end() || found->second.failures < (has_parked(client) ? 1U : 2U))
@@ -58,10 +85,11 @@ void HookAcl::close(const std::string& key) {
     if (open_.extract(key).mapped().parked) --parked_;
 }
 
-Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic, Need need) {
+Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic, Need need,
+                       AccessKinds kind) {
     if (!may_be_asked_about(client)) return Clearance::Denied;
     const AuthHook& hook = *loop_.options.hook;
-    set_key(client, act, topic);
+    set_key(client, act, topic, kind);
     // Checks that keep failing must not use up the room of the others.
     const bool has_room = open_.size() - parked_ < kUnderWayMax;
     if (const auto found = by_key_.find(key_); found != by_key_.end()) {
@@ -72,12 +100,15 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
         // be unknown to the verdict that follows.
         if (age < life && (need == Need::None || answer.generation == hook.generation())) {
             answers_.splice(answers_.begin(), answers_, found->second);
-            if (need != Need::None && age > life - life / 4 && has_room) open(client, act, topic);
+            if (need != Need::None && age > life - life / 4 && has_room)
+                open(client, act, topic, kind);
             return answer.allowed ? Clearance::Allowed : Clearance::Denied;
         }
     }
-    if (need == Need::Soon && has_room) open(client, act, topic);
+    if (need == Need::Soon && has_room) open(client, act, topic, kind);
     if (need != Need::Now) return Clearance::Unknown;
+    awaited_ = key_;
+    awaited_by_ = client.key();
     // A queue that drops its oldest message leaves a question behind for each. Beyond the bound,
     // the empty key stands for all that were not asked; see tick().
     if (open_.size() - parked_ >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
@@ -85,17 +116,26 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
         if (open_.try_emplace("").second) retries_.emplace_back(loop_.now + kRetryAfter, "");
         return Clearance::Unknown;
     }
-    std::vector<Waiter>& waiters = open(client, act, topic).waiters;
+    std::vector<Waiter>& waiters = open(client, act, topic, kind).waiters;
     if (std::ranges::find(waiters, client.key(), &Waiter::client) == waiters.end())
         waiters.push_back({client.key(), loop_.now});
     return Clearance::Unknown;
 }
 
-HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view topic) {
+HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view topic,
+                             AccessKinds kind) {
     const auto [entry, is_new] = open_.try_emplace(key_);
     if (is_new) {
-        entry->second.question = {client.auth.proof->username, std::string(client.client_id()),
-                                  std::string(topic), act};
+        HookAclQuestion& asked = entry->second.question;
+        asked = {std::string(client.principal().username), std::string(client.client_id()),
+                 std::string(topic), act};
+        asked.qos = static_cast<uint8_t>(qos_of(kind));
+        asked.retain = kind == publish_kind(qos_of(kind), true);
+        asked.address = client.transport()->peer().host();
+        if (const TlsPeer* const shown = certificate_shown(client)) {
+            asked.common_name = shown->common_name;
+            asked.subject = shown->subject;
+        }
         line_.push_back(key_);
         send_next();
     }
@@ -104,7 +144,8 @@ HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view
 
 void HookAcl::send_next() {
     AuthHook& hook = *loop_.options.hook;
-    for (; under_way_ < kUnderWayMax; line_.pop_front()) {
+    // Checks that are made ahead take only half of this.
+    for (; under_way_ < 2 * kUnderWayMax; line_.pop_front()) {
         if (line_.empty()) {
             if (repeats_.empty() || under_way_ >= kUnderWayMax / 2) return;
             line_.push_back(std::move(repeats_.front()));
@@ -118,10 +159,11 @@ void HookAcl::send_next() {
             continue;
         }
         ++under_way_;
-        hook.ask_acl(found->second.question, [this, key = line_.front(),
-                                              generation = hook.generation()](HookAclAnswer got) {
-            loop_.post([this, key, generation, got] { on_answer(key, generation, got); });
-        });
+        hook.ask_acl(
+            found->second.question, found->second.failures > 0,
+            [this, key = line_.front(), generation = hook.generation()](HookAclAnswer got) {
+                loop_.post([this, key, generation, got] { on_answer(key, generation, got); });
+            });
     }
 }
 
@@ -148,6 +190,7 @@ void HookAcl::on_answer(const std::string& key, uint64_t generation, HookAclAnsw
     --under_way_;
     const auto found = open_.find(key);
     if (answer == HookAclAnswer::Unavailable) return on_failure(key);
+    answered_at_ = loop_.now;
     const bool allowed = answer == HookAclAnswer::Allowed;
     loop_.metrics.add<Metric::AuthHookAcl>(allowed ? HookAclResult::Allowed
                                                    : HookAclResult::Denied);
@@ -177,8 +220,9 @@ void HookAcl::forget(std::list<Answer>::iterator answer) {
 }
 
 void HookAcl::tick() {
-    const AuthHook* const hook = loop_.options.hook;
+    AuthHook* const hook = loop_.options.hook;
     if (hook == nullptr) return;
+    hook->tick();
     // An endpoint that is down is not asked once a second for each of many thousand clients.
     std::size_t room = hook->failing() ? kUnderWayMax : retries_.size();
     for (; room > 0 && !retries_.empty() && retries_.front().first <= loop_.now; --room) {
@@ -214,7 +258,10 @@ void HookAcl::end_late() {
         std::erase_if(entry.second.waiters, [&](const Waiter& waiter) {
             const Client* const client = loop_.find(waiter.client);
             if (client == nullptr || client->lifecycle.closed) return true;
-            if (delivery || loop_.now - waiter.since < loop_.options.publish_timeout) return false;
+            // A check that only waits for its turn is not late while others are answered.
+            const LoopTime since =
+                entry.second.failures > 0 ? waiter.since : std::max(waiter.since, answered_at_);
+            if (delivery || loop_.now - since < loop_.options.publish_timeout) return false;
             if (!client->session.durable &&
                 (client->channel().queued_messages() > 0 || has_parked(*client)))
                 return false;

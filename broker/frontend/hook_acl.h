@@ -7,7 +7,8 @@
 //
 // An answer counts for auth.hook.acl_remember and never longer. One that is in use is asked for
 // again before that, so a busy client does not pause. A client that has waited for
-// mqtt.publish_timeout is disconnected: nothing is allowed or denied for want of an answer.
+// mqtt.publish_timeout, without progress, is disconnected: nothing is allowed or denied for want of
+// an answer.
 //
 // Thread: the loop's; the hook posts its answers to it. Owner: AccessDesk. Errors: counted, and
 // logged by the hook. Bounded: answers by auth.hook.acl_cache_bytes, the least recently used go;
@@ -46,9 +47,11 @@ class HookAcl {
     HookAcl(LoopContext& loop, std::function<void(Client&)> resume)
         : loop_(loop), resume_(std::move(resume)) {}
 
-    // Requires: FrontEndOptions::hook.
+    // Requires: FrontEndOptions::hook. `kind`: of a PUBLISH or a subscription.
     [[nodiscard]] Clearance ask(const Client& client, HookAct act, std::string_view topic,
-                                Need need);
+                                Need need, AccessKinds kind = 0);
+    // The endpoint is asked about subscriptions, and not about their messages, as by EMQX.
+    [[nodiscard]] bool judges_filters() const;
     // Whether the check of a delivery has failed so often that its topic is to be parked.
     [[nodiscard]] bool fails(const Client& client, std::string_view topic);
     // Ten times a second.
@@ -72,10 +75,11 @@ class HookAcl {
         bool parked = false;
     };
 
-    void set_key(const Client& client, HookAct act, std::string_view topic);
+    [[nodiscard]] bool may_be_asked_about(const Client& client);
+    void set_key(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
     void on_failure(const std::string& key);
     // Of key_.
-    Open& open(const Client& client, HookAct act, std::string_view topic);
+    Open& open(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
     void close(const std::string& key);
     void send_next();
     void on_answer(const std::string& key, uint64_t generation, HookAclAnswer answer);
@@ -85,7 +89,9 @@ class HookAcl {
 
     LoopContext& loop_;
     const std::function<void(Client&)> resume_;
-    std::string key_;            // of the question at hand
+    std::string key_;      // of the question at hand
+    std::string awaited_;  // of the last one that a client had to wait for
+    ClientKey awaited_by_{};
     std::list<Answer> answers_;  // the last that was used is first
     std::unordered_map<std::string_view, std::list<Answer>::iterator> by_key_;
     std::size_t bytes_ = 0;
@@ -96,7 +102,8 @@ class HookAcl {
     std::deque<std::pair<LoopTime, std::string>> retries_;  // by the time they are due
     std::size_t under_way_ = 0;
     std::size_t parked_ = 0;  // of open_; ParkedMessages bounds them
-    LoopTime looked_at_{0};   // by end_late()
+    LoopTime answered_at_{0};
+    LoopTime looked_at_{0};  // by end_late()
 };
 
 }  // namespace quorate::broker

@@ -12,12 +12,9 @@ namespace {
 // Sets a question in the VerdictCache apart from that for the same kinds.
 constexpr AccessKinds kLeftToHook = 0x8000;
 
-// The hook stands where a token does. So what the rules leave to it is what they would allow to a
-// client whose token allows everything.
-Principal with_full_token(const Client& client) {
-    static const TokenAccess kFull{{}, {}, true, false};
+Principal as_if_hook_allows(const Client& client) {
     Principal who = client.principal();
-    who.access = &kFull;
+    who.allow_undecided = true;
     return who;
 }
 
@@ -45,7 +42,7 @@ void AccessDesk::reconfigure() {
 Clearance AccessDesk::by_rules(const Client& client, AccessKinds kinds, std::string_view topic) {
     if (ask(client, kinds, topic)) return Clearance::Allowed;
     const auto left_open = [&] {
-        return rules(client).decide(with_full_token(client), topic, kinds).allowed;
+        return rules(client).decide(as_if_hook_allows(client), topic, kinds).allowed;
     };
     // Without a session it may speak for many addresses, which rules may tell apart.
     const uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
@@ -58,8 +55,59 @@ Clearance AccessDesk::by_rules(const Client& client, AccessKinds kinds, std::str
 bool AccessDesk::awaits_publish(const Client& client, const mqtt::MessageView& message) {
     const AccessKinds kind = publish_kind(message.qos, message.retain);
     return by_rules(client, kind, message.topic) == Clearance::Unknown &&
-           hook_.ask(client, HookAct::Publish, message.topic, HookAcl::Need::Now) ==
+           hook_.ask(client, HookAct::Publish, message.topic, HookAcl::Need::Now, kind) ==
                Clearance::Unknown;
+}
+
+Clearance AccessDesk::ask_hook(const Client& client, const SubscribeEntry& entry,
+                               HookAcl::Need need) {
+    return hook_.ask(client, HookAct::Subscribe,
+                     hook_.judges_filters() ? entry.filter : filter_as_sent(entry), need,
+                     subscribe_kind(entry.qos, false));
+}
+
+void AccessDesk::on_subscribed(Client& client, const SubscribeEntry& entry,
+                               const SubscribeEntry* judged) {
+    if (!asks_hook(client) || !hook_.judges_filters()) return;
+    std::unique_ptr<HookedFilters>& all = client.extras().hooked_filters;
+    if (all == nullptr) all = std::make_unique<HookedFilters>();
+    const SubscriptionLimits& limits = loop_.options.subscriptions;
+    if (all->size() >= std::size_t{limits.subscriptions_max} + limits.shared_max) return;
+    HookedFilter& filter = (*all)[filter_as_sent(entry)];
+    const SubscribeEntry& asked = judged != nullptr ? *judged : entry;
+    filter = {asked.filter, subscribe_kind(asked.qos, false)};
+    if (judged != nullptr && ask_hook(client, asked, HookAcl::Need::None) == Clearance::Allowed)
+        filter.allowed_in = loop_.options.hook->generation();
+}
+
+void AccessDesk::on_unsubscribed(Client& client, const SubscribeEntry& entry) {
+    if (HookedFilters* const all = client.hooked_filters()) all->erase(filter_as_sent(entry));
+}
+
+// A resumed subscription is asked about with its first message. A message that no subscription
+// matches, such as one that is left in a queue, counts as a subscription to its topic.
+Clearance AccessDesk::clear_by_filters(const Client& client, std::string_view topic,
+                                       HookAcl::Need need) {
+    HookedFilters none;
+    HookedFilters& all = client.hooked_filters() != nullptr ? *client.hooked_filters() : none;
+    const uint64_t generation = loop_.options.hook->generation();
+    if (const auto same = all.find(topic);
+        same != all.end() && same->second.topics == topic && same->second.allowed_in == generation)
+        return Clearance::Allowed;
+    std::optional<Clearance> best;
+    for (auto& [name, filter] : all) {
+        if (!mqtt::filter_matches(filter.topics, topic)) continue;
+        const Clearance answer =
+            filter.allowed_in == generation
+                ? Clearance::Allowed
+                : hook_.ask(client, HookAct::Receive, filter.topics, need, filter.kind);
+        if (answer == Clearance::Allowed) {
+            filter.allowed_in = generation;
+            return answer;
+        }
+        if (best != Clearance::Unknown) best = answer;
+    }
+    return best ? *best : hook_.ask(client, HookAct::Receive, topic, need);
 }
 
 bool AccessDesk::awaits_subscription(const Client& client, const SubscribeEntry& entry) {
@@ -67,22 +115,19 @@ bool AccessDesk::awaits_subscription(const Client& client, const SubscribeEntry&
         const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
         return rules(client).decide_subscription(who, entry.filter, kind, entry.share_name).allowed;
     };
-    return !allows(client.principal()) && allows(with_full_token(client)) &&
-           hook_.ask(client, HookAct::Subscribe, filter_as_sent(entry), HookAcl::Need::Now) ==
-               Clearance::Unknown;
+    return !allows(client.principal()) && allows(as_if_hook_allows(client)) &&
+           ask_hook(client, entry, HookAcl::Need::Now) == Clearance::Unknown;
 }
 
 // Without an answer it is a subscription that is looked at again. That stays, since each of its
 // messages is checked.
-void AccessDesk::add_hook(const Client& client, const SubscribeEntry& entry,
+void AccessDesk::add_hook(const Client& client, const SubscribeEntry& entry, const AccessRules& acl,
                           AccessVerdict& verdict) {
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-    if (!rules(client)
-             .decide_subscription(with_full_token(client), entry.filter, kind, entry.share_name)
+    if (!acl.decide_subscription(as_if_hook_allows(client), entry.filter, kind, entry.share_name)
              .allowed)
         return;
-    if (hook_.ask(client, HookAct::Subscribe, filter_as_sent(entry), HookAcl::Need::None) !=
-        Clearance::Denied) {
+    if (ask_hook(client, entry, HookAcl::Need::None) != Clearance::Denied) {
         verdict = {true, true, nullptr};
     }
 }
@@ -90,19 +135,30 @@ void AccessDesk::add_hook(const Client& client, const SubscribeEntry& entry,
 Clearance AccessDesk::clear_topic(const Client& client, std::string_view topic, bool next) {
     const Clearance ruled = by_rules(client, kAllSubscribe, topic);
     if (ruled != Clearance::Unknown) return ruled;
-    return hook_.ask(client, HookAct::Receive, topic,
-                     next ? HookAcl::Need::Now : HookAcl::Need::Soon);
+    const HookAcl::Need need = next ? HookAcl::Need::Now : HookAcl::Need::Soon;
+    return hook_.judges_filters() ? clear_by_filters(client, topic, need)
+                                  : hook_.ask(client, HookAct::Receive, topic, need);
 }
 
-Clearance AccessDesk::clear(const Client& client, std::string_view topic, bool next) {
+Clearance AccessDesk::clear(const Client& client, const mqtt::MessageView& message, bool next) {
+    const std::string_view topic = message.topic;
     // A reload has taken the hook from its listener, and this message may not have been checked.
     if (!asks_hook(client))
-        return may_receive(client, topic) ? Clearance::Allowed : Clearance::Denied;
+        return may_receive(client, message) ? Clearance::Allowed : Clearance::Denied;
     Clearance clearance = clear_topic(client, topic, next);
     if (clearance == Clearance::Allowed && guards_certificates(topic) &&
         topic.starts_with(sparkplug::kCertificatePrefix)) [[unlikely]] {
         const std::string_view birth = topic.substr(sparkplug::kCertificatePrefix.size());
         clearance = birth.empty() ? Clearance::Denied : clear_topic(client, birth, next);
+    }
+    if (const std::string_view original = original_topic(message);
+        clearance == Clearance::Allowed && !original.empty()) [[unlikely]] {
+        // If it is the endpoint that allows the dead letter, its no to the original is a deny.
+        if (!ask(client, kAllSubscribe, topic)) {
+            clearance = clear_topic(client, original, next);
+        } else if (denies_original(client, message)) {
+            clearance = Clearance::Denied;
+        }
     }
     if (clearance == Clearance::Denied || (clearance == Clearance::Allowed && next))
         count(AclResult::DeliverAllowed, AclResult::DeliverDenied, clearance == Clearance::Allowed);

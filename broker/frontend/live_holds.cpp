@@ -132,7 +132,7 @@ void LiveHolds::set_mark(Hold& of, const mqtt::MessageView& message) {
 }
 
 void LiveHolds::offer_retained(Client& client, const Offer& offer) {
-    bool wanted = access_.may_deliver(client, offer.message->topic);
+    bool wanted = access_.may_deliver(client, *offer.message);
     if (Hold* of = find(client); of != nullptr && !of->marks.empty()) {
         const auto mark = of->marks.find(hash64(offer.message->topic));
         if (mark != of->marks.end() && mark->second.payload == hash64(offer.message->payload)) {
@@ -212,8 +212,7 @@ bool LiveHolds::release(Client& client, Hold& of, uint64_t below) {
 }
 
 void LiveHolds::offer_held(Client& client, const Hold& of, PendingQueue::Entry& entry) {
-    if (of.began <= loop_.channels.rights_changed &&
-        !access_.may_receive(client, entry.message.topic))
+    if (of.began <= loop_.channels.rights_changed && !access_.may_receive(client, entry.message))
         return client.channel().count_drop(DropCause::Denied);
     if (!entry.age(loop_.now)) return client.channel().count_drop(DropCause::Expired);
     Offer offer;

@@ -1,6 +1,7 @@
 #include "broker/frontend/loop_context.h"
 
 #include "broker/frontend/front_end.h"
+#include "proto/mqtt/foreign_topics.h"
 
 namespace quorate::broker {
 namespace {
@@ -43,6 +44,15 @@ bool LoopContext::has_time_for_mail() {
     const std::chrono::nanoseconds took = loop_.turn_took();
     if (!mail_since_) mail_since_ = took;
     return took - *mail_since_ <= kMailMax;
+}
+
+void LoopContext::note_foreign(const Client& client, std::string_view topic) {
+    const mqtt::ForeignTopic* const found = mqtt::find_foreign_topic(topic);
+    if (found == nullptr) return;
+    const uint32_t bit = 1U << static_cast<unsigned>(found - mqtt::kForeignTopics.data());
+    if ((status.foreign_topics_seen.fetch_or(bit) & bit) != 0) return;
+    log.warn({"foreign_topic", "a client uses a special topic of another broker"},
+             {{"client", client.client_id()}, {"topic", topic}, {"advice", found->advice}});
 }
 
 }  // namespace quorate::broker

@@ -47,6 +47,8 @@ class LoopContext {
     }
     // After anything that may have let a paused channel go on, or have ended it.
     void after_event(Client& client);
+    // Warns of the first use of each topic that belongs to another broker.
+    void note_foreign(const Client& client, std::string_view topic);
     [[nodiscard]] OutcomeTracer& outcomes() const;
     [[nodiscard]] ConnectionLog& connection_log() const;
     // An administrator traces: what outcomes() requires.

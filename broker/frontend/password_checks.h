@@ -1,4 +1,5 @@
-// The password checks of one loop's clients that wait for the work pool, and which of them to skip.
+// The password checks of one loop's clients that wait for the work pool or the hook, and which of
+// them to skip.
 //
 // A fleet that reconnects at once can queue more checks than its clients will wait for. If those of
 // clients that gave up were computed, the retries would keep the queue full and nobody would get

@@ -79,6 +79,8 @@ PublishDesk::Offered PublishDesk::offer_to_clients(const RoutePlan& plan,
     // The loop makes one copy for all its receivers.
     const bool fits = message.payload.size() <= cluster::kUnfragmentedPacketMax ||
                       loop_.port->admit_large(cluster::LargeUse::Output, message.payload.size());
+    const bool checks_each =
+        parts_.access.looks_again() || !AccessDesk::original_topic(message).empty();
     Offered offered;
     for (const LocalTarget& target : plan.local) {
         Client* client = loop_.client(target.client);
@@ -88,14 +90,13 @@ PublishDesk::Offered PublishDesk::offer_to_clients(const RoutePlan& plan,
             note_fate(sighting, *client, mqtt::Fate::NoLocal);
             continue;
         }
-        if ((target.partly || parts_.access.looks_again()) &&
-            !parts_.access.may_deliver(*client, message.topic)) {
+        if ((target.partly || checks_each) && !parts_.access.may_deliver(*client, message)) {
             note_fate(sighting, *client, mqtt::Fate::Denied);
             continue;
         }
         // Its channel would drop it without saying why.
         if (sighting != nullptr && parts_.access.asks_hook(*client) &&
-            parts_.access.clear(*client, message.topic, false) == Clearance::Denied) [[unlikely]] {
+            parts_.access.clear(*client, message, false) == Clearance::Denied) [[unlikely]] {
             sighting->add(client->client_id(), mqtt::Fate::Denied);
             ++offered.receivers;  // as without a trace
             continue;

@@ -54,7 +54,7 @@ Clearance clearance_of(AccessDesk& access, const Client& client, const cluster::
     if (!access.asks_hook(client) || view.pubrec_known) [[likely]]
         return Clearance::Allowed;
     if (client.channel().retained_waits()) return Clearance::Unknown;
-    return access.clear(client, view.message.topic, next);
+    return access.clear(client, view.message, next);
 }
 
 }  // namespace
@@ -102,7 +102,7 @@ inline void SessionDesk::on_qos0(Client& client, const cluster::DeliveryView& vi
     offer.retain = view.retain;
     offer.subscription_ids = view.subscription_ids;
     if (view.replayed) return front_end_.holds().offer_retained(client, offer);
-    if (!front_end_.access().may_deliver(client, view.message.topic)) return;
+    if (!front_end_.access().may_deliver(client, view.message)) return;
     if (!front_end_.holds().keep(client, offer, view.published_retained))
         client.channel().offer(loop_.now, offer);
 }
@@ -161,7 +161,7 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     delivery.pubrec_known = view.pubrec_known;
     delivery.denied =
         clearance == Clearance::Denied ||
-        (!view.pubrec_known && !front_end_.access().may_deliver(client, view.message.topic));
+        (!view.pubrec_known && !front_end_.access().may_deliver(client, view.message));
     delivery.subscription_ids = view.subscription_ids;
     // Settled unsent: its number is free without a packet from the client.
     const DeliverResult result =

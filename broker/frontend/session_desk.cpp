@@ -88,17 +88,15 @@ bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView&
 // will, like that of a token.
 Principal will_principal(const AccessDesk& access, const Client& client,
                          const mqtt::MessageView& will) {
-    static const TokenAccess kNothing;
-    static const TokenAccess kEverything{{}, {}, true, false};
+    static const ClientRules kNothing;
+    static const AccessRules kNoRules;
     Principal who = client.principal();
     if (!access.asks_hook(client)) return who;
     const AccessRules* const acl = access.acl_of(client);
-    if (acl == nullptr ||
-        !acl->decide(who, will.topic, publish_kind(will.qos, will.retain)).allowed) {
-        who.access = &kEverything;
-    } else if (who.access == nullptr) {
-        who.access = &kNothing;
-    }
+    if (who.access == nullptr) who.access = &kNothing;
+    who.allow_undecided = !(acl != nullptr ? *acl : kNoRules)
+                               .decide(who, will.topic, publish_kind(will.qos, will.retain))
+                               .allowed;
     return who;
 }
 

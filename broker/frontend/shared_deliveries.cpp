@@ -42,7 +42,7 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     const auto message = mqtt::decode_message(delivery.message.text());
     ASSERT(message.has_value(), "a message of this process is well formed");
     const bool answered = delivery.qos != mqtt::QoS::AtMostOnce;
-    if (!access_.may_deliver(*found, message->topic)) {
+    if (!access_.may_deliver(*found, *message)) {
         if (!answered) return found->channel().count_drop(DropCause::Denied);
         return shared_settled(*found, shared_ticket(delivery), AckKind::Denied);
     }

@@ -423,6 +423,7 @@ void SubscriptionDesk::unsubscribe(Client& client, const UnsubscribeRequest& pac
         SubscribeEntry& named = request.entries.emplace_back();
         named.filter = entry.filter;
         named.share_name = entry.share_name;
+        AccessDesk::on_unsubscribed(client, named);
     }
     request.codes.assign(packet.entries.size(), mqtt::ReasonCode::QuotaExceeded);
     start(client, id, request);

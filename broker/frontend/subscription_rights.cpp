@@ -34,6 +34,8 @@ bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
     for (; request.judged < slice.end; ++request.judged) {
         const std::size_t i = request.judged;
         std::optional<SubscribeEntry> recorded;
+        if (request.entries[i].filter.starts_with('$'))
+            loop_.note_foreign(client, request.entries[i].filter);
         request.of_history[i] = histories_.claims(client, request.entries[i].filter);
         if (request.of_history[i]) {
             const auto code = histories_.screen(client, request.entries[i], recorded.emplace());
@@ -49,6 +51,7 @@ bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
         }
         const AccessVerdict verdict = access_.may_subscribe(client, entry);
         if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
+        if (verdict.allowed) access_.on_subscribed(client, request.entries[i], &entry);
         request.partly[i] = verdict.partly;
         client.subscriptions.partly = client.subscriptions.partly || verdict.partly;
     }
@@ -64,8 +67,11 @@ void SubscriptionDesk::on_cleared(const Client& client) {
 }
 
 void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {
-    for (const cluster::HeldSubscription& each : held)
+    for (const cluster::HeldSubscription& each : held) {
         held_[client.slot()].emplace(each.filter, each.qos);
+        if (access_.asks_hook(client))
+            access_.on_subscribed(client, entry_of(std::string(each.filter), each.qos), nullptr);
+    }
     (void)begin_review(client, false);
 }
 

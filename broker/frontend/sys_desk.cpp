@@ -72,10 +72,10 @@ void SysDesk::send(Client& client, const Waiting& filters) {
     for (const auto& [filter, subscription_id] : filters) {
         for (const SysValue& value : *values_) {
             if (!mqtt::filter_matches(filter, value.topic)) continue;
-            if (!access_.may_deliver(client, value.topic)) continue;
             mqtt::MessageView message;
             message.topic = value.topic;
             message.payload = value.payload;
+            if (!access_.may_deliver(client, message)) continue;
             Offer offer;
             offer.message = &message;
             offer.retain = true;

@@ -10,11 +10,19 @@
 
 #include "broker/hook/answer_cache.h"
 #include "broker/hook/hook_service.h"
+#include "broker/hook/request_line.h"
 #include "proto/base/assert.h"
 #include "proto/base/environment.h"
+#include "proto/base/hash.h"
 
 namespace quorate::broker {
 namespace {
+
+template <typename Yes>
+HookAclAnswer answer_in(const Result<Yes>& result) {
+    if (!result.ok()) return HookAclAnswer::Unavailable;
+    return *result ? HookAclAnswer::Allowed : HookAclAnswer::Denied;
+}
 
 // The cache key of a request. The secret is random and never leaves this process.
 std::string hash_of(const SecretText& question, const std::string& secret) {
@@ -38,34 +46,48 @@ class AuthHook::Impl {
           service_(std::move(service)),
           known_(kKnownMax, options.remember) {}
 
-    bool ask(const HookClient& client, Then then) {
+    bool ask(HookClient client, Then then, HookTurn turn) {
         const std::optional<SecretText> question = service_->question(client);
         const std::string hash = question ? hash_of(*question, secret_) : std::string();
         if (std::unique_ptr<const Proof> known = find(hash); known != nullptr || !question) {
             then({true, std::move(known)});
             return true;
         }
-        const auto answered = [this, hash, asked_in = generation(),
-                               done = std::move(then)](Result<std::unique_ptr<Proof>> proof) {
-            --asked_;
-            record_result(logins_, proof.ok() ? nullptr : &proof.error(),
-                          options_.target.empty() ? options_.http.url : options_.target);
-            if (!proof.ok()) return done({});
-            if (*proof != nullptr) keep(hash, **proof, asked_in);
-            done({true, std::move(proof).value()});
+        const auto asked = std::make_shared<const HookClient>(std::move(client));
+        const auto send = [this, asked, hash, then](const RequestLine::Finish& finish) {
+            const auto answered = [this, hash, asked_in = generation(), then,
+                                   finish](Result<std::unique_ptr<Proof>> proof) {
+                if (finish(answer_in(proof))) return;
+                record_result(logins_, proof.ok() ? nullptr : &proof.error(),
+                              options_.target.empty() ? options_.http.url : options_.target);
+                if (!proof.ok()) return then({});
+                if (*proof != nullptr) keep(hash, **proof, asked_in);
+                then({true, std::move(proof).value()});
+            };
+            if (!service_->ask(*asked, answered))
+                answered(Error{ErrorCode::Unavailable, "the request cannot be made"});
         };
-        const bool taken = asked_++ < kAskedMax && service_->ask(client, answered);
-        if (!taken) --asked_;
-        return taken;
+        return login_line_.add({std::move(turn),
+                                question->view().size() + asked->password.view().size(), send,
+                                [then] { then({}); }});
     }
 
-    void ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then) {
-        service_->ask_acl(question, [this, done = std::move(then)](const Result<bool>& allowed,
-                                                                   const std::string& url) {
-            record_result(checks_, allowed.ok() ? nullptr : &allowed.error(), url);
-            if (!allowed.ok()) return done(HookAclAnswer::Unavailable);
-            done(*allowed ? HookAclAnswer::Allowed : HookAclAnswer::Denied);
-        });
+    void ask_acl(const HookAclQuestion& question, bool repeat,
+                 const std::function<void(HookAclAnswer)>& then) {
+        const auto send = [this, question, then](const RequestLine::Finish& finish) {
+            service_->ask_acl(question, [this, then, finish](const Result<bool>& allowed,
+                                                             const std::string& url) {
+                finish(answer_in(allowed));
+                record_result(checks_, allowed.ok() ? nullptr : &allowed.error(), url);
+                then(answer_in(allowed));
+            });
+        };
+        RequestLine& line = repeat ? repeat_line_ : check_line_;
+        if (!line.add({{hash64(question.client_id, static_cast<uint64_t>(question.act))},
+                       question.topic.size(),
+                       send}) &&
+            !stopped_)
+            then(HookAclAnswer::Unavailable);
     }
 
     void forget() {
@@ -74,8 +96,15 @@ class AuthHook::Impl {
         ++generation_;
     }
 
+    void tick() {
+        for (RequestLine* line : {&login_line_, &check_line_, &repeat_line_})
+            line->send_next();
+    }
+
     void stop() {
         stopped_ = true;
+        for (RequestLine* line : {&login_line_, &check_line_, &repeat_line_})
+            line->stop();
         service_->stop();
     }
 
@@ -142,7 +171,9 @@ class AuthHook::Impl {
     Health logins_;
     Health checks_;
     std::atomic<bool> stopped_{false};
-    std::atomic<std::size_t> asked_{0};  // logins under way
+    RequestLine login_line_{options_.timeout};
+    RequestLine check_line_{options_.timeout};
+    RequestLine repeat_line_{options_.timeout};  // so that checks that keep failing slow no others
     std::atomic<uint64_t> generation_{0};
     std::mutex mutex_;
     AnswerCache known_;  // guarded by mutex_
@@ -161,12 +192,17 @@ Result<std::unique_ptr<AuthHook>> AuthHook::open(const HookOptions& options, con
                                       std::make_unique<Impl>(options, std::move(*service), log));
 }
 
-bool AuthHook::ask(const HookClient& client, Then then) {
-    return impl_->ask(client, std::move(then));
+bool AuthHook::ask(HookClient client, Then then, HookTurn turn) {
+    return impl_->ask(std::move(client), std::move(then), std::move(turn));
 }
 
-void AuthHook::ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then) {
-    impl_->ask_acl(question, std::move(then));
+void AuthHook::ask_acl(const HookAclQuestion& question, bool repeat,
+                       const std::function<void(HookAclAnswer)>& then) {
+    impl_->ask_acl(question, repeat, then);
+}
+
+void AuthHook::tick() {
+    impl_->tick();
 }
 
 void AuthHook::forget() {

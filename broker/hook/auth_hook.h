@@ -2,14 +2,14 @@
 // endpoint, which may also say what the client may do.
 //
 //     ask() ──► remembered answer ───────────────► then()
-//          └──► call, at most `timeout` ──► answer, or Unavailable
+//          └──► line ──► call, at most `timeout` ──► answer, or Unavailable
 //
 // Successful logins are cached, so that a storm of reconnects does not reach the service. While it
 // is unavailable, only cached logins are accepted.
 //
 // Thread: ask() any; `then` runs on one of the hook's, or in ask(), and may not block. Owner: the
 // broker, which stops it before what `then` refers to is gone. Errors: open() says what the
-// operator has to change. Bounded: kAskedMax questions under way, kKnownMax answers. Spec:
+// operator has to change. Bounded: questions by RequestLine, kKnownMax answers. Spec:
 // proto/quorate/v1/hook.proto.
 #pragma once
 
@@ -45,6 +45,8 @@ struct HookEndpoint {
     std::string headers{};  // the text of the file
     std::string user_agent{};
     bool verify = true;
+    std::string acl_body{};
+    bool deny_special_chars = true;
 };
 
 struct HookOptions : ServiceAddress {
@@ -62,7 +64,6 @@ class AuthHook {
     class Impl;
 
   public:
-    static constexpr std::size_t kAskedMax = 1'024;
     static constexpr std::size_t kKnownMax = 10'000;
     using Then = std::function<void(HookVerdict)>;
 
@@ -74,9 +75,12 @@ class AuthHook {
     AuthHook& operator=(const AuthHook&) = delete;
 
     // False, and nothing will happen, when too many wait or it has stopped.
-    [[nodiscard]] bool ask(const HookClient& client, Then then);
-    // Never cached here, and not bounded: the caller does both. `then` runs unless it has stopped.
-    void ask_acl(const HookAclQuestion& question, std::function<void(HookAclAnswer)> then);
+    [[nodiscard]] bool ask(HookClient client, Then then, HookTurn turn = {});
+    // Never cached here. `then` runs unless it has stopped. `repeat`: it has failed before.
+    void ask_acl(const HookAclQuestion& question, bool repeat,
+                 const std::function<void(HookAclAnswer)>& then);
+    // Several times a second.
+    void tick();
     // Invalidates all cached answers.
     void forget();
     // Counts the calls of forget(): an ACL answer of an earlier generation is void.

@@ -7,10 +7,13 @@
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/hook.grpc.pb.h>
 
+#include <nlohmann/json.hpp>
 #include <openssl/crypto.h>
 
+#include "broker/access/client_rules.h"
 #include "broker/hook/hook_service.h"
 #include "proto/base/environment.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
@@ -40,23 +43,45 @@ void wipe_password(v1::HookQuestion& question) {
     OPENSSL_cleanse(question.mutable_password()->data(), question.password().size());
 }
 
+// In the form that read_client_rules() takes.
+nlohmann::json rights_of(const v1::HookAnswer& answer) {
+    nlohmann::json out =
+        answer.rules().empty() ? nlohmann::json::object() : nlohmann::json::array();
+    for (const v1::HookRule& each : answer.rules()) {
+        nlohmann::json& rule = out.emplace_back();
+        rule["permission"] = each.permission();
+        rule["action"] = each.action();
+        rule["topic"] = each.topic();
+        if (!each.retain().empty()) rule["retain"] = each.retain();
+        for (const uint32_t qos : each.qos())
+            rule["qos"].push_back(qos);
+    }
+    if (out.is_array()) return out;
+    for (const bool publish : {true, false}) {
+        for (const std::string& filter :
+             publish ? answer.access().publish() : answer.access().subscribe()) {
+            if (mqtt::valid_topic_filter(filter))
+                out[publish ? "publish" : "subscribe"].push_back(filter);
+        }
+    }
+    return out;
+}
+
 // Null: it is refused.
-std::unique_ptr<Proof> proof_of(const v1::HookQuestion& question, const v1::HookAnswer& answer) {
+Result<std::unique_ptr<Proof>> proof_of(const v1::HookQuestion& question,
+                                        const v1::HookAnswer& answer) {
     const std::string& name = answer.username().empty() ? question.username() : answer.username();
-    if (!answer.allowed() || name.empty()) return nullptr;
+    if (!answer.allowed() || name.empty()) return std::unique_ptr<Proof>();
     auto proof = std::make_unique<Proof>();
     proof->username = name;
     proof->groups.assign(answer.groups().begin(), answer.groups().end());
     proof->method = AuthMethod::Hook;
     const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now());
     if (answer.valid_s() != 0) proof->ends_at = now + std::chrono::seconds(answer.valid_s());
-    if (answer.has_access()) {
-        TokenAccess access;
-        access.publish.assign(answer.access().publish().begin(), answer.access().publish().end());
-        access.subscribe.assign(answer.access().subscribe().begin(),
-                                answer.access().subscribe().end());
-        proof->access = std::make_shared<const TokenAccess>(std::move(access));
-    }
+    if (!answer.has_access() && answer.rules().empty()) return proof;
+    auto rules = read_client_rules(rights_of(answer), RightsSource::Hook);
+    if (!rules) return rules.error();
+    proof->access = std::move(rules).value();
     return proof;
 }
 

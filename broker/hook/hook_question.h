@@ -3,6 +3,7 @@
 // Thread: any; values.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -30,6 +31,16 @@ struct HookClient {
     std::vector<std::string> emails;
 };
 
+// How a question waits for the service.
+struct HookTurn {
+    uint64_t source = 0;  // sources take turns
+    // Once it is set, the question is dropped if it was not sent yet. May be null.
+    std::shared_ptr<const std::atomic<bool>> abandoned{};
+    bool if_spare = false;  // it is refused unless the service has time to spare
+
+    [[nodiscard]] bool is_abandoned() const { return abandoned != nullptr && abandoned->load(); }
+};
+
 struct HookVerdict {
     bool answered = false;               // false: the service is not there, or makes no sense
     std::unique_ptr<const Proof> proof;  // null: refused
@@ -43,6 +54,12 @@ struct HookAclQuestion {
     std::string client_id;
     std::string topic;  // or a filter, with its "$share/name/"
     HookAct act = HookAct::Publish;
+    // EMQX's format alone sends these.
+    uint8_t qos = 0;
+    bool retain = false;
+    std::string address{};
+    std::string common_name{};
+    std::string subject{};
 };
 
 enum class HookAclAnswer : uint8_t { Allowed, Denied, Unavailable };

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "broker/hook/emqx_acl.h"
+#include "broker/access/client_rules.h"
 #include "proto/base/ascii.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
@@ -73,18 +73,15 @@ bool read_texts(const json& list, Fits fits, std::vector<std::string>& out) {
     return true;
 }
 
-std::optional<TokenAccess> read_own_access(const json& lists) {
-    if (!lists.is_object()) return std::nullopt;
-    TokenAccess access;
-    for (auto each = lists.begin(); each != lists.end(); ++each) {
-        const bool publish = each.key() == "publish";
-        if ((!publish && each.key() != "subscribe") ||
-            !read_texts(*each, mqtt::valid_topic_filter,
-                        publish ? access.publish : access.subscribe)) {
-            return std::nullopt;
-        }
-    }
-    return access;
+Result<MaybeProof> with_rights(MaybeProof proof, const json& answer, const char* member,
+                               RightsSource source) {
+    if (!answer.contains(member)) return proof;
+    auto rules = read_client_rules(answer[member], source);
+    if (!rules)
+        return invalid_reply(fmt::format("the {} of the response cannot be honoured: {}", member,
+                                         rules.error().message));
+    proof->access = std::move(rules).value();
+    return proof;
 }
 
 Result<MaybeProof> read_own_answer(const json& answer, const LoginContext& context) {
@@ -107,11 +104,7 @@ Result<MaybeProof> read_own_answer(const json& answer, const LoginContext& conte
         return wrong_member("valid_s", "a whole number of seconds");
     if (valid != 0) proof->ends_at = context.now + std::chrono::seconds(valid.get<uint32_t>());
     if (answer.contains("acl")) return wrong_member("acl", "the name \"access\"");
-    if (!answer.contains("access")) return proof;
-    std::optional<TokenAccess> access = read_own_access(answer["access"]);
-    if (!access) return wrong_member("access", "only the lists of filters publish and subscribe");
-    proof->access = std::make_shared<const TokenAccess>(std::move(*access));
-    return proof;
+    return with_rights(std::move(proof), answer, "access", RightsSource::Hook);
 }
 
 // Of a form, EMQX reads these two fields, whose values need no decoding.
@@ -125,11 +118,27 @@ json emqx_form(std::string_view body) {
     return out;
 }
 
-Result<MaybeProof> read_emqx_answer(const json& answer, const LoginContext& context) {
-    const json result = answer.value("result", json());
-    // The hook is the last method of a chain, so `ignore` refuses the client.
-    if (result == "deny" || result == "ignore") return MaybeProof();
+// Null: it refuses. The hook is the last to be asked, so `ignore` refuses too.
+Result<json> emqx_allowance(const HookReply& reply) {
+    const Result<bool> yes = read_status(reply.status);
+    if (!yes.ok()) return yes.error();
+    if (!*yes || reply.status == 204) return Result<json>(*yes ? json::object() : json());
+    if (reply.status != 200) return invalid_reply(fmt::format("HTTP status {}", reply.status));
+    const bool form =
+        lower_case(reply.content_type).starts_with("application/x-www-form-urlencoded");
+    Result<json> answer = form ? Result<json>(emqx_form(reply.body)) : reply_object(reply);
+    if (!answer.ok()) return answer;
+    const json result = answer->value("result", json());
+    if (result == "deny" || result == "ignore") return Result<json>(json());
     if (result != "allow") return wrong_member("result", "allow, deny or ignore");
+    return answer;
+}
+
+Result<MaybeProof> read_emqx_answer(const HookReply& reply, const LoginContext& context) {
+    const Result<json> allowance = emqx_allowance(reply);
+    if (!allowance.ok()) return allowance.error();
+    const json& answer = *allowance;
+    if (answer.is_null()) return MaybeProof();
     MaybeProof proof = proof_for(context.username);
     if (proof == nullptr) return proof;
     if (answer.value("clientid_override", json("")) != json(""))
@@ -144,17 +153,9 @@ Result<MaybeProof> read_emqx_answer(const json& answer, const LoginContext& cont
         proof->ends_at = context.now + left;
     }
     const json superuser = answer.value("is_superuser", json());
-    TokenAccess access;
-    if (superuser == true || superuser == "true" || superuser == 1 || superuser == "1") {
-        access.everything = true;
-    } else if (answer.contains("acl") && answer["acl"] != json::array()) {
-        Result<TokenAccess> listed = read_emqx_acl(answer["acl"], context);
-        if (!listed.ok()) return listed.error();
-        access = std::move(listed).value();
-    } else {
-        return proof;
-    }
-    proof->access = std::make_shared<const TokenAccess>(std::move(access));
+    if (superuser != true && superuser != "true" && superuser != 1 && superuser != "1")
+        return with_rights(std::move(proof), answer, "acl", RightsSource::EmqxHook);
+    proof->access = superuser_rules();
     return proof;
 }
 
@@ -180,22 +181,25 @@ Result<std::unique_ptr<Proof>> read_login_reply(const HookEndpoint& endpoint,
                                                 const HookReply& reply,
                                                 const LoginContext& context) {
     const bool go_auth = endpoint.format == HookFormat::GoAuth;
-    const bool emqx = endpoint.format == HookFormat::Emqx;
+    if (endpoint.format == HookFormat::Emqx) return read_emqx_answer(reply, context);
     const Result<bool> yes =
         go_auth ? read_go_auth_reply(endpoint.response, reply) : read_status(reply.status);
     if (!yes.ok()) return yes.error();
     // In our own format, a 404 or 400 is a mistake of the operator's, which the log should show.
-    if (!*yes && !go_auth && !emqx && reply.status != 401 && reply.status != 403)
+    if (!*yes && !go_auth && reply.status != 401 && reply.status != 403)
         return invalid_reply(fmt::format("HTTP status {}", reply.status));
     if (!*yes) return MaybeProof();
-    if (go_auth || (emqx && reply.status == 204)) return proof_for(context.username);
-    if (emqx && reply.status != 200)
-        return invalid_reply(fmt::format("HTTP status {}", reply.status));
-    if (emqx && lower_case(reply.content_type).starts_with("application/x-www-form-urlencoded"))
-        return read_emqx_answer(emqx_form(reply.body), context);
+    if (go_auth) return proof_for(context.username);
     const Result<json> object = reply_object(reply);
     if (!object.ok()) return object.error();
-    return emqx ? read_emqx_answer(*object, context) : read_own_answer(*object, context);
+    return read_own_answer(*object, context);
+}
+
+Result<bool> read_acl_reply(const HookEndpoint& endpoint, const HookReply& reply) {
+    if (endpoint.format != HookFormat::Emqx) return read_go_auth_reply(endpoint.response, reply);
+    const Result<json> allowance = emqx_allowance(reply);
+    if (!allowance.ok()) return allowance.error();
+    return !allowance->is_null();
 }
 
 }  // namespace quorate::broker

@@ -19,8 +19,7 @@
 namespace quorate::broker {
 
 struct LoginContext {
-    std::string username;  // as the client gave it, like its ID
-    std::string client_id;
+    std::string username;              // as the client gave it
     std::chrono::milliseconds now{0};  // as Proof::ends_at
     std::chrono::seconds wall{0};      // since 1970
 };
@@ -32,5 +31,7 @@ struct LoginContext {
 
 // To any request of mosquitto-go-auth's format.
 [[nodiscard]] Result<bool> read_go_auth_reply(HookResponse mode, const HookReply& reply);
+
+[[nodiscard]] Result<bool> read_acl_reply(const HookEndpoint& endpoint, const HookReply& reply);
 
 }  // namespace quorate::broker

@@ -21,6 +21,13 @@ using Fields = nlohmann::ordered_json;
 
 constexpr std::string_view kDefaultBody =
     R"({"username": "${username}", "password": "${password}", "clientid": "${clientid}"})";
+constexpr std::string_view kDefaultAclBody =
+    R"({"username": "${username}", "clientid": "${clientid}", "topic": "${topic}", )"
+    R"("action": "${action}"})";
+constexpr std::string_view kKnownAclPlaces =
+    "expected only the placeholders ${username}, ${clientid}, ${topic}, ${action}, ${access}, "
+    "${qos}, ${retain}, ${peerhost}, ${cert_subject}, ${cert_common_name}, ${proto_name} and "
+    "${mountpoint}";
 constexpr std::string_view kKnownPlaces =
     "expected only the placeholders ${username}, ${password}, ${clientid}, ${peerhost}, "
     "${peerport}, ${cert_subject} and ${cert_common_name}";
@@ -36,7 +43,26 @@ std::optional<std::string> place_value(const HookClient& client, std::string_vie
     return std::nullopt;
 }
 
-std::optional<std::string> filled(std::string_view text, const HookClient& client) {
+std::optional<std::string> place_value(const HookAclQuestion& asked, std::string_view name) {
+    const bool publish = asked.act == HookAct::Publish;
+    if (name == "username") return asked.username;
+    if (name == "clientid") return asked.client_id;
+    if (name == "topic") return asked.topic;
+    if (name == "action") return publish ? "publish" : "subscribe";
+    if (name == "access") return publish ? "2" : "1";
+    if (name == "qos") return std::to_string(asked.qos);
+    if (name == "retain") return asked.retain ? "true" : "false";
+    if (name == "peerhost") return asked.address;
+    if (name == "cert_subject") return asked.subject;
+    if (name == "cert_common_name") return asked.common_name;
+    if (name == "proto_name") return "MQTT";
+    // The last two may stand in the headers, which logins share.
+    if (name == "mountpoint" || name == "password" || name == "peerport") return "";
+    return std::nullopt;
+}
+
+template <typename Asked>
+std::optional<std::string> filled(std::string_view text, const Asked& client) {
     return fill_places(text, [&](std::string_view name) { return place_value(client, name); });
 }
 
@@ -60,7 +86,8 @@ std::string percent_encoded(std::string_view text) {
     return out;
 }
 
-std::optional<std::string> filled_url(std::string_view url, const HookClient& client) {
+template <typename Asked>
+std::optional<std::string> filled_url(std::string_view url, const Asked& client) {
     return fill_places(url, [&](std::string_view name) -> std::optional<std::string> {
         const std::optional<std::string> value = place_value(client, name);
         // As a segment of the path, these would lead to another resource.
@@ -70,7 +97,8 @@ std::optional<std::string> filled_url(std::string_view url, const HookClient& cl
 }
 
 // In names and in texts, at any depth.
-std::optional<Fields> filled_fields(const Fields& shape, const HookClient& client) {
+template <typename Asked>
+std::optional<Fields> filled_fields(const Fields& shape, const Asked& client) {
     if (shape.is_string()) {
         const auto text = filled(shape.get_ref<const std::string&>(), client);
         return text ? std::optional<Fields>(std::in_place, *text) : std::nullopt;
@@ -86,8 +114,11 @@ std::optional<Fields> filled_fields(const Fields& shape, const HookClient& clien
     return std::optional<Fields>(std::in_place, std::move(out));
 }
 
-Fields body_shape(const HookEndpoint& endpoint) {
-    return Fields::parse(endpoint.body.empty() ? kDefaultBody : endpoint.body, nullptr, false);
+Fields body_shape(const HookEndpoint& endpoint, HookCall call) {
+    const bool login = call == HookCall::Login;
+    const std::string_view body = login ? endpoint.body : endpoint.acl_body;
+    return Fields::parse(!body.empty() ? body : (login ? kDefaultBody : kDefaultAclBody), nullptr,
+                         false);
 }
 
 // Requires: no field is an object or a list.
@@ -169,11 +200,13 @@ Fields question_fields(const HookClient& client) {
     return out;
 }
 
-std::optional<HookRequest> emqx_request(const HookEndpoint& endpoint,
+template <typename Asked>
+std::optional<HookRequest> emqx_request(const HookEndpoint& endpoint, HookCall call,
                                         const std::vector<std::string>& headers,
-                                        const HookClient& client) {
-    std::optional<std::string> url = filled_url(endpoint.url, client);
-    const std::optional<Fields> fields = filled_fields(body_shape(endpoint), client);
+                                        const Asked& client) {
+    std::optional<std::string> url =
+        filled_url(call == HookCall::Login ? endpoint.url : endpoint.acl_url, client);
+    const std::optional<Fields> fields = filled_fields(body_shape(endpoint, call), client);
     if (!url || !fields) return std::nullopt;
     std::vector<std::string> lines;
     for (const std::string& header : headers) {
@@ -188,22 +221,29 @@ Error invalid_option(std::string_view expected) {
     return {ErrorCode::InvalidArgument, std::string(expected)};
 }
 
+Status check_places(const Fields& shape, HookCall call) {
+    if (call == HookCall::Login)
+        return filled_fields(shape, HookClient()) ? Status() : invalid_option(kKnownPlaces);
+    return filled_fields(shape, HookAclQuestion()) ? Status() : invalid_option(kKnownAclPlaces);
+}
+
 }  // namespace
 
-Status check_hook_url(const HookEndpoint& endpoint) {
-    const std::string& url = endpoint.url;
+Status check_hook_url(const HookEndpoint& endpoint, HookCall call) {
+    const std::string& url = call == HookCall::Login ? endpoint.url : endpoint.acl_url;
     const std::size_t place = url.find("${");
     if (place == url.npos) return {};
     if (endpoint.format != HookFormat::Emqx)
         return invalid_option("placeholders need auth.hook.format: emqx");
     if (place < url.find_first_of("/?", url.find("://") + 3))
         return invalid_option("expected placeholders only after the host and port");
-    return filled(url, HookClient()) ? Status() : invalid_option(kKnownPlaces);
+    return check_places(Fields(url), call);
 }
 
-Status check_hook_body(const HookEndpoint& endpoint) {
-    if (endpoint.body.empty()) return {};
-    const Fields shape = check_json(endpoint.body, {}).ok() ? body_shape(endpoint) : Fields();
+Status check_hook_body(const HookEndpoint& endpoint, HookCall call) {
+    const std::string& body = call == HookCall::Login ? endpoint.body : endpoint.acl_body;
+    if (body.empty()) return {};
+    const Fields shape = check_json(body, {}).ok() ? body_shape(endpoint, call) : Fields();
     if (!shape.is_object()) {
         return invalid_option(R"(expected a JSON object, such as '{"user": "${username}"}')");
     }
@@ -211,7 +251,7 @@ Status check_hook_body(const HookEndpoint& endpoint) {
                                     [](const Fields& each) { return each.is_structured(); });
     if (nested && (endpoint.form || sends_query(endpoint)))
         return invalid_option("a form or a query cannot hold nested objects or lists");
-    return filled_fields(shape, HookClient()) ? Status() : invalid_option(kKnownPlaces);
+    return check_places(shape, call);
 }
 
 Result<std::vector<std::string>> parse_hook_headers(std::string_view text, std::string_view file,
@@ -245,7 +285,8 @@ std::optional<HookRequest> login_request(const HookEndpoint& endpoint,
         return make_request(endpoint, endpoint.url, headers, question_fields(client));
     // The answers of the other formats name no user.
     if (client.username.empty()) return std::nullopt;
-    if (endpoint.format == HookFormat::Emqx) return emqx_request(endpoint, headers, client);
+    if (endpoint.format == HookFormat::Emqx)
+        return emqx_request(endpoint, HookCall::Login, headers, client);
     // mosquitto-go-auth never asks without a password, so an endpoint may not expect it.
     if (client.password.view().empty()) return std::nullopt;
     return make_request(endpoint, endpoint.url, headers,
@@ -267,6 +308,8 @@ std::optional<HookRequest> acl_request(const HookEndpoint& endpoint,
                                        const std::vector<std::string>& headers,
                                        const HookAclQuestion& question) {
     if (endpoint.acl_url.empty()) return std::nullopt;
+    if (endpoint.format == HookFormat::Emqx)
+        return emqx_request(endpoint, HookCall::Acl, headers, question);
     return make_request(endpoint, endpoint.acl_url, headers,
                         {{"acc", static_cast<int>(question.act)},
                          {"clientid", question.client_id},

@@ -20,9 +20,11 @@ namespace quorate::broker {
 
 inline constexpr std::size_t kHookHeadersBytesMax = std::size_t{64} << 10U;
 
-// Of the places in HookEndpoint::url.
-[[nodiscard]] Status check_hook_url(const HookEndpoint& endpoint);
-[[nodiscard]] Status check_hook_body(const HookEndpoint& endpoint);
+enum class HookCall : uint8_t { Login, Acl };
+
+// Of the places in its URL.
+[[nodiscard]] Status check_hook_url(const HookEndpoint& endpoint, HookCall call = HookCall::Login);
+[[nodiscard]] Status check_hook_body(const HookEndpoint& endpoint, HookCall call = HookCall::Login);
 // The lines of HookEndpoint::headers, each "Name: value". `file` is for messages.
 [[nodiscard]] Result<std::vector<std::string>> parse_hook_headers(std::string_view text,
                                                                   std::string_view file,

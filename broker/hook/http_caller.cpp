@@ -21,8 +21,6 @@
 namespace quorate::broker {
 namespace {
 
-using CallClock = std::chrono::steady_clock;
-
 struct Transfer {
     Transfer() = default;
     Transfer(const Transfer&) = delete;
@@ -36,7 +34,6 @@ struct Transfer {
 
     HookRequest request;
     HttpCaller::Then then;
-    CallClock::time_point deadline;
     CURL* handle = nullptr;
     curl_slist* headers = nullptr;
     HookReply reply;
@@ -124,7 +121,6 @@ class HttpCaller::Impl {
         auto transfer = std::make_unique<Transfer>();
         transfer->request = std::move(request);
         transfer->then = std::move(then);
-        transfer->deadline = CallClock::now() + options_.timeout;
         {
             const std::lock_guard lock(mutex_);
             if (stopped_) return false;
@@ -152,7 +148,6 @@ class HttpCaller::Impl {
         }
     }
 
-    // All have the same timeout, so there is room for each before its own is over.
     void start_waiting() {
         while (under_way_.size() < kUnderWayMax) {
             std::unique_lock lock(mutex_);
@@ -165,10 +160,6 @@ class HttpCaller::Impl {
     }
 
     void start(std::unique_ptr<Transfer> transfer) {
-        const auto left =
-            std::chrono::ceil<std::chrono::milliseconds>(transfer->deadline - CallClock::now());
-        if (left.count() <= 0)
-            return transfer->then(result_of(*transfer, CURLE_OPERATION_TIMEDOUT));
         CURL* const it = transfer->handle = curl_easy_init();
         ASSERT(it != nullptr, "out of memory");
         set_request(*transfer);
@@ -181,7 +172,7 @@ class HttpCaller::Impl {
 #if LIBCURL_VERSION_NUM >= 0x075700
         curl_easy_setopt(it, CURLOPT_QUICK_EXIT, 1L);  // a timeout does not wait for the resolver
 #endif
-        curl_easy_setopt(it, CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
+        curl_easy_setopt(it, CURLOPT_TIMEOUT_MS, static_cast<long>(options_.timeout.count()));
         curl_easy_setopt(it, CURLOPT_ERRORBUFFER, transfer->detail.data());
         curl_easy_setopt(it, CURLOPT_WRITEFUNCTION, take_reply);
         curl_easy_setopt(it, CURLOPT_WRITEDATA, transfer.get());

@@ -4,7 +4,7 @@
 //
 // Thread: call() any; `then` runs on a thread of its own and may not block. Owner: AuthHook.
 // Errors: Unavailable, with a cause that quotes neither request nor response. Bounded: a request by
-// `timeout`, from call() on; kUnderWayMax connections; kReplyBytesMax. The caller bounds the rest.
+// `timeout`, once it is sent; kUnderWayMax connections; kReplyBytesMax. The caller bounds the rest.
 #pragma once
 
 #include <chrono>

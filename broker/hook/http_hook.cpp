@@ -47,15 +47,14 @@ class HttpHook final : public HookService {
 
     bool ask(const HookClient& client, LoginThen then) override {
         std::optional<HookRequest> request = login_request(endpoint_, headers(), client);
-        const auto read = [this, username = client.username, client_id = client.client_id,
+        const auto read = [this, username = client.username,
                            done = std::move(then)](const Result<HookReply>& reply) {
             if (!reply.ok()) return done(reply.error());
             using std::chrono::duration_cast;
             const SystemClock clock;
-            done(read_login_reply(
-                endpoint_, *reply,
-                {username, client_id, duration_cast<std::chrono::milliseconds>(clock.now()),
-                 duration_cast<std::chrono::seconds>(clock.wall())}));
+            done(read_login_reply(endpoint_, *reply,
+                                  {username, duration_cast<std::chrono::milliseconds>(clock.now()),
+                                   duration_cast<std::chrono::seconds>(clock.wall())}));
         };
         return request && logins_.call(std::move(*request), read);
     }
@@ -99,7 +98,7 @@ class HttpHook final : public HookService {
         if (!request) return then(false);
         checks_->call(std::move(*request), [this, then](const Result<HookReply>& reply) {
             if (!reply.ok()) return then(reply.error());
-            then(read_go_auth_reply(endpoint_.response, *reply));
+            then(read_acl_reply(endpoint_, *reply));
         });
     }
 

@@ -114,7 +114,7 @@ uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
 }
 
 uint32_t ClientReader::principals(
-    uint32_t from, const std::function<bool(const Principal&, const v1::Client&)>& visit) {
+    uint32_t from, const std::function<bool(const Client&, const v1::Client&)>& visit) {
     const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
     for (bool more = true; more && from < end; ++from) {
         const Client* client = connected(from);
@@ -122,7 +122,7 @@ uint32_t ClientReader::principals(
         v1::Client found;
         found.set_durable(client->session.durable);
         if (!client->session.durable) add_subscriptions(*client, found);
-        more = visit(client->principal(), found);
+        more = visit(*client, found);
     }
     return from < front_end_.slots() ? from : 0;
 }

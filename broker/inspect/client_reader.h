@@ -43,7 +43,7 @@ class ClientReader {
     // Each connected client, with its subscriptions unless it is durable, until `visit` answers
     // false; answers as read().
     [[nodiscard]] uint32_t principals(
-        uint32_t from, const std::function<bool(const Principal&, const v1::Client&)>& visit);
+        uint32_t from, const std::function<bool(const Client&, const v1::Client&)>& visit);
     // Clients of this loop that get the topic's messages and are not durable.
     void subscribers(const std::string& topic, std::size_t max, v1::TopicPart& out);
     // Null: nobody, or somebody who has no session yet or any more.

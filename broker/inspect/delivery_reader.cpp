@@ -58,16 +58,13 @@ void keep_relevant_filters(const std::string& topic, DeliveryFilters& filters) {
     filters.Swap(matches.empty() ? &misses : &matches);
 }
 
-// The hook is not asked for an explanation, so it stands in as a token that allows everything.
-const TokenAccess kLeftToHook{{}, {}, true, false};
-
 std::string deciding_rule(const AccessVerdict& verdict, const Principal& who) {
     constexpr std::size_t kRuleBytesMax = 512;
     if (verdict.rule == nullptr && !verdict.allowed) return "no rule allows it";
-    if (verdict.rule == nullptr && who.access == &kLeftToHook)
+    if (verdict.rule == nullptr && who.allow_undecided)
         return "no rule denies it; the auth hook decides";
-    if (verdict.rule == nullptr)
-        return who.access != nullptr ? "its token allows it" : "no rule limits it";
+    if (verdict.rule == nullptr) return "no rule limits it";
+    if (verdict.rule->of_client && verdict.allowed) return "its token allows it";
     const AccessRule& rule = *verdict.rule;
     const std::string text = mqtt::cut_text(rule.text, kRuleBytesMax);
     return readable(rule.file.empty() ? text
@@ -115,7 +112,7 @@ struct DeliveryConnectionReader {
             const AccessRules token_only;
             const AccessRules* acl = loop.access().acl_of(client);
             Principal who = client.principal();
-            if (loop.access().asks_hook(client)) who.access = &kLeftToHook;
+            if (loop.access().asks_hook(client)) who.allow_undecided = true;
             judge_access(loop.access(), acl != nullptr ? *acl : token_only, who, request.topic(),
                          *out.mutable_access());
         }
@@ -169,7 +166,7 @@ void judge_absent_client(FrontEnd& loop, const v1::DeliveryExplainRequest& reque
                     bans->holds(who.username, who.client_id, who.peer, SystemClock().wall()));
     const AccessRules* rules = loop.access().rules_in_force();
     if (rules == nullptr || !part.has_session()) return;
-    if (!loop.context().options.hook_acl_at.empty()) who.access = &kLeftToHook;
+    if (!loop.context().options.hook_acl_at.empty()) who.allow_undecided = true;
     judge_access(loop.access(), *rules, who, request.topic(),
                  *part.mutable_session()->mutable_access());
 }

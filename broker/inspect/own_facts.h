@@ -13,6 +13,7 @@
 
 #include "broker/access/access_rules.h"
 #include "broker/admin/readable.h"
+#include "broker/admin_types/security.h"
 #include "broker/config/held_options.h"
 #include "broker/inspect/certificates.h"
 #include "broker/net/listener.h"
@@ -53,11 +54,9 @@ struct OwnFacts {
     std::function<ConfigSnapshot()> config;
     std::function<Result<ReloadOutcome>(ReloadScope)> reload;  // waits some seconds at most
     std::function<Result<std::vector<OptionChange>>(const OptionOrder&)> set_options;  // the same
-    // The access rules as they would be with this list, or without it if `text` is empty. Null:
+    // The access rules as they would be after these changes. Null:
     // none. Waits like `reload`. style-exempt(shared_ptr): the loops read them.
-    std::function<Result<std::shared_ptr<const AccessRules>>(const std::string& name,
-                                                             const std::string& text)>
-        rules_with;
+    std::function<Result<std::shared_ptr<const AccessRules>>(const RulesChanges&)> rules_with;
     std::function<Status()> snapshot;
     const Logger* logger = nullptr;
     std::string audit_file;  // empty: none is kept

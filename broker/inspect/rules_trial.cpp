@@ -11,6 +11,7 @@
 #include "broker/admin/rules_impact.h"
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/loop_visit.h"
+#include "broker/security/access_file.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -36,8 +37,8 @@ class RulesTrial {
         const std::vector<std::string> no_listeners;
         int looked = 0;
         slot_ = ClientReader(loop, no_listeners)
-                    .principals(slot_, [&](const Principal& who, const v1::Client& client) {
-                        looked += visit(who, client);
+                    .principals(slot_, [&](const Client& who, const v1::Client& client) {
+                        looked += visit(loop.access(), who, client);
                         return looked < kTrialSubscriptionsATurn;
                     });
         return slot_ != 0;
@@ -46,32 +47,34 @@ class RulesTrial {
 
   private:
     // How many subscriptions were judged.
-    int visit(const Principal& who, const v1::Client& client) {
-        if (!client.durable()) return sessions_.empty() ? judge(who, client) : 0;
-        if (const auto found = sessions_.find(who.client_id); found != sessions_.end())
-            return judge(who, found->second);
+    int visit(AccessDesk& access, const Client& who, const v1::Client& client) {
+        if (!client.durable()) return sessions_.empty() ? judge(access, who, client) : 0;
+        if (const auto found = sessions_.find(who.client_id()); found != sessions_.end())
+            return judge(access, who, found->second);
         if (!sessions_.empty()) return 0;
         if (part_.durable_clients_size() < kTrialDurableMax) {
-            part_.add_durable_clients(std::string(who.client_id));
+            part_.add_durable_clients(std::string(who.client_id()));
         } else {
             part_.mutable_counts()->set_counted_all(false);
         }
         return 0;
     }
-    int judge(const Principal& who, const v1::Client& client) {
+    int judge(AccessDesk& access, const Client& who, const v1::Client& client) {
         v1::AclReply& counts = *part_.mutable_counts();
         uint64_t denied = 0;
         for (const v1::ClientSubscription& each : client.subscribed()) {
             const auto filter = mqtt::parse_filter(each.filter());
             if (!filter) continue;
-            const auto qos = static_cast<mqtt::QoS>(std::min(each.qos(), 2U));
-            const AccessKinds kind = subscribe_kind(qos, filter->shared());
-            if (rules_->decide_subscription(who, filter->filter, kind, filter->share_name).allowed)
-                continue;
+            SubscribeEntry entry;
+            entry.filter = filter->filter;
+            entry.share_name = filter->share_name;
+            entry.qos = static_cast<mqtt::QoS>(std::min(each.qos(), 2U));
+            if (access.judge(who, entry, rules_.get()).allowed) continue;
             ++denied;
             // Names may come from a certificate, which need not hold UTF-8.
-            list_ended_subscription(readable(std::string(who.client_id)),
-                                    readable(std::string(who.username)), each.filter(), counts);
+            list_ended_subscription(readable(std::string(who.client_id())),
+                                    readable(std::string(who.principal().username)), each.filter(),
+                                    counts);
         }
         counts.set_subscriptions_ended(counts.subscriptions_ended() + denied);
         if (denied > 0) counts.set_clients_affected(counts.clients_affected() + 1);
@@ -89,11 +92,12 @@ class RulesTrial {
 
 Result<std::string> try_rules(const std::vector<FrontEnd*>& loops, const OwnFacts& facts,
                               const v1::RulesTrialQuestion& question) {
-    const auto rules = facts.rules_with(question.name(), question.text());
+    RulesChanges changes(question.more().begin(), question.more().end());
+    changes[question.name()] = question.text();
+    const auto rules = facts.rules_with(changes);
     if (!rules.ok()) return rules.error();
     auto trial = std::make_unique<RulesTrial>(*rules, question);
-    // Without any rules nothing is denied.
-    if (*rules == nullptr) return trial->part().SerializeAsString();
+    trial->part().mutable_counts()->set_opens_all_topics(leaves_open(rules->get()));
     const auto deadline = std::chrono::steady_clock::now() + kTrialWithin;
     for (std::size_t at = 0; at < loops.size();) {
         if (std::chrono::steady_clock::now() >= deadline) {

@@ -249,6 +249,7 @@ struct SubscriptionPage {
         return true;
     }
     [[nodiscard]] bool matches(std::string_view filter) const {
+        if (!request.group().empty() && filter != request.group()) return false;
         if (request.topic().empty()) return true;
         const auto parsed = mqtt::parse_filter(filter);
         return parsed && mqtt::filter_matches(parsed->filter, request.topic());

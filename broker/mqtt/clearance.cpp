@@ -13,7 +13,7 @@ std::optional<OfferResult> Channel::screen(LoopTime now, const Offer& offer) {
     if (evicted()) return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
     pump_checked(now);
     const bool next = queued_messages() == 0;
-    const Clearance clearance = host_.clear(offer.message->topic, next);
+    const Clearance clearance = host_.clear(*offer.message, next);
     if (clearance == Clearance::Denied) {
         if (offer.shared_ticket != 0)
             return drop(DropCause::Denied, AckKind::Denied, offer.shared_ticket);
@@ -70,7 +70,7 @@ void Channel::pump_checked(LoopTime now) {
         const mqtt::MessageView& message = entry.message;
         if (message.qos != mqtt::QoS::AtMostOnce && !window_.open()) return;
         if (output_full()) return host_.await_drain();
-        const Clearance clearance = host_.clear(message.topic, true);
+        const Clearance clearance = host_.clear(message, true);
         const bool parks = must_park(message, clearance);
         if (clearance == Clearance::Unknown && !parks) return;
         const bool expired = !entry.age(now);
@@ -142,7 +142,8 @@ void Channel::release_parked(LoopTime now) {
         const std::string topic = std::move(heads.extract(heads.begin()).mapped());
         if (!durable_ && !window_.open()) return;
         if (output_full()) return host_.await_drain();
-        const Clearance clearance = host_.clear(topic, true);
+        const Clearance clearance =
+            host_.clear(topics.find(topic)->second.front().message.view(), true);
         if (clearance == Clearance::Unknown) continue;
         send_parked(now, topic, clearance);
         if (const auto line = topics.find(topic); line != topics.end())

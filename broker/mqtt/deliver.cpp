@@ -274,7 +274,7 @@ void Channel::pump(LoopTime now) {
     PendingQueue::Entry entry;
     while (pending_ && !pending_->empty() && window_.open() && !output_full()) {
         pending_->front(entry);
-        if (entry.taken_at <= context_.rights_changed && !host_.may_receive(entry.message.topic)) {
+        if (entry.taken_at <= context_.rights_changed && !host_.may_receive(entry.message)) {
             drop(DropCause::Denied, AckKind::Denied, entry.ticket);
             pop_pending();
             continue;

@@ -291,9 +291,9 @@ class ChannelHost {
     // In place of a PUBLISH in the output.
     virtual void on_direct(const DirectMessage& /*message*/) {}
     // Whether a message that was taken before access rules changed may still be sent.
-    [[nodiscard]] virtual bool may_receive(std::string_view /*topic*/) { return true; }
+    [[nodiscard]] virtual bool may_receive(const mqtt::MessageView& /*message*/) { return true; }
     // Asked for each offer after Channel::check_deliveries(). `next`: no message waits before it.
-    [[nodiscard]] virtual Clearance clear(std::string_view /*topic*/, bool /*next*/) {
+    [[nodiscard]] virtual Clearance clear(const mqtt::MessageView& /*message*/, bool /*next*/) {
         return Clearance::Allowed;
     }
     // True: attach() is put off until Channel::on_cleared(), since the right to it is unknown.

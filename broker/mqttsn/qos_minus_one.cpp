@@ -15,9 +15,9 @@ Proof proof_of_configured(const std::string& user, const AuthChain* users, std::
     key.psk_identity = user;
     Proof proof = *AuthChain::proof_of_key(&key);
     if (users == nullptr) return proof;
-    const PasswordUser* known = users->user(AuthMethod::ClusterUsers, user);
-    if (known == nullptr) known = users->user(AuthMethod::PasswordFile, user, url);
-    if (known != nullptr) proof.groups = known->groups;
+    auto known = users->user(AuthMethod::ClusterUsers, user);
+    if (!known) known = users->user(AuthMethod::PasswordFile, user, url);
+    if (known) proof.groups = known->groups;
     return proof;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/access/rules_go_auth.h"
 #include "broker/access/rules_text.h"
 #include "broker/auth/password_file.h"
+#include "broker/config/mosquitto/dynamic_security.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -32,10 +33,21 @@ Result<AccessRules> parse_as_go_auth(const Config& config, const AccessText& fro
         from, [&users](std::string_view name) { return users->find(name) != nullptr; });
 }
 
+Result<SharedRules> load_dynamic_security(std::string_view bytes, const std::string& file) {
+    auto read = mosquitto_conf::read_dynamic_security(bytes, file, mosquitto_conf::RulesBy::User);
+    if (!read) return read.error();
+    Result<AccessRules> rules =
+        parse_yaml_rules({read->lists.front(), file + " (converted)", {}, true});
+    if (!rules) return rules.error();
+    rules->set_warnings(std::move(read->warnings));
+    return std::make_shared<const AccessRules>(std::move(rules).value());
+}
+
 Result<SharedRules> load_acl_file(const Config& config, const std::string& file) {
     if (file.empty()) return SharedRules();
     const Result<std::string> bytes = read_file_bytes(file, kAccessTextBytesMax);
     if (!bytes) return bytes.error();
+    if (mosquitto_conf::is_dynamic_security(*bytes)) return load_dynamic_security(*bytes, file);
     const std::vector<std::string> listeners = listener_urls(config);
     std::vector<std::string> used_by;
     bool with_hook = false;
@@ -147,6 +159,12 @@ std::vector<std::string> listener_urls(const Config& config) {
     for (const ListenerConfig& listener : config.listeners)
         urls.push_back(listener.url.text());
     return urls;
+}
+
+bool leaves_open(const AccessRules* rules) {
+    return rules == nullptr || std::ranges::any_of(rules->listeners(), [](const auto& each) {
+               return each.rules == nullptr;
+           });
 }
 
 }  // namespace quorate::broker

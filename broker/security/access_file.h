@@ -33,4 +33,7 @@ void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems)
 // The URLs of the configured listeners, as rules name them.
 [[nodiscard]] std::vector<std::string> listener_urls(const Config& config);
 
+// Whether some listener has no ACL under these rules, which may be null.
+[[nodiscard]] bool leaves_open(const AccessRules* rules);
+
 }  // namespace quorate::broker

@@ -11,6 +11,18 @@ namespace {
 
 constexpr std::size_t kNameBytesMax = 64;
 
+// Kept among the users from the first time that the last list is removed. Part of the stored
+// format.
+constexpr const char* kLastListRemoved = "#acl removed";
+
+cluster::MetaRules lists_after(cluster::MetaRules lists, const RulesChanges& changes) {
+    for (const auto& [name, text] : changes) {
+        lists.erase(name);
+        if (!text.empty()) lists.emplace(name, text);
+    }
+    return lists;
+}
+
 // It stands in logs, in verdicts and on command lines.
 bool is_list_name(std::string_view name) {
     constexpr std::string_view kOthers = "-_.";
@@ -48,6 +60,7 @@ Status AclStore::open(const AclFile* carried) {
     }
     auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_);
     if (!all.ok()) return Error{all.error().code, "invalid cluster ACL: " + all.error().message};
+    note_openness(all->get());
     rules_ = std::move(all).value();
     return {};
 }
@@ -85,6 +98,7 @@ bool AclStore::renew_rules() {
                    {{"error", all.error().message}});
         return false;
     }
+    note_openness(all->get());
     if (*all == nullptr && rules_ == nullptr) return true;
     ++rules_version_;
     const std::lock_guard lock(rules_mutex_);
@@ -92,12 +106,8 @@ bool AclStore::renew_rules() {
     return true;
 }
 
-Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const std::string& name,
-                                                                const std::string& text) const {
-    cluster::MetaRules lists = *cluster_rules_;
-    lists.erase(name);
-    if (!text.empty()) lists.emplace(name, text);
-    return join_access_rules(file_.rules, lists, listener_urls_);
+Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const RulesChanges& changes) const {
+    return join_access_rules(file_.rules, lists_after(*cluster_rules_, changes), listener_urls_);
 }
 
 Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::string& text) const {
@@ -107,22 +117,36 @@ Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::s
     }
     Result<StorableRules> rules = storable_rules({text, name, listener_urls_});
     if (!rules.ok()) return rules.error();
-    if (rules->names_shares) {
-        const auto summary = cluster_.summary();
-        if (!summary.ok()) return summary.error();
-        if (!allows(summary->feature_level, cluster::Feature::Isolation))
-            return Error{ErrorCode::InvalidArgument,
-                         "share_name requires feature level 16; upgrade all nodes first"};
-    }
+    if (rules->has_newer_keys && !cluster_.has(cluster::Feature::Fleets))
+        return Error{ErrorCode::InvalidArgument,
+                     "applies_to or share_name requires feature level 16; upgrade all nodes first"};
     return CheckedRules{std::move(rules->text), std::move(rules->warnings)};
 }
 
-Result<cluster::MetaCode> AclStore::change_rules(const RulesOrder& order) {
-    if (!order.dry_run) return cluster_.change_rules(order.name, order.text);
-    const auto rules = cluster_.rules();
-    return order.text || (rules != nullptr && rules->contains(order.name))
-               ? cluster::MetaCode::Applied
-               : cluster::MetaCode::NotFound;
+Result<cluster::MetaCode> AclStore::change_rules(const RulesChanges& changes, bool dry_run) {
+    using cluster::MetaCode;
+    const auto stored = cluster_.rules();
+    const cluster::MetaRules before = stored != nullptr ? *stored : cluster::MetaRules();
+    const cluster::MetaRules after = lists_after(before, changes);
+    std::vector<cluster::TextChange> command;
+    for (const auto& [name, text] : changes) {
+        if (dry_run && text.empty() && !before.contains(name)) return MetaCode::NotFound;
+        if (text.size() > cluster::kAclListBytesMax) return MetaCode::LimitExceeded;
+        command.push_back(
+            {name, text.empty() ? std::nullopt : std::optional<std::string_view>(text)});
+    }
+    if (after.size() > cluster::kAclListsMax) return MetaCode::LimitExceeded;
+    if (changes.size() > 1 && !cluster_.has(cluster::Feature::Fleets)) return MetaCode::TooOld;
+    if (dry_run) return MetaCode::Applied;
+    if (after.empty() && !before.empty()) {
+        if (auto noted = cluster_.change_user(kLastListRemoved, "1"); !noted.ok()) return noted;
+    }
+    return cluster_.change_rules(std::move(command));
+}
+
+void AclStore::note_openness(const AccessRules* rules) {
+    left_open_ = leaves_open(rules) && cluster_.users()->contains(kLastListRemoved);
+    metrics_.set<Metric::AclRemoved>(left_open_ ? 1 : 0);
 }
 
 Result<RulesVerdict> AclStore::test_rules(const std::vector<std::string>& words) const {

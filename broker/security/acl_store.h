@@ -1,7 +1,7 @@
 // The ACL rules in force: the file's, read at the start and on SIGHUP, and the cluster's, which
 // count as soon as `meta` has them here.
 //
-// Thread: the main thread, but for check_rules(), change_rules() and test_rules().
+// Thread: the main thread, but for what administrators ask.
 #pragma once
 
 #include <atomic>
@@ -52,22 +52,27 @@ class AclStore {
     [[nodiscard]] uint64_t version() const { return rules_version_; }
     // See OwnFacts::rules_with.
     [[nodiscard]] Result<std::shared_ptr<const AccessRules>> rules_with(
-        const std::string& name, const std::string& text) const;
+        const RulesChanges& changes) const;
 
     // Asked by administrators.
     [[nodiscard]] Result<CheckedRules> check_rules(const std::string& name,
                                                    const std::string& text) const;
     // Requires: a text is one that check_rules() gave.
-    [[nodiscard]] Result<cluster::MetaCode> change_rules(const RulesOrder& order);
+    [[nodiscard]] Result<cluster::MetaCode> change_rules(const RulesChanges& changes, bool dry_run);
+    // The last list was removed, and that has left a listener of this node without an ACL.
+    [[nodiscard]] bool left_open() const { return left_open_; }
     [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;
 
   private:
+    void note_openness(const AccessRules* rules);
+
     const Config& config_;
     cluster::Cluster& cluster_;
     MetricsShard& metrics_;
     const Log log_;
     const std::vector<std::string> listener_urls_;  // as access rules name them
     std::atomic<bool> events_reserved_;
+    std::atomic<bool> left_open_{false};
     AclFile file_;
     std::shared_ptr<const cluster::MetaRules> cluster_rules_;  // what Cluster::rules() gave last
     mutable std::mutex rules_mutex_;

@@ -5,23 +5,31 @@
 namespace quorate::broker {
 namespace {
 
-constexpr std::string_view kPrefix = "#ban client ";  // part of the stored format
+// Part of the stored format.
+std::string ban_prefix(bool user) {
+    return user ? "#ban user " : "#ban client ";
+}
 
 }  // namespace
 
 ClusterBans bans_among(const cluster::MetaUsers& users) {
     ClusterBans out;
-    for (const auto& [name, text] : users) {
-        if (!name.starts_with(kPrefix)) continue;
-        auto until_ms = std::chrono::milliseconds::max().count();
-        std::from_chars(text.data(), text.data() + text.size(), until_ms);
-        out.emplace(name.substr(kPrefix.size()), until_ms);
+    for (const bool user : {false, true}) {
+        const std::string prefix = ban_prefix(user);
+        users.scan(prefix, [&](const cluster::UserTable::Entry& entry) {
+            const auto& [name, text] = entry;
+            if (!name.starts_with(prefix)) return false;
+            auto until_ms = std::chrono::milliseconds::max().count();
+            std::from_chars(text.data(), text.data() + text.size(), until_ms);
+            out.emplace(Banned{user, name.substr(prefix.size())}, until_ms);
+            return true;
+        });
     }
     return out;
 }
 
-UserOrder ban_order(const std::string& client_id, std::optional<std::chrono::milliseconds> until) {
-    UserOrder order{std::string(kPrefix) + client_id, std::nullopt};
+UserOrder ban_order(const Banned& banned, std::optional<std::chrono::milliseconds> until) {
+    UserOrder order{ban_prefix(banned.user) + banned.name, std::nullopt};
     if (until) order.text = std::to_string(until->count());
     return order;
 }

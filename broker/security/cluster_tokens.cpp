@@ -11,14 +11,15 @@ constexpr std::string_view kPrefix = "#token ";  // part of the stored format: "
 
 std::vector<IssuedToken> tokens_among(const cluster::MetaUsers& users) {
     std::vector<IssuedToken> out;
-    for (auto at = users.lower_bound(kPrefix); at != users.end() && at->first.starts_with(kPrefix);
-         ++at) {
+    users.scan(kPrefix, [&out](const cluster::UserTable::Entry& entry) {
+        if (!entry.first.starts_with(kPrefix)) return false;
         IssuedToken& token = out.emplace_back();
-        token.name = at->first.substr(kPrefix.size());
+        token.name = entry.first.substr(kPrefix.size());
         int64_t until_ms = 0;
-        std::istringstream(at->second) >> token.role >> token.hash >> until_ms;
+        std::istringstream(entry.second) >> token.role >> token.hash >> until_ms;
         token.until = std::chrono::milliseconds(until_ms);
-    }
+        return true;
+    });
     return out;
 }
 

@@ -12,10 +12,6 @@
 
 namespace quorate::broker {
 
-// Neither a ban nor a token, nor whatever a later version keeps so.
-[[nodiscard]] inline bool is_user(std::string_view name) {
-    return !name.starts_with('#');
-}
 [[nodiscard]] std::vector<IssuedToken> tokens_among(const cluster::MetaUsers& users);
 // What `meta` is told. Without a hash the token is revoked.
 [[nodiscard]] UserOrder token_order(const IssuedToken& token);

@@ -4,9 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "broker/auth/user_form.h"
 #include "broker/security/cluster_bans.h"
-#include "broker/security/cluster_tokens.h"
 #include "broker/security/settings_hook.h"
 #include "proto/base/hash.h"
 
@@ -14,24 +12,6 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::size_t kWaitingMax = 128;  // hashes that wait to be renewed
-
-// Compare and swap: a stale replica or a concurrent change must not bring back an old password,
-// old groups or a removed user. `edit` makes the new entry from the present one.
-Result<cluster::MetaCode> edit_user(cluster::Cluster& cluster, const std::string& name,
-                                    const std::function<std::string(std::string_view)>& edit) {
-    constexpr int kAttempts = 4;  // of two seconds each, which outlast the failure of a node
-    for (int attempt = 1;; ++attempt) {
-        const auto users = cluster.users();
-        const auto found = users->find(name);
-        if (found == users->end()) return cluster::MetaCode::NotFound;
-        const std::string entry = edit(found->second);
-        auto code = cluster.replace_user({name, entry, hash64(found->second)});
-        if (code.ok() && *code != cluster::MetaCode::Stale) return code;
-        if (attempt < kAttempts) continue;
-        if (!code.ok()) return code;
-        return Error{ErrorCode::Unavailable, "the user was changed at the same time; try again"};
-    }
-}
 
 }  // namespace
 
@@ -135,28 +115,13 @@ std::shared_ptr<const cluster::MetaUsers> CredentialStore::whole_cluster_users()
     return parts_.cluster.rules() != nullptr ? parts_.cluster.users() : nullptr;
 }
 
-// False: they are those of before. `meta` has what was read here once, so it can be read again.
 bool CredentialStore::use_cluster_users() {
     if (!parts_.config.auth.cluster_users || auth_.files.chain == nullptr) return false;
     const auto users = whole_cluster_users();
-    if (users == nullptr || users == cluster_users_) return false;
-    std::string lines;
-    for (const auto& [name, text] : *users) {
-        if (is_user(name)) lines += name + ":" + text + "\n";
-    }
-    std::shared_ptr<const PasswordFile> table;
-    if (!lines.empty()) {
-        auto parsed = PasswordFile::parse(lines, "cluster users", parts_.seed);
-        if (!parsed) {
-            parts_.log.error({"cluster_users_invalid",
-                              "cluster user list is invalid; keeping the previous users"},
-                             {{"error", parsed.error().message}});
-            return false;
-        }
-        table = std::make_shared<const PasswordFile>(std::move(parsed).value());
-    }
-    cluster_users_ = users;
-    auth_.files.chain = auth_.files.chain->with_cluster_users(std::move(table));
+    if (users == nullptr || (cluster_users_ != nullptr && cluster_users_->table() == users.get()))
+        return false;
+    cluster_users_ = std::make_shared<const ClusterUsers>(users, parts_.seed, cluster_users_.get());
+    auth_.files.chain = auth_.files.chain->with_cluster_users(cluster_users_);
     return true;
 }
 
@@ -174,75 +139,23 @@ void CredentialStore::join_bans() {
     bans_ = auth_.files.bans;
     if (cluster_bans_.empty()) return;
     BanList all = bans_ != nullptr ? *bans_ : BanList();
-    for (const auto& [client_id, until] : cluster_bans_)
-        all.add_client(client_id, until);
-    bans_ = std::make_shared<const BanList>(std::move(all));
-}
-
-Result<cluster::MetaCode> CredentialStore::change_user(const UserOrder& order) {
-    if (!is_user(order.name))
-        return Error{ErrorCode::InvalidArgument, "a user name must not start with \"#\""};
-    if (order.text) {
-        const auto read = PasswordFile::parse(order.name + ":" + *order.text, "user", parts_.seed);
-        if (!read) return read.error();
-        if (read->size() != 1 || read->find(order.name) == nullptr) {
-            return Error{ErrorCode::InvalidArgument,
-                         "expected exactly one user; the name must not contain a colon, nor the "
-                         "entry a line break"};
+    for (const auto& [banned, until] : cluster_bans_) {
+        if (banned.user) {
+            all.add_user(banned.name, until);
+        } else {
+            all.add_client(banned.name, until);
         }
     }
-    if (order.dry_run) {
-        return order.text || parts_.cluster.users()->contains(order.name)
-                   ? cluster::MetaCode::Applied
-                   : cluster::MetaCode::NotFound;
-    }
-    return parts_.cluster.change_user(order.name, order.text);
-}
-
-Result<cluster::MetaCode> CredentialStore::put_user(const UserForm& form) {
-    const Result<std::string> groups = check_user_form(form.name, form.password, form.groups);
-    if (!groups.ok()) return groups.error();
-    const auto users = parts_.cluster.users();
-    const auto found = users->find(form.name);
-    const std::string existing = found == users->end() ? "" : found->second;
-    if (existing.empty() && form.password.empty()) {
-        return Error{ErrorCode::InvalidArgument,
-                     "user \"" + form.name + "\" does not exist, and a new user needs a password"};
-    }
-    if (form.dry_run) return cluster::MetaCode::Applied;
-    if (form.password.empty()) {
-        return edit_user(parts_.cluster, form.name,
-                         [&](std::string_view entry) { return user_entry(entry, "", *groups); });
-    }
-    return change_user({form.name, user_entry(existing, form.password, *groups)});
-}
-
-Result<cluster::MetaCode> CredentialStore::set_password(const PasswordChange& change) {
-    if (const auto checked = check_user_form(change.name, change.password, ""); !checked.ok())
-        return checked.error();
-    if (change.password.empty())
-        return Error{ErrorCode::InvalidArgument, "expected a password of 1 to 65535 bytes"};
-    if (!is_hash_form(change.hash_as)) {
-        return Error{ErrorCode::InvalidArgument,
-                     "expected the hash format argon2id, scram-sha-256 or scram-sha-512"};
-    }
-    const auto users = parts_.cluster.users();
-    const auto found = users->find(change.name);
-    if (found == users->end()) return cluster::MetaCode::NotFound;
-    if (change.dry_run) return cluster::MetaCode::Applied;
-    // Hashing is slow, so it stays outside the compare and swap.
-    const std::string hash = new_hash(change.hash_as, found->second, change.password);
-    return edit_user(parts_.cluster, change.name,
-                     [&](std::string_view entry) { return with_hash(entry, hash); });
+    bans_ = std::make_shared<const BanList>(std::move(all));
 }
 
 void CredentialStore::rehash(const std::string& user, std::string_view password) const {
     // PBKDF2 takes a password with NULs behind it for the same, and Argon2 does not.
     if (password.ends_with('\0')) return;
     const auto users = parts_.cluster.users();
-    const auto found = users->find(user);
-    if (found == users->end()) return;
-    const std::string& was = found->second;
+    const std::string* const found = users->find(user);
+    if (found == nullptr) return;
+    const std::string& was = *found;
     const std::size_t groups = std::min(was.find(':'), was.size());
     const auto hash = PasswordHash::parse(was.substr(0, groups));
     if (!hash || !hash->outdated() || !hash->matches(password)) return;
@@ -254,7 +167,7 @@ void CredentialStore::rehash(const std::string& user, std::string_view password)
 }
 
 void CredentialStore::start_passwords(const Config& config) {
-    if (rehashes_ == nullptr && config.auth.cluster_users) {
+    if (rehashes_ == nullptr && config.auth.rehash_passwords) {
         rehashes_ = std::make_unique<WorkPool>(1, kWaitingMax);
     }
     if (passwords_ != nullptr || !checks_passwords(config)) return;

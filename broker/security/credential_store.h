@@ -14,6 +14,7 @@
 #include "broker/auth/work_pool.h"
 #include "broker/hook/auth_hook.h"
 #include "broker/security/audit_trail.h"
+#include "broker/security/cluster_users.h"
 #include "broker/security/settings_auth.h"
 #include "cluster/runtime/cluster.h"
 
@@ -60,11 +61,6 @@ class CredentialStore {
     [[nodiscard]] KeyUrl* key_url() const;
     // For FrontEndOptions::rehash.
     [[nodiscard]] std::function<void(const std::string&, SecretText)> rehasher() const;
-    // Asked by an administrator. Thread: one of the administration service.
-    [[nodiscard]] Result<cluster::MetaCode> change_user(const UserOrder& order);
-    // The same; it hashes the password on the calling thread.
-    [[nodiscard]] Result<cluster::MetaCode> put_user(const UserForm& form);
-    [[nodiscard]] Result<cluster::MetaCode> set_password(const PasswordChange& change);
 
   private:
     [[nodiscard]] AuthSecrets auth_secrets() const;
@@ -86,7 +82,7 @@ class CredentialStore {
     CredentialState auth_;
     ClusterBans cluster_bans_;
     std::shared_ptr<const BanList> bans_;
-    std::shared_ptr<const cluster::MetaUsers> cluster_users_;  // what Cluster::users() gave last
+    std::shared_ptr<const ClusterUsers> cluster_users_;
     std::unique_ptr<AuthHook> hook_;
     std::unique_ptr<KeyUrl> key_url_;  // null: keys of tokens were never behind a URL
     std::string key_url_failure_;      // as it was last told

@@ -23,6 +23,8 @@ HookEndpoint hook_endpoint(const HookConfig& hook) {
     if (hook.response == HookResponseOption::Json) out.response = HookResponse::Json;
     if (hook.response == HookResponseOption::Text) out.response = HookResponse::Text;
     out.body = hook.body;
+    out.acl_body = hook.acl_body;
+    out.deny_special_chars = hook.deny_special_chars;
     out.user_agent = hook.user_agent;
     out.verify = hook.verify;
     return out;
@@ -60,7 +62,9 @@ void check_hook_format(const HookConfig& hook, std::vector<ConfigProblem>& probl
     needs(!own, "format", hook.over_http(), "auth.hook.url");
     needs(!hook.headers_file.empty(), "headers_file", hook.over_http(), "auth.hook.url");
     needs(!hook.verify, "verify", hook.over_http(), "auth.hook.url");
-    needs(!hook.acl_url.empty(), "acl_url", go_auth, kGoAuth);
+    needs(!hook.acl_url.empty(), "acl_url", !own, kForeign);
+    needs(!hook.acl_body.empty(), "acl_body", !own && !go_auth && !hook.acl_url.empty(),
+          "auth.hook.format: emqx and auth.hook.acl_url");
     needs(!hook.superuser_url.empty(), "superuser_url", go_auth, kGoAuth);
     needs(hook.response != HookResponseOption::Status, "response", go_auth, kGoAuth);
     needs(!hook.body.empty(), "body", !own && !go_auth, "auth.hook.format: emqx");
@@ -97,7 +101,14 @@ std::string check_http_hook(const HookConfig& hook, std::vector<ConfigProblem>& 
     } else {
         check_hook_address(hook, "auth.hook.url", hook.url, problems);
     }
-    check_hook_address(hook, "auth.hook.acl_url", hook.acl_url, problems);
+    if (const Status places = check_hook_url(endpoint, HookCall::Acl);
+        !places.ok() && endpoint.format == HookFormat::Emqx) {
+        problems.push_back({"auth.hook.acl_url", places.error().message});
+    } else {
+        check_hook_address(hook, "auth.hook.acl_url", hook.acl_url, problems);
+    }
+    if (const Status body = check_hook_body(endpoint, HookCall::Acl); !body.ok())
+        problems.push_back({"auth.hook.acl_body", body.error().message});
     check_hook_address(hook, "auth.hook.superuser_url", hook.superuser_url, problems);
     if (const Status body = check_hook_body(endpoint); !body.ok())
         problems.push_back({"auth.hook.body", body.error().message});

@@ -35,11 +35,11 @@ Basis basis_of(const Proof& proof) {
     return Basis::Other;
 }
 
-const PasswordUser* user_of(const AuthChain& users, const WillAuthor& author) {
-    const PasswordUser* const of_file =
+std::optional<PasswordUser> user_of(const AuthChain& users, const WillAuthor& author) {
+    auto of_file =
         users.user(AuthMethod::PasswordFile, author.username, author.listener, author.mark);
     if (author.basis == Basis::FileUser) return of_file;
-    if (author.basis == Basis::SomeUser && of_file != nullptr) return of_file;
+    if (author.basis == Basis::SomeUser && of_file) return of_file;
     return users.user(AuthMethod::ClusterUsers, author.username);
 }
 
@@ -51,14 +51,14 @@ bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
     const std::string_view topic = will.topic.substr(author.prefix_bytes);
     const AccessRules none;
     const AccessRules& rules = known.rules != nullptr ? *known.rules : none;
-    TokenAccess access;
-    if (author.token_allows) access.publish.emplace_back(topic);
+    const ClientRules access;
     Principal who;
     who.username = author.username;
     who.client_id = author.client_id;
     who.common_name = author.common_name;
     who.groups = groups;
     who.access = author.token ? &access : nullptr;
+    who.allow_undecided = author.token_allows;
     who.peer = author.peer;
     who.listener = author.listener;
     // Without a delay its own node, which knows the listener, has watched over it until now.
@@ -98,18 +98,18 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
         return then.users != nullptr && then.users->has_token_key(author.mark);
     };
     const auto password = [&](const auto& then) {
-        const PasswordUser* user = then.users != nullptr ? user_of(*then.users, author) : nullptr;
-        return user != nullptr && user->hash.may_have(author.mark);
+        const auto user = then.users != nullptr ? user_of(*then.users, author) : std::nullopt;
+        return user && user->hash.may_have(author.mark);
     };
     if (author.key != 0 && withdrawn(shared_key)) return "the pre-shared key was removed";
     const AuthChain nobody{};
     const AuthChain& users = known.users != nullptr ? *known.users : nobody;
-    std::span<const std::string> groups = author.groups;
+    std::vector<std::string> groups = author.groups;
     if (author.basis == Basis::TokenKey) {
         if (!known.awaits_keys && withdrawn(token_key)) return "the JWT key was removed";
     } else if (author.basis != Basis::Other) {
-        const PasswordUser* const user = user_of(users, author);
-        if (user == nullptr) return "the user was deleted";
+        const auto user = user_of(users, author);
+        if (!user) return "the user was deleted";
         const bool changed = author.basis == Basis::ClusterUser
                                  ? !password(known)
                                  : author.basis == Basis::FileUser && withdrawn(password);
@@ -166,8 +166,14 @@ void WillRights::set(Known known) {
     const std::lock_guard lock(mutex_);
     if (known_ != nullptr && known.among_others) {
         known.earlier = known_->earlier;
-        if (known.users != known_->users || known.tls != known_->tls)
-            known.earlier.push_back({known_->users, known_->tls});
+        // Without the cluster's users, which are the same on all nodes and may be many.
+        const AuthChain* const before = known_->users.get();
+        const bool same = before != nullptr && known.users != nullptr
+                              ? before->has_files_of(*known.users)
+                              : before == known.users.get();
+        if (!same || known.tls != known_->tls)
+            known.earlier.push_back(
+                {before != nullptr ? before->with_cluster_users(nullptr) : nullptr, known_->tls});
         if (known.earlier.size() > Known::kEarlierMax) known.earlier.erase(known.earlier.begin());
     }
     known_ = std::make_shared<const Known>(std::move(known));

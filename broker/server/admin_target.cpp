@@ -5,6 +5,7 @@
 
 #include "broker/security/cluster_bans.h"
 #include "broker/security/cluster_tokens.h"
+#include "broker/security/user_editor.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
@@ -20,23 +21,20 @@ std::string why_unreachable(const cluster::Cluster& of, NodeId node) {
 
 }  // namespace
 
-AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, CredentialStore& credentials,
-                         AclStore& acl, const AuditTrail& audit) {
+AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, AclStore& acl,
+                         const AuditTrail& audit) {
     AdminTarget target;
     target.layout = cluster.layout();
     target.summary = [&] { return cluster.asked_summary(); };
     target.overview = {[&] { return cluster.summary(); }, !node.deployment.has_peers,
-                       node.config.console.history};
+                       node.config.console.history, [&] { return acl.left_open(); }};
     target.order = [&](const cluster::NodeOrder& order) { return cluster.order(order); };
     target.place = [&](const cluster::PlaceGroup& group) { return cluster.place(group); };
-    target.users = [&] {
-        cluster::MetaUsers users = *cluster.users();
-        std::erase_if(users, [](const auto& each) { return !is_user(each.first); });
-        return users;
-    };
+    target.has = [&](cluster::Feature feature) { return cluster.has(feature); };
+    target.users = [&] { return cluster.users(); };
     target.bans = [&] { return bans_among(*cluster.users()); };
-    target.change_ban = [&](const std::string& client_id, auto until) {
-        const UserOrder order = ban_order(client_id, until);
+    target.change_ban = [&](const Banned& banned, auto until) {
+        const UserOrder order = ban_order(banned, until);
         return cluster.change_user(order.name, order.text);
     };
     target.tokens = [&] { return tokens_among(*cluster.users()); };
@@ -49,11 +47,18 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
         return cluster.look().read_history(query, within);
     };
     if (node.config.auth.cluster_users) {
-        target.change_user = [&](const UserOrder& order) { return credentials.change_user(order); };
-        target.put_user = [&](const UserForm& form) { return credentials.put_user(form); };
-        target.set_password = [&](const PasswordChange& change) {
-            return credentials.set_password(change);
+        const UserEditor editor(cluster, node.memory_limit, node.config.auth.rehash_passwords);
+        target.change_user = std::bind_front(&UserEditor::change_user, editor);
+        target.change_users = [&node, editor](UserBatch& batch) -> Result<cluster::MetaCode> {
+            if (batch.orders.size() > cluster::kFewUsers && batch.orders.front().text &&
+                node.status.disk_full())
+                return Error{
+                    ErrorCode::LimitExceeded,
+                    "cannot import users, because the disk is full; see storage.disk_high_water"};
+            return editor.change_users(batch);
         };
+        target.put_user = std::bind_front(&UserEditor::put_user, editor);
+        target.set_password = std::bind_front(&UserEditor::set_password, editor);
     }
     target.rules = [&] {
         const auto rules = cluster.rules();
@@ -62,7 +67,7 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
     target.check_rules = [&](const std::string& name, const std::string& text) {
         return acl.check_rules(name, text);
     };
-    target.change_rules = [&](const RulesOrder& order) { return acl.change_rules(order); };
+    target.change_rules = std::bind_front(&AclStore::change_rules, &acl);
     target.test_rules = [&](const std::vector<std::string>& words) {
         return acl.test_rules(words);
     };

@@ -9,8 +9,7 @@
 namespace quorate::broker {
 
 // All but its `health`, `connectors` and `publish`. The arguments outlive the service.
-[[nodiscard]] AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster,
-                                       CredentialStore& credentials, AclStore& acl,
+[[nodiscard]] AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, AclStore& acl,
                                        const AuditTrail& audit);
 
 }  // namespace quorate::broker

@@ -501,7 +501,7 @@ Status Broker::open_admin() {
 }
 
 Status Broker::start_admin(const AdminOptions& options) {
-    AdminTarget target = admin_target(node_, *cluster_, *credentials_, *acl_, audit_);
+    AdminTarget target = admin_target(node_, *cluster_, *acl_, audit_);
     target.publish =
         std::bind_front(publish::publish_as_admin, std::ref(*loops_.front_ends().front()));
     target.connectors = make_connector_target(*cluster_, *connectors_);

@@ -19,6 +19,8 @@ using ConnectorState = connector::Record::State;
 
 void add_definition(const connector::Definition& definition, ConnectorEntry& out) {
     out.kind = definition.kind;
+    out.redacted_text =
+        readable(definition.redacted_text.empty() ? definition.text : definition.redacted_text);
     out.target = readable(definition.driver->target());
     out.affinity = definition.driver->affinity();
     for (const std::string& node : definition.settings.nodes)
@@ -84,6 +86,7 @@ ConnectorEntry connector_entry(const std::string& name, const connector::StoredC
     out.source = record.source;
     out.text = readable(record.text);
     out.error = readable(stored.error);
+    out.redacted_text = "# This node cannot read the definition.\n";
     if (stored.definition) add_definition(*stored.definition, out);
     return out;
 }

@@ -46,9 +46,9 @@ void Reconfigurer::add_orders(OwnFacts& facts) {
     facts.set_options = [this](const OptionOrder& order) {
         return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
     };
-    facts.rules_with = [this](const std::string& name, const std::string& text) {
+    facts.rules_with = [this](const RulesChanges& changes) {
         return on_main<std::shared_ptr<const AccessRules>>(
-            [this, name, text] { return parts_.acl.rules_with(name, text); });
+            [this, changes] { return parts_.acl.rules_with(changes); });
     };
     facts.config = [this] {
         const std::lock_guard lock(mutex_);

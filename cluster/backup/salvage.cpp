@@ -188,7 +188,7 @@ Status Salvage::repair_meta() {
     }
     MetaState meta;
     if (Status loaded = meta.load(*group.state); !loaded.ok()) return loaded;
-    report_.users = meta.users()->size();
+    report_.users = meta.users()->user_count();
     report_.acl_lists = meta.rules()->size();
     storage::StateBatch batch;
     MetaCluster cluster = meta.cluster();

@@ -54,6 +54,7 @@ enum class Feature : uint32_t {
     OrderedGroups = 16,    // barriers on links, and picks that name their predecessor
     Isolation = 16,        // totals and members' terms in shards, held rules, crashes of connectors
     SelfRepair = 16,       // disk reports on links; timelines of shards that were down
+    Fleets = 16,           // batches of users and of ACL lists, over 10,000 users, bans of users
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -130,6 +130,30 @@ void write_body(RecordWriter& out, const ChangeConnector& body) {
     out.u64(body.was);
 }
 
+void write_changes(RecordWriter& out, const std::vector<TextChange>& changes) {
+    out.u32(static_cast<uint32_t>(changes.size()));
+    for (const TextChange& change : changes) {
+        out.text(change.name);
+        out.text(change.text.value_or(""));
+    }
+}
+void write_body(RecordWriter& out, const ChangeUsers& body) {
+    write_changes(out, body.changes);
+}
+void write_body(RecordWriter& out, const ChangeRules& body) {
+    write_changes(out, body.changes);
+}
+
+// An empty text is a removal.
+std::vector<TextChange> read_changes(RecordReader& in) {
+    std::vector<TextChange> changes(read_count(in, 2 * sizeof(uint32_t)));
+    for (TextChange& change : changes) {
+        change.name = in.text();
+        if (const std::string_view text = in.text(); !text.empty()) change.text = text;
+    }
+    return changes;
+}
+
 FormCluster read_form(RecordReader& in) {
     FormCluster body;
     body.cluster_id = in.u64();
@@ -235,12 +259,16 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return ChangeConnector{in.text(), in.text(), in.u64()};
         case 20:
             return SetZone{in.id<NodeId>(), in.text()};
+        case 21:
+            return ChangeUsers{read_changes(in)};
+        case 22:
+            return ChangeRules{read_changes(in)};
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 21);
+static_assert(std::variant_size_v<MetaCommandBody> == 23);
 
 }  // namespace
 
@@ -289,7 +317,8 @@ const char* to_string(MetaCode code) {
             return "the requested change is invalid";
         case MetaCode::LimitExceeded:
             return "a count or size limit of the cluster metadata is exceeded: 1,024 nodes, "
-                   "10,000 users, 64 ACL lists of 256 KiB, 1,024 bytes for a name, a note or a "
+                   "2,000,000 users (10,000 with bans and tokens until all nodes are upgraded), "
+                   "64 ACL lists of 256 KiB, 1,024 bytes for a name, a note or a "
                    "user";
         case MetaCode::TooFew:
             return "too few nodes would remain to hold all replicas";

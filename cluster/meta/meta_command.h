@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cluster/meta/features.h"
+#include "cluster/meta/user_table.h"
 #include "cluster/raft/configuration.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/ids.h"
@@ -140,12 +141,21 @@ struct ChangeConnector {
     uint64_t was = 0;       // hash64 of the text that was read; 0: there was none
 };
 
+// All of the changes in order, or none. Removing what is absent is no error. Both require
+// Feature::Fleets.
+struct ChangeUsers {
+    std::vector<TextChange> changes;
+};
+struct ChangeRules {
+    std::vector<TextChange> changes;
+};
+
 // The order is part of the stored format.
 using MetaCommandBody =
     std::variant<FormCluster, JoinNode, StartNode, IncarnationDown, ForgetNode, SetReplication,
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
                  Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode,
-                 ChangeConnector, SetZone>;
+                 ChangeConnector, SetZone, ChangeUsers, ChangeRules>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cluster/meta/features.h"
+#include "cluster/meta/user_table.h"
 #include "cluster/raft/configuration.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/bytes.h"
@@ -86,9 +87,18 @@ struct MetaGroup {
     [[nodiscard]] bool settled() const { return configured == target(); }
 };
 
+// Limits that the brokers check before they ask.
+inline constexpr std::size_t kMetaTextMax = 1024;
+inline constexpr std::size_t kUsersMax = 2'000'000;
+// Of bans and tokens; below Feature::Fleets, together with the users.
+inline constexpr std::size_t kOtherNamesMax = 10'000;
+inline constexpr std::size_t kFewUsers = 100;  // may be put at once while a disk is full
+inline constexpr std::size_t kAclListsMax = 64;
+inline constexpr std::size_t kAclListBytesMax = 256U << 10;
+
 // Names, and what the brokers keep of each.
 using MetaTexts = std::map<std::string, std::string, std::less<>>;
-using MetaUsers = MetaTexts;
+using MetaUsers = UserTable;
 using MetaRules = MetaTexts;  // lists of access rules
 
 void write_record(RecordWriter& out, const MetaCluster& cluster);

@@ -13,16 +13,20 @@
 namespace quorate::cluster {
 namespace {
 
+// `text`: null if it was removed.
+void write_text(storage::StateBatch& batch, const StateKey& key, const std::string* text) {
+    if (text == nullptr) {
+        batch.remove(key.view());
+    } else {
+        batch.put(key.view(), *text);
+    }
+}
+
 void write_texts(storage::StateBatch& batch, uint8_t kind, const std::set<std::string>& changed,
                  const MetaTexts& texts) {
     for (const std::string& name : changed) {
-        const StateKey key = text_key(kind, name);
         const auto found = texts.find(name);
-        if (found == texts.end()) {
-            batch.remove(key.view());
-        } else {
-            batch.put(key.view(), found->second);
-        }
+        write_text(batch, text_key(kind, name), found == texts.end() ? nullptr : &found->second);
     }
 }
 
@@ -58,7 +62,8 @@ void MetaState::write(storage::StateBatch& batch) const {
     }
     for (const GroupId id : changed_.groups)
         put(batch, group_key(id), *group(id));
-    write_texts(batch, kUserKind, changed_.users, *users_);
+    for (const std::string& name : changed_.users)
+        write_text(batch, text_key(kUserKind, name), users_->find(name));
     write_texts(batch, kRulesKind, changed_.rules, *rules_);
     write_texts(batch, kConnectorKind, changed_.connectors, *connectors_);
 }
@@ -117,8 +122,11 @@ Status MetaState::take(std::string_view key, std::string_view value, Texts& text
             "read; run that version or start with an empty data directory"};
     }
     const uint8_t kind = at.u8();
-    MetaTexts* const named = kind == kUserKind        ? &texts.users
-                             : kind == kRulesKind     ? &texts.rules
+    if (kind == kUserKind && !at.rest().empty()) {
+        texts.users.append(at.rest(), value);
+        return {};
+    }
+    MetaTexts* const named = kind == kRulesKind       ? &texts.rules
                              : kind == kConnectorKind ? &texts.connectors
                                                       : nullptr;
     if (named != nullptr && !at.rest().empty()) {
@@ -155,7 +163,7 @@ bool MetaState::consistent() const {
         return sound;
     };
     return nodes_.size() <= kNodesMax && groups_.size() <= kGroupsMax &&
-           users_->size() <= kUsersMax && rules_->size() <= kRuleListsMax &&
+           users_->user_count() <= kUsersMax && rules_->size() <= kRuleListsMax &&
            connectors_->size() <= kConnectorsMax && std::ranges::all_of(nodes_, sound_node) &&
            std::ranges::all_of(groups_, sound_group);
 }
@@ -195,7 +203,12 @@ uint64_t MetaState::digest() const {
         out.id(id);
         write_record(out, group);
     }
-    for (const MetaTexts* texts : {users_.get(), rules_.get(), connectors_.get()}) {
+    users_->scan("", [&out](const UserTable::Entry& entry) {
+        out.text(entry.first);
+        out.text(entry.second);
+        return true;
+    });
+    for (const MetaTexts* texts : {rules_.get(), connectors_.get()}) {
         for (const auto& [name, text] : *texts) {
             out.text(name);
             out.text(text);

@@ -37,10 +37,10 @@ class MetaState {
   public:
     static constexpr std::size_t kNodesMax = 1024;  // those that are gone included
     static constexpr std::size_t kGroupsMax = 1024;
-    static constexpr std::size_t kTextMax = 1024;  // of a name, an address, a zone or a note
-    static constexpr std::size_t kUsersMax = 10'000;
-    static constexpr std::size_t kRuleListsMax = 64;
-    static constexpr std::size_t kRuleBytesMax = 256U << 10;  // of a list
+    static constexpr std::size_t kTextMax =
+        kMetaTextMax;  // of a name, an address, a zone or a note
+    static constexpr std::size_t kRuleListsMax = kAclListsMax;
+    static constexpr std::size_t kRuleBytesMax = kAclListBytesMax;  // of a list
     static constexpr std::size_t kConnectorsMax = 256;
     static constexpr std::size_t kConnectorBytesMax = 256U << 10;  // of a record
     static constexpr std::size_t kVotersMax = 9;  // of a group, and so of the replication factor
@@ -130,6 +130,9 @@ class MetaState {
     void on(const RemoveUser& body, MetaAnswer& answer);
     void on(const PutRules& body, MetaAnswer& answer);
     void on(const RemoveRules& body, MetaAnswer& answer);
+    void on(const ChangeUsers& body, MetaAnswer& answer);
+    void on(const ChangeRules& body, MetaAnswer& answer);
+    [[nodiscard]] MetaCode change_users(std::span<const TextChange> changes);
     void on(const ChangeConnector& body, MetaAnswer& answer);
     // meta_groups.cpp
     void on(const PlaceGroup& body, MetaAnswer& answer);

@@ -1,4 +1,7 @@
 // What the brokers keep here by name: users, lists of access rules and connectors.
+#include <algorithm>
+#include <array>
+
 #include "cluster/meta/meta_state.h"
 #include "cluster/mutants.h"
 #include "proto/base/hash.h"
@@ -31,16 +34,35 @@ MetaCode fits(const MetaTexts& texts, std::string_view name, std::string_view te
 
 }  // namespace
 
+MetaCode MetaState::change_users(std::span<const TextChange> changes) {
+    for (const TextChange& change : changes) {
+        if (change.name.empty()) return MetaCode::Invalid;
+        if (std::max(change.name.size(), change.text.value_or("").size()) > kTextMax)
+            return MetaCode::LimitExceeded;
+    }
+    UserTable next = users_->with(changes);
+    const std::size_t apart =
+        allows(cluster_.feature_level, Feature::Fleets) ? next.user_count() : 0;
+    if (apart > kUsersMax || next.size() - apart > kOtherNamesMax) return MetaCode::LimitExceeded;
+    for (const TextChange& change : changes)
+        changed_.users.emplace(change.name);
+    // style-exempt(shared_ptr): see users().
+    users_ = std::make_shared<const UserTable>(std::move(next));
+    return MetaCode::Applied;
+}
+
+void MetaState::on(const ChangeUsers& body, MetaAnswer& answer) {
+    answer.code = allows(cluster_.feature_level, Feature::Fleets) ? change_users(body.changes)
+                                                                  : MetaCode::TooOld;
+}
+
 void MetaState::on(const PutUser& body, MetaAnswer& answer) {
-    answer.code = fits(*users_, body.name, body.text, {kUsersMax, kTextMax});
-    if (answer.code != MetaCode::Applied) return;
-    changed_.users.emplace(body.name);
-    copied(users_)[std::string(body.name)] = body.text;
+    answer.code = change_users(std::array{TextChange{body.name, body.text}});
 }
 
 void MetaState::on(const ReplaceUser& body, MetaAnswer& answer) {
-    const auto found = users_->find(body.name);
-    if (found == users_->end() || hash64(found->second) != body.was) {
+    const std::string* const found = users_->find(body.name);
+    if (found == nullptr || hash64(*found) != body.was) {
         answer.code = MetaCode::Stale;
         return;
     }
@@ -52,8 +74,7 @@ void MetaState::on(const RemoveUser& body, MetaAnswer& answer) {
         answer.code = MetaCode::NotFound;
         return;
     }
-    changed_.users.emplace(body.name);
-    copied(users_).erase(std::string(body.name));
+    answer.code = change_users(std::array{TextChange{body.name, std::nullopt}});
 }
 
 void MetaState::on(const PutRules& body, MetaAnswer& answer) {
@@ -72,6 +93,24 @@ void MetaState::on(const RemoveRules& body, MetaAnswer& answer) {
     }
     changed_.rules.emplace(body.name);
     copied(rules_).erase(std::string(body.name));
+}
+
+void MetaState::on(const ChangeRules& body, MetaAnswer& answer) {
+    if (!allows(cluster_.feature_level, Feature::Fleets)) answer.code = MetaCode::TooOld;
+    auto next = rules_;
+    MetaTexts& lists = copied(next);
+    for (const TextChange& change : body.changes) {
+        if (answer.code == MetaCode::Applied)
+            answer.code =
+                fits(lists, change.name, change.text.value_or(""), {SIZE_MAX, kRuleBytesMax});
+        lists.erase(std::string(change.name));
+        if (change.text) lists.emplace(change.name, *change.text);
+    }
+    if (lists.size() > kRuleListsMax) answer.code = MetaCode::LimitExceeded;
+    if (answer.code != MetaCode::Applied) return;
+    for (const TextChange& change : body.changes)
+        changed_.rules.emplace(change.name);
+    rules_ = std::move(next);
 }
 
 void MetaState::on(const ChangeConnector& body, MetaAnswer& answer) {

@@ -15,6 +15,12 @@ constexpr std::chrono::seconds kAgain{1};
 // Far above what may be asked and not answered.
 constexpr std::size_t kChangesMax = 1024;
 
+bool is_import(std::string_view command) {
+    const auto decoded = decode_meta_command(command);
+    const auto* const users = decoded.ok() ? std::get_if<ChangeUsers>(&decoded->body) : nullptr;
+    return users != nullptr && users->changes.size() > kFewUsers && users->changes.front().text;
+}
+
 // It changes who may do what, or tries to.
 bool is_of_rights(std::string_view command) {
     const auto decoded = decode_meta_command(command);
@@ -22,7 +28,8 @@ bool is_of_rights(std::string_view command) {
     const MetaCommandBody& body = decoded->body;
     return std::holds_alternative<PutUser>(body) || std::holds_alternative<RemoveUser>(body) ||
            std::holds_alternative<PutRules>(body) || std::holds_alternative<RemoveRules>(body) ||
-           std::holds_alternative<ReplaceUser>(body) ||
+           std::holds_alternative<ReplaceUser>(body) || std::holds_alternative<ChangeUsers>(body) ||
+           std::holds_alternative<ChangeRules>(body) ||
            std::holds_alternative<ChangeConnector>(body);
 }
 
@@ -71,7 +78,7 @@ void MetaRunner::end() {
 Status MetaRunner::propose(std::string_view command) {
     if (group_ == nullptr)
         return Error{ErrorCode::NotLeader, "this node has no replica of the meta group"};
-    return group_->propose(command, Growth::Frees);
+    return group_->propose(command, is_import(command) ? Growth::Grows : Growth::Frees);
 }
 
 MetaView MetaRunner::view() const {

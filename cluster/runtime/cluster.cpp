@@ -567,17 +567,29 @@ Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
     return impl_->nodes->change(command, kReplaceLimit);
 }
 
-Result<MetaCode> Cluster::change_rules(const std::string& name,
-                                       const std::optional<std::string>& text) {
-    return impl_->nodes->change(text ? MetaCommandBody(PutRules{name, *text})
-                                     : MetaCommandBody(RemoveRules{name}));
+bool Cluster::has(Feature feature) const {
+    return allows(impl_->nodes->meta().newest_view().state->cluster().feature_level, feature);
+}
+
+Result<MetaCode> Cluster::change_users(std::vector<TextChange> changes) {
+    if (!has(Feature::Fleets)) return MetaCode::TooOld;
+    return impl_->nodes->change(ChangeUsers{std::move(changes)});
+}
+
+Result<MetaCode> Cluster::change_rules(std::vector<TextChange> changes) {
+    if (changes.size() == 1) {
+        const TextChange& one = changes.front();
+        return impl_->nodes->change(one.text ? MetaCommandBody(PutRules{one.name, *one.text})
+                                             : MetaCommandBody(RemoveRules{one.name}));
+    }
+    if (!has(Feature::Fleets)) return MetaCode::TooOld;
+    return impl_->nodes->change(ChangeRules{std::move(changes)});
 }
 
 Result<MetaCode> Cluster::change_connector(const std::string& name,
                                            const std::optional<std::string>& text, uint64_t was) {
     // Not left to `meta`: an older node could not read the command.
-    const uint32_t level = impl_->nodes->meta().newest_view().state->cluster().feature_level;
-    if (!allows(level, Feature::Connectors)) return MetaCode::TooOld;
+    if (!has(Feature::Connectors)) return MetaCode::TooOld;
     if (text && text->empty()) return MetaCode::Invalid;
     if (text && text->size() > MetaState::kConnectorBytesMax) return MetaCode::LimitExceeded;
     return impl_->nodes->change(ChangeConnector{name, text ? *text : std::string_view(), was});

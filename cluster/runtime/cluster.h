@@ -225,9 +225,12 @@ class Cluster {
                                                const std::optional<std::string>& text);
     // The same for what can be tried again another time: it waits for two seconds at most.
     [[nodiscard]] Result<MetaCode> replace_user(const ReplaceUser& command);
-    // The same for a list of rules.
-    [[nodiscard]] Result<MetaCode> change_rules(const std::string& name,
-                                                const std::optional<std::string>& text);
+    // The same for several users, or lists of rules, at once. TooOld below Feature::Fleets, but
+    // for one list.
+    [[nodiscard]] Result<MetaCode> change_users(std::vector<TextChange> changes);
+    [[nodiscard]] Result<MetaCode> change_rules(std::vector<TextChange> changes);
+    // By `meta` as it is known here. Thread: any.
+    [[nodiscard]] bool has(Feature feature) const;
     // The same for a connector, if its record is still the one that was read, else Stale. `was`:
     // hash64 of that text, or 0 if there was none. TooOld below Feature::Connectors.
     [[nodiscard]] Result<MetaCode> change_connector(const std::string& name,

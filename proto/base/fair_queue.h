@@ -17,11 +17,22 @@ namespace quorate {
 template <typename Item>
 class FairQueue {
   public:
-    void push(uint64_t key, Item item) {
+    // `first`: it goes before the other items of its key.
+    void push(uint64_t key, Item item, bool first = false) {
         std::list<Item>& line = lines_[key];
         if (line.empty()) turns_.push_back(key);
-        line.push_back(std::move(item));
+        line.insert(first ? line.begin() : line.end(), std::move(item));
         ++size_;
+    }
+
+    // `unwanted(item)` is called once for each item, and may move from one that it removes.
+    template <typename Unwanted>
+    void erase_if(const Unwanted& unwanted) {
+        std::erase_if(turns_, [&](uint64_t key) {
+            std::list<Item>& line = lines_.at(key);
+            size_ -= line.remove_if(unwanted);
+            return line.empty() && lines_.erase(key) > 0;
+        });
     }
 
     // The oldest item of the next key for which `eligible(key)` holds. That key and those that were

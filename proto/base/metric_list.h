@@ -326,6 +326,8 @@
            "days, or less than an hour.") \
     METRIC(LoginsBlocked, GaugeSet, None, "quorate_logins_blocked", NoLabel, \
            "1 while clients keep trying to log in, and none is accepted.") \
+    METRIC(AclRemoved, GaugeSet, None, "quorate_acl_removed", NoLabel, \
+           "1 while a listener has no ACL because the last ACL list was removed.") \
     METRIC(AuthHookFailing, GaugeSet, None, "quorate_auth_hook_failing", NoLabel, \
            "1 while the auth hook does not respond and clients that are not cached are refused.") \
     METRIC(AuthHookAcl, Counter, None, "quorate_auth_hook_acl_total", HookAclResult, \

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 namespace quorate {
 
 std::optional<UserLine> split_user_line(const TextLine& line) {
@@ -22,6 +24,42 @@ std::optional<UserLine> split_user_line(const TextLine& line) {
     }
     if (user.entry.ends_with(':')) user.entry.pop_back();
     return user;
+}
+
+std::string_view groups_of_entry(std::string_view entry) {
+    const std::size_t colon = entry.find(':');
+    return colon == entry.npos ? std::string_view() : entry.substr(colon + 1);
+}
+
+std::string group_name(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        const auto byte = static_cast<unsigned char>(c);
+        const bool plain = byte > ' ' && byte != 0x7F && c != ':' && c != ',' && c != '%';
+        out += plain ? std::string(1, c) : fmt::format("%{:02X}", byte);
+    }
+    return out;
+}
+
+std::string client_id_group(std::string_view client_id) {
+    return "$client=" + group_name(client_id);
+}
+
+bool may_use_client_id(std::span<const std::string> groups, std::string_view client_id) {
+    const auto binds = [](const std::string& group) {
+        return group.starts_with(client_id_group(""));
+    };
+    return std::ranges::none_of(groups, binds) ||
+           std::ranges::count(groups, client_id_group(client_id)) > 0;
+}
+
+std::string keeping_client_ids(std::string groups, std::string_view before) {
+    if (groups.find(client_id_group("")) != groups.npos) return groups;
+    for (const std::string_view group : split_fields(before, ',')) {
+        if (group.starts_with(client_id_group("")))
+            groups.append(groups.empty() ? "" : ",").append(group);
+    }
+    return groups;
 }
 
 }  // namespace quorate

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 
 #include "proto/base/text_file.h"
@@ -11,6 +12,9 @@
 namespace quorate {
 
 inline constexpr std::size_t kPasswordFileBytesMax = 256U << 20U;
+
+// Begins the salt of a generated secret, which is too long to guess and keeps its fast hash.
+inline constexpr std::string_view kGeneratedSalt = "rand";
 
 struct UserLine {
     // As written. Spaces around it belong to it, since MQTT allows them; tabs, and the spaces next
@@ -22,5 +26,17 @@ struct UserLine {
 
 // Nothing when the line has no colon.
 [[nodiscard]] std::optional<UserLine> split_user_line(const TextLine& line);
+
+// The groups of "HASH:group,group", with their commas.
+[[nodiscard]] std::string_view groups_of_entry(std::string_view entry);
+// With %XX for what the name of a group cannot hold.
+[[nodiscard]] std::string group_name(std::string_view text);
+// The group that binds its user to this client ID.
+[[nodiscard]] std::string client_id_group(std::string_view client_id);
+[[nodiscard]] bool may_use_client_id(std::span<const std::string> groups,
+                                     std::string_view client_id);
+
+// `groups`, with the client IDs of `before` unless it names some itself.
+[[nodiscard]] std::string keeping_client_ids(std::string groups, std::string_view before);
 
 }  // namespace quorate

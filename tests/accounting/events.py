@@ -7,6 +7,7 @@ import signal
 import subprocess
 import time
 
+from lib.login_fleet import fast_line
 from lib.neighbours import send_all, sink
 from lib.nodes import FORM_DEADLINE
 from lib.sick_disks import flip_bit
@@ -181,6 +182,18 @@ def neighbours(site, node, _dice):
         send_all(client, "neighbour", range(250), 20_000, window=5)
 
 
+def provision(site, node, _dice):
+    """A fleet of users, and then other ACL lists that allow as much. Later events carry them."""
+    folder = pathlib.Path(node.home, "wanted")
+    folder.mkdir()
+    for group in "ab":
+        lines = (fast_line(f"d{number}", groups=group) for number in range(12_000))
+        (folder / "fleet.users").write_text("".join(lines), "utf-8")
+        (folder / f"{group}.yaml").write_text("rules: [{allow: all}]\n", "utf-8")
+        site.ctl(node, "apply", "-f", str(folder), "--prune")
+        (folder / f"{group}.yaml").unlink()
+
+
 def restore(site, node, _dice):
     """A backup under load. Then all nodes lose their data, and this one gets the backup."""
     history = site.history
@@ -205,4 +218,4 @@ def restore(site, node, _dice):
 
 EVENTS = {each.__name__: each for each in (drain, transfer, restart, reload, resize, kill, pause,
                                            fill, freeze, partition, edit, restore, neighbours,
-                                           damage)}
+                                           damage, provision)}

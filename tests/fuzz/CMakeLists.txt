@@ -40,7 +40,8 @@ quorate_fuzzers(quorate_config config mosquitto_conf yaml_document)
 quorate_fuzzers(quorate_ctl ctl_duration)
 quorate_fuzzers(quorate_broker access auth_password_file auth_scram auth_token ban_file bridge
     channel client_cursor connector_condition connector_definition connector_record
-    connector_template connector_values console dtls go_auth_acl history_filter hook_formats http
+    connector_template connector_values console dtls dynamic_security go_auth_acl history_filter
+    hook_formats http
     mosquitto_db mqttsn_codec mqttsn_translator net_proxy net_stack net_tls_files net_upgrade
     net_websocket publish queue_rules topic_search user_form will_author)
 quorate_fuzzer_sources(mqttsn_translator_fuzz ../unit/mqttsn/rig.cpp)

@@ -28,7 +28,7 @@ void read_file(std::string_view text) {
     }
     ASSERT(file->size() > 0, "never without users");
     const PasswordUser& user = file->stand_in(text);
-    ASSERT(plain(user.name) && file->find(user.name) == &user, "a user is found by its name");
+    ASSERT(plain(user.name) && file->find(user.name) != nullptr, "a user is found by its name");
 }
 
 void read_saved_file(std::string_view bytes) {
@@ -39,7 +39,7 @@ void read_saved_file(std::string_view bytes) {
         ASSERT(!file->warnings().empty(), "an empty file is reported");
     } else {
         const PasswordUser& user = file->stand_in(bytes);
-        ASSERT(plain(user.name) && file->find(user.name) == &user, "a user is found by its name");
+        ASSERT(plain(user.name) && file->find(user.name) != nullptr, "a user is found by its name");
     }
 }
 

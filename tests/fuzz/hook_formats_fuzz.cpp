@@ -1,30 +1,33 @@
 // libFuzzer target: any bytes as the response of an HTTP auth hook, as its templates and headers,
 // and as what a client says of itself.
-// Oracle: only a 2xx lets anybody in, under a name and with filters that are valid; no request has
+// Oracle: only a 2xx lets anybody in, under a name and with consistent rights; no request has
 // a line break in its URL or in a header.
 #include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
+#include "broker/access/access_rules.h"
 #include "broker/hook/hook_replies.h"
 #include "broker/hook/hook_requests.h"
 #include "proto/base/assert.h"
 #include "proto/base/text.h"
-#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
 
 void read_reply(const HookEndpoint& endpoint, const HookReply& reply) {
-    const auto proof = read_login_reply(endpoint, reply, {"bob", "c1"});
+    const auto proof = read_login_reply(endpoint, reply, {"bob"});
     if (!proof.ok() || *proof == nullptr) return;
     ASSERT(reply.status == 200, "only a success lets a client in");
     ASSERT(is_printable_name((*proof)->username, SIZE_MAX), "a name that a log can bear");
-    const TokenAccess* const access = (*proof)->access.get();
-    ASSERT(access == nullptr || (std::ranges::all_of(access->publish, mqtt::valid_topic_filter) &&
-                                 std::ranges::all_of(access->subscribe, mqtt::valid_topic_filter)),
-           "rights are valid filters");
+    Principal who;
+    who.access = (*proof)->access.get();
+    const AccessRules none;
+    const AccessVerdict verdict =
+        none.decide_subscription(who, "a/#", subscribe_kind(mqtt::QoS::AtLeastOnce, false));
+    ASSERT(!verdict.allowed || none.decide(who, "a/b", kAllSubscribe).allowed,
+           "a subscription is allowed only with its topics");
 }
 
 void make_request(HookEndpoint endpoint, const std::string& text) {

@@ -173,6 +173,7 @@ FAULTS = (
     ("QuorateAcksSlow", observed("quorate_publish_ack_seconds", 0.5, 20, qos="1"), 75),
     ("QuorateLoginsFail", {'quorate_auth_total{result="refused"}': rising(600)}, 20),
     ("QuorateLoginsBlocked", {"quorate_logins_blocked": level(1)}, 5),
+    ("QuorateAclRemoved", {"quorate_acl_removed": level(1)}, 5),
     ("QuorateAuthHookFailing", {"quorate_auth_hook_failing": level(1)}, 5),
     ("QuorateCrlEnds", {"quorate_tls_crl_ending": level(1)}, 10),
     ("QuorateCrlExpired", {"quorate_tls_crl_expiry_timestamp_seconds": level(300)}, 10),

@@ -13,6 +13,7 @@ UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 OPERATORS = {ast.LShift: operator.lshift, ast.Mult: operator.mul, ast.Div: operator.floordiv}
 CONFIG = "broker/config/config.h"
 META = "cluster/meta/meta_state.h"
+RECORDS = "cluster/meta/meta_records.h"
 SHARD = "cluster/shard/shard_state.h"
 
 
@@ -71,9 +72,9 @@ LIMITS = {
     "Event loops of a node": [highest("node.loops")],
     "Founding nodes": constants("cluster/control/bootstrap_messages.h", "kFoundersMax"),
     "Nodes": constants(META, "kNodesMax"),
-    "Users stored in the cluster": constants(META, "kUsersMax"),
-    "A name, an address, a note or a user's record": constants(META, "kTextMax"),
-    "ACL lists, and the size of each": constants(META, "kRuleListsMax", "kRuleBytesMax"),
+    "Users stored in the cluster": constants(RECORDS, "kUsersMax"),
+    "A name, an address, a note or a user's record": constants(RECORDS, "kMetaTextMax"),
+    "ACL lists, and the size of each": constants(RECORDS, "kAclListsMax", "kAclListBytesMax"),
     "Admin changes pending on a node": constants("cluster/node/meta_asker.h", "kAsksMax"),
     "Admin requests pending for other nodes":
         constants("cluster/link/link.h", "question_bytes_max"),
@@ -220,8 +221,9 @@ class Limits(unittest.TestCase):
 
     def test_the_error_of_the_metadata_states_its_bounds(self):
         text = find("cluster/meta/meta_command.cpp", r"metadata is exceeded(.*?);")
-        self.assertEqual(numbers(text), constants(META, "kNodesMax", "kUsersMax", "kRuleListsMax",
-                                                  "kRuleBytesMax", "kTextMax"))
+        self.assertEqual(numbers(text), constants(META, "kNodesMax") + constants(
+            RECORDS, "kUsersMax", "kOtherNamesMax", "kAclListsMax", "kAclListBytesMax",
+            "kMetaTextMax"))
 
 
 if __name__ == "__main__":

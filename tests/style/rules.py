@@ -93,7 +93,8 @@ MAY_INCLUDE = {
     "broker/net": ("proto/mqtt", "proto/pem", "broker/mqtt/channel.h"),
     "broker/mqtt": ("proto/mqtt",),
     "broker/auth": ("proto/mqtt/topic.h", "proto/mqtt/utf8.h", "broker/net/address.h",
-                    "broker/net/stages/tls_context.h"),
+                    "broker/net/stages/tls_context.h", "broker/access/client_rules.h",
+                    "broker/config/mosquitto/dynamic_security.h"),
     "broker/access": ("proto/mqtt", "broker/auth/principal.h", "broker/config/rule_list.h",
                       "broker/config/yaml_document.h", "broker/net/address.h",
                       "broker/net/address_range.h"),
@@ -104,7 +105,8 @@ MAY_INCLUDE = {
     "broker/history": ("proto/mqtt", "broker/auth/principal.h", "broker/config/units.h",
                        "cluster/history/history_query.h"),
     "broker/hook": ("proto/pem", "proto/mqtt/topic.h", "proto/mqtt/utf8.h",
-                    "broker/auth/principal.h", "broker/auth/secret.h"),
+                    "broker/auth/principal.h", "broker/auth/secret.h",
+                    "broker/access/client_rules.h"),
     "broker/queues": ("proto/mqtt", "broker/auth/principal.h", "broker/access",
                       "broker/config/rule_list.h", "broker/config/units.h",
                       "cluster/sessions/queue_limits.h"),
@@ -139,7 +141,8 @@ MAY_INCLUDE = {
                       "broker/console/console_server.h", "broker/admin", "proto/pem"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem", "proto/quorate",
                    "broker/config/units.h", "broker/config/yaml_document.h",
-                   "cluster/meta/features.h", "broker/admin_types/failing_replicas.h"),
+                   "cluster/meta/features.h", "broker/admin_types/failing_replicas.h",
+                   "broker/config/mosquitto/dynamic_security.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),
 }
@@ -207,6 +210,7 @@ SLEEPS = {
 MAY_SLEEP = {
     "tests/system/lib/wait.py": "the pause of every loop that waits for a condition, and time as "
                                 "the stimulus of a test",
+    "tests/system/lib/login_fleet.py": "the pause of a device before it tries again",
     "tests/install/service.sh": "the pause of a loop with a deadline, in a shell",
     "tests/interop/js/scenarios.js": "a deadline: the timer ends the test that waits",
 }

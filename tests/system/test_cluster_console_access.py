@@ -3,16 +3,19 @@
 import http.server
 import os
 import subprocess
+import tempfile
 import threading
 import unittest
 
 from lib.broker import BINARY, Broker
 from lib.console_case import HOSTILE, HOSTILE_SHOWN, ConsoleCase
+from lib.login_fleet import fast_line
 from lib.nodes import Node
+from lib.users import ctl
 from lib.wait import wait_until
 
 PAGES = ("overview", "runbook", "clients", "bans", "topics", "explain", "trace", "nodes",
-         "connectors", "users", "acl", "audit")
+         "groups", "connectors", "users", "acl", "audit")
 # For a user or a filter, which have no control characters.
 HOSTILE_NAME = "-<img src=x onerror=alert(1)>'\"$(id)`&\u202e"
 HOSTILE_NAME_SHOWN = HOSTILE_NAME.replace("\u202e", "U+202E")
@@ -23,6 +26,20 @@ rules:
   - {allow: all, topic: "plant/${username}/#"}
   - {deny: subscribe, topic: "plant/+/recipe", group: contractors}
   - {allow: subscribe, topic: "plant/#", group: [operators, contractors]}
+"""
+BROKEN_WORDS = """
+return [...document.querySelectorAll("td .literal")].flatMap((name) => [...name.childNodes])
+  .filter((word) => {
+    const range = new Range();
+    range.selectNodeContents(word);
+    return range.getClientRects().length > 1;
+  }).map((word) => word.textContent);
+"""
+CHOOSE_KIND = """
+const kind = document.querySelector("dialog select");
+kind.selectedIndex = arguments[0];
+kind.dispatchEvent(new Event("change"));
+return document.querySelector("textarea.definition").value;
 """
 INLINE_SCRIPT = """
 const script = document.createElement("script");
@@ -352,7 +369,68 @@ class Access(ConsoleCase):
         self.assertEqual([row[0] for row in browser.rows()], ["press-47", "press-48"])
         for text, names in (("ENGIN", ["alice"]), ("ss-07", ["press-07"]), ("nobody", [])):
             browser.fill("Search users", text)
-            self.assertEqual([row[0] for row in browser.rows()], names)
+            browser.wait(lambda: [row[0] for row in browser.rows()] == names, text)
+
+    def test_users_are_imported_after_a_check_of_the_whole_file(self):
+        browser, folder = self.browser, self.enterContext(tempfile.TemporaryDirectory())
+        self.addCleanup(self.remove_all, "user", "users")
+        self.log_in()
+        self.visit("users")
+        browser.click("Import users")
+        for name, last, shown in (("bad", "c:plain", "bad:4: expected a hash"),
+                                  ("good", "", "2 users would be created")):
+            with open(os.path.join(folder, name), "w", encoding="utf-16") as file:
+                file.write(f"# pumps\n{fast_line('a')}{fast_line('b', groups='pumps')}{last}")
+            browser.control("Password file").send_keys(file.name)
+            browser.await_text(shown, "dialog")
+        self.assertEqual(self.ctl("user", "list")["users"], [])
+        self.assert_presentable("user-import")
+        self.confirm("Import")
+        browser.await_text("pumps", "main")
+        self.ctl("user", "ban", "a")
+        self.visit("bans")
+        browser.click("Unban")
+        self.confirm("Unban")
+        browser.await_text("No client is banned")
+
+    def test_groups_show_members_and_backlog_and_names_break_between_words(self):
+        browser, user = self.browser, "maintenance_contractor"
+        self.addCleanup(self.remove_all, "user", "users")
+        ctl(self.nodes[0], "user", "put", given=fast_line(user))
+        clients = {name: self.nodes[1].client() for name in ("f" * 33, "billing-worker-1")}
+        for name, client in clients.items():
+            self.addCleanup(client.close)
+            client.connect(name, username=user, password=b"right", props={"session_expiry": 30})
+        client.subscribe("$share/billing/orders/#", "orders/x", qos=1)
+        client.disconnect()
+        wait_until(lambda: not self.ctl("session", "show", name)["node"], "it is offline")
+        clients["f" * 33].publish("orders/1", b"x", qos=1)
+        self.log_in()
+        self.visit("groups")
+        (row,) = browser.rows()
+        self.assertEqual((row[:2], int(row[2]) + int(row[4])),
+                         (["$share/billing/orders/#", "1"], 1))
+        self.assert_presentable("groups")
+        browser.click(row[0])
+        browser.await_text("Offline", "main")
+        self.assertEqual([each[0] for each in browser.rows()], [name])
+        self.assert_presentable("group-members")
+        self.visit("clients")
+        self.assert_presentable("clients-long-names")
+        self.assertEqual(browser.script(BROKEN_WORDS), [])
+
+    def test_every_kind_of_connector_has_a_valid_starting_text(self):
+        browser = self.browser
+        self.log_in()
+        self.visit("connectors")
+        browser.click("Add connector")
+        texts = set()
+        for at in range(len(browser.texts("dialog > form > label option"))):
+            texts.add(text := browser.script(CHOOSE_KIND, at))
+            code, _, errors = ctl(self.nodes[0], "connector", "put", "--dry-run", given=text)
+            self.assertTrue(code == 0 or "built without" in errors, text + errors)
+        self.assertEqual(len(texts), 9)
+        self.assert_presentable("connector-kinds")
 
     def test_lower_roles_look_but_do_not_change(self):
         browser = self.browser

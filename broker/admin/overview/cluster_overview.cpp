@@ -13,6 +13,7 @@
 #include "broker/admin/overview/certificate_problems.h"
 #include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/top_lists.h"
+#include "broker/admin_types/quotes.h"
 
 namespace quorate::broker {
 namespace {
@@ -354,10 +355,10 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
                                                : "has a partition that no node runs");
     } else if (sum.state() == "quarantined" || sum.state() == "held") {
         add(ProblemKind::ConnectorQuarantined,
-            fmt::format("is {}: {:.200}", sum.state(), sum.last_error()));
+            fmt::format("is {}: {:.200}", sum.state(), error_without_quotes(sum.last_error())));
     } else if (retries) {
-        add(ProblemKind::ConnectorRetrying,
-            fmt::format("is retrying after an error: {:.200}", sum.last_error()));
+        add(ProblemKind::ConnectorRetrying, fmt::format("is retrying after an error: {:.200}",
+                                                        error_without_quotes(sum.last_error())));
     }
     const auto saturated = std::ranges::count_if(connector.partitions(), [](const auto& each) {
         return each.saturated_seconds() >= kConnectorSaturatedSeconds;

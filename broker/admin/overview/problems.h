@@ -45,6 +45,7 @@ enum class ProblemKind : uint8_t {
     LoginsFail,
     LoginsBlocked,
     AuthHookFailing,
+    AclRemoved,
     CrlEnds,
     CrlExpired,
     PublishesSlow,

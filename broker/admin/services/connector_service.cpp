@@ -17,6 +17,7 @@
 #include "broker/admin/services/dead_letter_calls.h"
 #include "broker/admin/services/gathering.h"
 #include "broker/admin/services/shard_leaders.h"
+#include "broker/admin_types/quotes.h"
 
 namespace quorate::broker {
 namespace {
@@ -54,7 +55,7 @@ grpc::Status joined_failure(const std::vector<grpc::Status>& failures,
 // with aliases can expand to.
 void add_audited_text(std::string& out, const ConnectorEntry& entry) {
     constexpr std::size_t kAuditedTextBytesMax = std::size_t{256} << 10U;
-    if (out.size() < kAuditedTextBytesMax) out += entry.text;
+    if (out.size() < kAuditedTextBytesMax) out += entry.redacted_text;
 }
 
 void add_failed_test(v1::ConnectorTestReply& reply, const std::string& name,
@@ -88,7 +89,7 @@ class ConnectorService final : public v1::Connectors::Service {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const std::vector<ConnectorEntry> entries = store().all();
         if (entries.empty()) return grpc::Status::OK;
-        const Reports reports = gather("");
+        const Reports reports = gather_for(*context, "");
         for (const ConnectorEntry& entry : entries) {
             v1::ConnectorShowReply view;
             describe_connector(entry, reports.status, reports.complete, view);
@@ -102,9 +103,10 @@ class ConnectorService final : public v1::Connectors::Service {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const std::optional<ConnectorEntry> entry = store().find(request->name());
         if (!entry) return not_found("connector", request->name());
-        const Reports reports = gather(entry->name);
+        const Reports reports = gather_for(*context, entry->name);
         describe_connector(*entry, reports.status, reports.complete, *reply);
-        reply->set_definition(entry->text);
+        const bool admin = gate_.caller(*context).role == AdminRole::Admin;
+        reply->set_definition(admin ? entry->text : entry->redacted_text);
         *reply->mutable_missing() = reports.status.missing();
         return grpc::Status::OK;
     }
@@ -192,7 +194,11 @@ class ConnectorService final : public v1::Connectors::Service {
                                 const v1::DeadLetterListRequest* request,
                                 v1::DeadLetterListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        return list_dead_letters({target_, *context}, *request, *reply);
+        grpc::Status status = list_dead_letters({target_, *context}, *request, *reply);
+        if (sees_payloads(*context)) return status;
+        for (v1::DeadLetter& each : *reply->mutable_dead_letters())
+            each.set_cause(cause_without_quotes(each.cause()));
+        return status;
     }
     grpc::Status DeadLetterShow(grpc::ServerContext* context,
                                 const v1::DeadLetterShowRequest* request,
@@ -249,6 +255,41 @@ class ConnectorService final : public v1::Connectors::Service {
     };
 
     [[nodiscard]] ConnectorTarget& store() const { return *target_.connectors; }
+
+    [[nodiscard]] bool sees_payloads(const grpc::ServerContext& context) const {
+        return includes(gate_.caller(context).role, AdminRole::Inspect);
+    }
+
+    [[nodiscard]] Reports gather_for(const grpc::ServerContext& context,
+                                     const std::string& name) const {
+        Reports out = gather(name);
+        if (sees_payloads(context)) return out;
+        for (v1::ConnectorStatusPart::Run& run : *out.status.mutable_runs())
+            run.set_last_error(error_without_quotes(run.last_error()));
+        return out;
+    }
+
+    // Each file is read alone first, so that an error names its line.
+    [[nodiscard]] Result<std::string> joined_text(const v1::ConnectorPutRequest& request) const {
+        if (request.more_files().empty()) return request.text();
+        std::map<std::string, std::string> files(request.more_files().begin(),
+                                                 request.more_files().end());
+        files[source_name(request.file())] = request.text();
+        std::map<std::string, std::string> defined_in;
+        std::string out = "connectors:\n";
+        for (const auto& [file, text] : files) {
+            const auto entries = store().parse(text, file, GatewayPoints::Required);
+            if (!entries.ok()) return entries.error();
+            for (const ConnectorEntry& entry : *entries) {
+                if (const auto [other, first] = defined_in.emplace(entry.name, file); !first)
+                    return Error{ErrorCode::InvalidArgument,
+                                 fmt::format("{}: connector {} is also in {}", file, entry.name,
+                                             other->second)};
+                out += entry.text.substr(entry.text.find('\n') + 1);
+            }
+        }
+        return out;
+    }
 
     // An empty name stands for all.
     [[nodiscard]] Reports gather(const std::string& name) const {
@@ -319,8 +360,11 @@ class ConnectorService final : public v1::Connectors::Service {
     grpc::Status put(const grpc::ServerContext& context, const v1::ConnectorPutRequest& request,
                      v1::ConnectorChangeReply& reply, Audited& audited) const {
         const ChangeWait wait(context);
-        const std::string file = source_name(request.file());
-        const auto entries = store().parse(request.text(), file, GatewayPoints::Required);
+        const std::string file =
+            request.more_files().empty() ? source_name(request.file()) : "all files";
+        const Result<std::string> text = joined_text(request);
+        if (!text.ok()) return connector_refusal(text.error());
+        const auto entries = store().parse(*text, file, GatewayPoints::Required);
         if (!entries.ok()) return connector_refusal(entries.error());
         audited.note(*entries);
         for (const ConnectorEntry& entry : *entries) {
@@ -329,16 +373,18 @@ class ConnectorService final : public v1::Connectors::Service {
         }
         if (audited.change.before.empty()) audited.change.before = "none";
         if (grpc::Status refused = check_feature_level(); !refused.ok()) return refused;
-        const Result<ConnectorsPut> result = store().put(request.text(), file, request.dry_run());
+        const Result<ConnectorsPut> result = store().put(*text, file, request.dry_run());
         if (!result.ok()) return connector_refusal(result.error());
         reply.set_dry_run(request.dry_run());
         for (const std::string& warning : result->warnings)
             reply.add_warnings(warning);
         std::vector<Awaited> awaited;
         for (const ConnectorsPut::Entry& each : result->entries) {
-            add_change(reply, each.name, each.change, each.revision);
+            auto& added = add_change(reply, each.name, each.change, each.revision);
             const auto entry = std::ranges::find(*entries, each.name, &ConnectorEntry::name);
-            if (entry != entries->end()) awaited.push_back({*entry, each.revision});
+            if (entry == entries->end()) continue;
+            awaited.push_back({*entry, each.revision});
+            if (request.show_definitions()) added.set_definition(entry->text);
         }
         if (!request.dry_run()) return await_in_force(wait, std::move(awaited), reply);
         for (const ConnectorEntry& entry : *entries)
@@ -405,7 +451,7 @@ class ConnectorService final : public v1::Connectors::Service {
         ChangeWait wait(context);
         const std::optional<ConnectorEntry> entry = store().find(request.name());
         if (!entry) return not_found("connector", request.name());
-        change = {entry->text, "none"};
+        change = {entry->redacted_text, "none"};
         v1::ConnectorShowReply view;
         describe_connector(*entry, gather(entry->name).status, true, view);
         reply.set_dry_run(request.dry_run());

@@ -94,9 +94,13 @@ void add_problems(const ClusterSummary& summary, v1::HealthReply& out) {
     }
 }
 
-v1::Ban ban_of(const std::string& client_id, milliseconds until) {
+Banned banned_by(const v1::BanRequest& request, bool user) {
+    return {user, user ? request.user() : request.client_id()};
+}
+
+v1::Ban ban_of(const Banned& banned, milliseconds until) {
     v1::Ban out;
-    out.set_client_id(client_id);
+    *(banned.user ? out.mutable_user() : out.mutable_client_id()) = banned.name;
     out.set_until(until_text(until));
     return out;
 }
@@ -229,28 +233,26 @@ class NodeService final : public v1::Nodes::Service {
 
     grpc::Status ClientBan(grpc::ServerContext* context, const v1::BanRequest* request,
                            v1::Ban* reply) override {
-        AdminChange change;
-        const auto act = [&] { return ban(*request, *reply, change); };
-        return gate_.perform({*context, request->dry_run()}, request->client_id(), act, change);
+        return ban(*context, banned_by(*request, false), *request, *reply);
     }
     grpc::Status ClientUnban(grpc::ServerContext* context, const v1::BanRequest* request,
                              v1::Ban* reply) override {
-        AdminChange change;
-        const auto act = [&] {
-            const ClusterBans bans = target_.bans();
-            const auto found = bans.find(request->client_id());
-            if (found == bans.end()) return not_found("ban for client ID", request->client_id());
-            *reply = ban_of(found->first, found->second);
-            change = {told(*reply), "none"};
-            return request->dry_run() ? grpc::Status::OK : change_ban(found->first, std::nullopt);
-        };
-        return gate_.perform({*context, request->dry_run()}, request->client_id(), act, change);
+        return unban(*context, banned_by(*request, false), *request, *reply);
+    }
+    grpc::Status UserBan(grpc::ServerContext* context, const v1::BanRequest* request,
+                         v1::Ban* reply) override {
+        return ban(*context, banned_by(*request, true), *request, *reply);
+    }
+    grpc::Status UserUnban(grpc::ServerContext* context, const v1::BanRequest* request,
+                           v1::Ban* reply) override {
+        return unban(*context, banned_by(*request, true), *request, *reply);
     }
     grpc::Status BanList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                          v1::BanListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        for (const auto& [client_id, until] : target_.bans()) {
-            if (until > SystemClock().wall()) *reply->add_bans() = ban_of(client_id, until);
+        for (const auto& [banned, until] : target_.bans()) {
+            if (until > SystemClock().wall())
+                *(banned.user ? reply->add_user_bans() : reply->add_bans()) = ban_of(banned, until);
         }
         return grpc::Status::OK;
     }
@@ -353,12 +355,39 @@ class NodeService final : public v1::Nodes::Service {
         return {};
     }
 
-    grpc::Status ban(const v1::BanRequest& request, v1::Ban& reply, AdminChange& change) const {
-        const std::string& id = request.client_id();
-        if (id.empty() || id.size() > kBannedBytesMax || id.find('\n') != std::string::npos) {
+    grpc::Status unban(const grpc::ServerContext& context, const Banned& id,
+                       const v1::BanRequest& request, v1::Ban& reply) const {
+        AdminChange change;
+        const auto act = [&] {
+            const ClusterBans bans = target_.bans();
+            const auto found = bans.find(id);
+            if (found == bans.end())
+                return not_found(id.user ? "ban for user" : "ban for client ID", id.name);
+            reply = ban_of(id, found->second);
+            change = {told(reply), "none"};
+            return request.dry_run() ? grpc::Status::OK : change_ban(id, std::nullopt);
+        };
+        return gate_.perform({context, request.dry_run()}, id.name, act, change);
+    }
+
+    grpc::Status ban(const grpc::ServerContext& context, const Banned& id,
+                     const v1::BanRequest& request, v1::Ban& reply) const {
+        AdminChange change;
+        const auto act = [&] { return add_ban(id, request, reply, change); };
+        return gate_.perform({context, request.dry_run()}, id.name, act, change);
+    }
+
+    grpc::Status add_ban(const Banned& id, const v1::BanRequest& request, v1::Ban& reply,
+                         AdminChange& change) const {
+        if (id.user && !target_.has(cluster::Feature::Fleets))
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    "older nodes would ignore the ban of a user; upgrade all nodes first, or use "
+                    "auth.ban_file"};
+        if (id.name.empty() || id.name.size() > kBannedBytesMax ||
+            id.name.find('\n') != std::string::npos) {
             return {grpc::StatusCode::INVALID_ARGUMENT,
-                    fmt::format("the client ID must have 1 to {} bytes and no line break",
-                                kBannedBytesMax)};
+                    fmt::format("the {} must have 1 to {} bytes and no line break",
+                                id.user ? "user name" : "client ID", kBannedBytesMax)};
         }
         const milliseconds now = SystemClock().wall();
         const std::chrono::seconds lasts(request.seconds());
@@ -379,8 +408,8 @@ class NodeService final : public v1::Nodes::Service {
         }
         return request.dry_run() ? grpc::Status::OK : change_ban(id, until);
     }
-    grpc::Status change_ban(const std::string& client_id, std::optional<milliseconds> until) const {
-        const auto code = target_.change_ban(client_id, until);
+    grpc::Status change_ban(const Banned& id, std::optional<milliseconds> until) const {
+        const auto code = target_.change_ban(id, until);
         if (!code.ok()) return status_of(code.error());
         if (*code == MetaCode::Applied || *code == MetaCode::NotFound) return grpc::Status::OK;
         return {grpc::StatusCode::FAILED_PRECONDITION,

@@ -64,6 +64,10 @@ class OverviewSource {
         input.answers = reports_.ask(nodes_in_contact(*before), question);
         find_stopped_replicas(input);
         judge_connectors(input, out);
+        if (target_.overview.acl_left_open && target_.overview.acl_left_open())
+            describe_problem(ProblemKind::AclRemoved,
+                             "The last ACL list was removed, so every topic is open.", "",
+                             *out.add_problems());
         // A node may have turned out to be unreachable meanwhile.
         auto after = target_.overview.summary();
         if (!after.ok()) return after.error();

@@ -45,6 +45,40 @@ std::string version_list(std::string_view text) {
     return out;
 }
 
+bool names_config_file(const Setting& option) {
+    return option.name.ends_with("_opt_config_file");
+}
+
+// Its file takes the place of both password_file and acl_file. False: it is another plugin.
+bool replace_dynamic_security(const Section& plugin, ConfFile& conf, Findings& findings) {
+    const Setting& line = plugin.settings.front();
+    if (line.text.find("dynamic_security", line.text.rfind('/') + 1) == std::string::npos)
+        return false;
+    const auto file = std::ranges::find_if(plugin.settings, names_config_file);
+    if (file == plugin.settings.end()) {
+        findings.error(line, "expected plugin_opt_config_file after it");
+        return true;
+    }
+    const auto replace_in = [&](Section& section) {
+        if (std::erase_if(section.settings,
+                          [&](const Setting& each) { return each.place == line.place; }) == 0)
+            return;
+        for (const char* name : {"password_file", "acl_file", "plugin", "auth_plugin"}) {
+            if (const Setting* const other = section.find(name))
+                findings.error(*other,
+                               "cannot be combined with dynamic security on one listener, and it "
+                               "affects access; remove one of them");
+        }
+        for (const char* name : {"password_file", "acl_file"})
+            section.settings.push_back(
+                {find_directive(name), file->place, file->text, 0, file->name});
+    };
+    replace_in(conf.global);
+    replace_in(conf.default_listener);
+    std::ranges::for_each(conf.listeners, replace_in);
+    return true;
+}
+
 // Owner: read_conf_file().
 class ConfReader {
   public:
@@ -87,7 +121,8 @@ class ConfReader {
         }
         if (setting.directive->name.ends_with('*')) setting.name = displayed(name.substr(0, 64));
         const bool unread = setting.directive->syntax == Syntax::Unread;
-        if (unread && !is_go_auth_option(setting.name)) return setting;
+        if (unread && !is_go_auth_option(setting.name) && !names_config_file(setting))
+            return setting;
         const std::string_view rest = trim_blanks(line.text.substr(name.size()));
         Result<std::string> value =
             setting.directive->syntax == Syntax::Raw ? std::string(rest) : value_of(rest);
@@ -294,7 +329,11 @@ bool is_mosquitto_conf(std::string_view text, std::string_view file) {
 
 ConfFile read_conf_file(std::string_view text, const std::string& file, const Machine& machine,
                         Findings& findings) {
-    return ConfReader(machine, findings).read(text, file);
+    ConfFile conf = ConfReader(machine, findings).read(text, file);
+    std::erase_if(conf.plugins, [&](const Section& each) {
+        return replace_dynamic_security(each, conf, findings);
+    });
+    return conf;
 }
 
 }  // namespace quorate::broker::mosquitto_conf

@@ -132,10 +132,11 @@ void GoAuth::check_plugins() {
         const Setting& line = plugin.settings.front();
         const Setting& last = conf_.plugins.back().settings.front();
         if (!names_go_auth(line.text)) {
-            findings_.error(line,
-                            "not supported, and it affects access: plugins cannot be loaded, and "
-                            "only the settings of go-auth.so are converted; use "
-                            "auth.password_file, auth.acl, auth.jwt or auth.hook");
+            findings_.error(
+                line,
+                "not supported, and it affects access: plugins cannot be loaded, and "
+                "only the settings of go-auth.so and dynamic security are converted; use "
+                "auth.password_file, auth.acl, auth.jwt or auth.hook");
         } else if (!names_go_auth(last.text) ||
                    plugin_values(plugin) == plugin_values(conf_.plugins.back())) {
             continue;
@@ -356,6 +357,8 @@ void GoAuth::write(YamlWriter& out) const {
     if (!has_hook()) return;
     out.put("hook.format", "go_auth", option("backends"));
     write_urls(out);
+    if (const Setting* const special = conf_.global.find("auth_plugin_deny_special_chars"))
+        out.put("hook.deny_special_chars", special->text, special);
     // go-auth takes any other value for the default, and always posts a form.
     if (is("http_params_mode", "form")) {
         out.put("hook.encoding", "form", option("http_params_mode"));

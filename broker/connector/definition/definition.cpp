@@ -10,7 +10,9 @@
 #include "broker/connector/api/dead_letter.h"
 #include "broker/connector/definition/newer_keys.h"
 #include "broker/connector/definition/reading.h"
+#include "broker/connector/definition/redaction.h"
 #include "proto/base/text.h"
+#include "proto/mqtt/foreign_topics.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker::connector {
@@ -163,6 +165,9 @@ void check_subscriptions(Section& connector, const Element& element, const Defin
     }
     for (const Subscription& each : plan.subscriptions) {
         const std::string filter = printable(each.filter, kFilterShownBytesMax);
+        if (const mqtt::ForeignTopic* foreign = mqtt::find_foreign_topic(each.filter))
+            connector.warn(key, fmt::format("\"{}\" is a topic of another broker; {}", filter,
+                                            foreign->advice));
         if (!mqtt::valid_topic_filter(each.filter)) {
             connector.fail(key, fmt::format("\"{}\" is not a valid topic filter", filter));
         } else if (!mqtt::within_limits(each.filter, kDefaultTopicLimits)) {
@@ -209,6 +214,12 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
                                        kDefinitionBytesMax >> 10U));
     }
     if (const Status checked = reading.finish(); !checked.ok()) return checked.error();
+    const Redaction redacted = redact(element);
+    for (const std::string& key : redacted.likely_keys)
+        reading.warn(key +
+                     ": this looks like a key, which backups and administrators can read; move it "
+                     "into a file, with header_files or url_file");
+    if (redacted.changed) out.redacted_text = canonical_text(element);
     out.warnings = reading.warnings();
     return out;
 }

@@ -36,6 +36,7 @@ struct Definition {
     // A document with this connector alone, without comments, anchors or merge keys. Equal
     // definitions have equal texts, and read_definitions() reads it.
     std::string text;
+    std::string redacted_text{};  // without what may be a key; empty: it has none
     NewerKey newest_key;
     bool names_partitions = false;  // or has the default
     std::shared_ptr<const Driver> driver;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/admin_types/quotes.h"
 #include "broker/connector/api/dead_letter.h"
 #include "proto/base/environment.h"
 
@@ -46,7 +47,7 @@ void StatusReporter::failed(std::string_view cause) {
     log_.warn({"connector_retrying", "connector failed and will retry"},
               {{"connector", status_.name},
                {"partition", status_.partition},
-               {"error", status_.last_error}});
+               {"error", error_without_quotes(status_.last_error)}});
 }
 
 void StatusReporter::warn(std::string_view cause) {
@@ -55,7 +56,7 @@ void StatusReporter::warn(std::string_view cause) {
     log_.warn({"connector_warning", "connector reports a problem"},
               {{"connector", status_.name},
                {"partition", status_.partition},
-               {"error", status_.last_error}});
+               {"error", error_without_quotes(status_.last_error)}});
 }
 
 void StatusReporter::session_ended(std::string_view cause) {
@@ -65,7 +66,7 @@ void StatusReporter::session_ended(std::string_view cause) {
     log_.warn({"connector_session_ended", "connector lost its session and will reopen it"},
               {{"connector", status_.name},
                {"partition", status_.partition},
-               {"error", status_.last_error}});
+               {"error", error_without_quotes(status_.last_error)}});
 }
 
 void StatusReporter::skipped(uint64_t messages, uint64_t through) {

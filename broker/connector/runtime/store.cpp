@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/units.h"
+#include "broker/connector/definition/redaction.h"
 #include "broker/connector/kinds/kinds.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
@@ -251,6 +252,10 @@ Result<PutResult::Entry> Store::update(const std::string& name, const Edit& edit
 }
 
 Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run) {
+    if (source.bytes.find(kRedacted) != std::string_view::npos)
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("{}: it has {} in place of a key; export it with the role admin",
+                                 source.file, kRedacted)};
     const auto definitions = read_definitions(source, all_kinds());
     if (!definitions.ok()) return definitions.error();
     return put_all(*definitions, {}, dry_run);

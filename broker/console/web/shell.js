@@ -21,6 +21,7 @@ const PAGES = new Map([
   ["clients", ["clients", () => import("./pages/clients.js")]],
   ["client", ["clients", () => import("./pages/client.js")]],
   ["queue", ["clients", () => import("./pages/queue.js")]],
+  ["groups", ["clients", () => import("./pages/groups.js")]],
   ["bans", ["clients", () => import("./pages/bans.js")]],
   ["topics", ["topics", () => import("./pages/topics.js")]],
   ["explain", ["topics", () => import("./pages/explain.js")]],

@@ -1,5 +1,6 @@
 // `acl`: the lists of access rules that the cluster keeps.
 #include <quorate/v1/admin.pb.h>
+#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -52,6 +53,15 @@ Answer<ExitCode> put_acl(AdminClient& client, const Request& request) {
 }
 
 Answer<ExitCode> remove_acl(AdminClient& client, const Request& request) {
+    if (!request.yes && !request.dry_run && ::isatty(STDIN_FILENO) != 0) {
+        v1::AclRemoveRequest asked;
+        asked.set_name(request.name);
+        asked.set_dry_run(true);
+        v1::AclReply reply;
+        if (auto refusal = client.call({"Admin.AclRemove"}, asked, reply)) return *refusal;
+        if (reply.opens_all_topics() && !confirmed("Removing the last ACL list opens every topic."))
+            return ExitCode::Usage;
+    }
     return change_list(client, request, "Admin.AclRemove", v1::AclRemoveRequest());
 }
 
@@ -103,7 +113,11 @@ void add_acl_commands(CommandTable& table) {
               Flag{"-f,--file", &to.file, "FILE", "The rules (default: -, standard input)",
                    check_not_empty},
               dry_run);
-    table.add("acl remove", remove_acl, "Remove an ACL.", "plant --dry-run", name, dry_run);
+    table
+        .add("acl remove", remove_acl,
+             "Remove an ACL. Removing the last one opens every topic, so a terminal asks first.",
+             "plant --dry-run", name, dry_run, table.yes)
+        .asks_itself = true;
     table.add("acl test", test_acl,
               "Show which rule allows or denies an action. Exits with 1 if it is denied.",
               "publish plant/7/state user=pump-7\nsubscribe 'plant/#' user=alice group=ops",

@@ -127,22 +127,6 @@ Answer<ExitCode> kick_client(AdminClient& client, const Request& request) {
         request.name);
 }
 
-Answer<ExitCode> change_ban(AdminClient& client, const Request& request) {
-    const bool bans = request.command == "client ban";
-    v1::BanRequest asked;
-    asked.set_client_id(request.name);
-    asked.set_seconds(request.seconds);
-    asked.set_dry_run(request.dry_run);
-    v1::Ban reply;
-    const char* method = bans ? "Nodes.ClientBan" : "Nodes.ClientUnban";
-    if (auto refusal = client.call({method}, asked, reply)) return *refusal;
-    const std::string until = reply.until().empty() ? "" : " until " + reply.until();
-    return tell_line(request, reply,
-                     fmt::format("{} {} {}", reply.client_id(), request.dry_run ? "would be" : "is",
-                                 bans ? "banned" + until : "unbanned"),
-                     reply.client_id());
-}
-
 Answer<ExitCode> search_clients(AdminClient& client, const Request& request) {
     if (request.clients.ascending && request.clients.descending)
         return Refusal{ExitCode::Usage, "--ascending and --descending exclude each other"};
@@ -239,6 +223,24 @@ void add_client_diagnostics(CommandTable& table) {
 }
 
 }  // namespace
+
+Answer<ExitCode> change_ban(AdminClient& client, const Request& request) {
+    const bool bans = request.command.ends_with(" ban");
+    const bool user = request.command.starts_with("user");
+    v1::BanRequest asked;
+    *(user ? asked.mutable_user() : asked.mutable_client_id()) = request.name;
+    asked.set_seconds(request.seconds);
+    asked.set_dry_run(request.dry_run);
+    v1::Ban reply;
+    const std::string method =
+        fmt::format("Nodes.{}{}", user ? "User" : "Client", bans ? "Ban" : "Unban");
+    if (auto refusal = client.call({method}, asked, reply)) return *refusal;
+    const std::string until = reply.until().empty() ? "" : " until " + reply.until();
+    return tell_line(request, reply,
+                     fmt::format("{} {} {}", request.name, request.dry_run ? "would be" : "is",
+                                 bans ? "banned" + until : "unbanned"),
+                     request.name);
+}
 
 void add_client_commands(CommandTable& table) {
     ClientQuery& query = table.to.clients;

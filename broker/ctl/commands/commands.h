@@ -35,6 +35,7 @@ void add_listener_commands(CommandTable& table);
 void add_cert_commands(CommandTable& table);
 void add_user_commands(CommandTable& table);
 void add_acl_commands(CommandTable& table);
+void add_apply_command(CommandTable& table);
 void add_backup_commands(CommandTable& table);
 void add_audit_commands(CommandTable& table);
 void add_check_commands(CommandTable& table);
@@ -58,6 +59,8 @@ Handler listing(const char* method, Asked (*ask)(const Request&),
 
 // `cluster status`
 [[nodiscard]] std::string shown_status(const v1::ClusterStatusReply& cluster, const Output& form);
+// `client ban` and `user ban`, and their `unban`
+[[nodiscard]] Answer<ExitCode> change_ban(AdminClient& client, const Request& request);
 // `node logs` and `audit tail`
 [[nodiscard]] Answer<ExitCode> tail_log(AdminClient& client, const Request& request);
 // `trace tail` and `client watch`

@@ -5,6 +5,7 @@
 #include "broker/access/rules_text.h"
 #include "broker/access/verdict_cache.h"
 #include "proto/mqtt/topic.h"
+#include "tests/unit/access/rights.h"
 #include "tests/unit/access/topic_world.h"
 #include "tests/unit/catch.h"
 
@@ -202,9 +203,8 @@ TEST_CASE("subscriptions agree with asking for each topic", "[access]") {
 
 TEST_CASE("a token's filters come after all rules", "[access]") {
     const AccessRules of = rules("  - {deny: publish, topic: t/closed}\n");
-    TokenAccess access;
-    access.publish = {"t/+"};
-    access.subscribe = {"t", "t/+/#"};
+    const ClientRules access{{rights::allow(kAllPublish, "t/+"), rights::allow(kAllSubscribe, "t"),
+                              rights::allow(kAllSubscribe, "t/+/#")}};
     Principal who = client("x", "ann");
     who.access = &access;
     CHECK(may_publish(of, who, "t/open"));
@@ -213,6 +213,17 @@ TEST_CASE("a token's filters come after all rules", "[access]") {
     CHECK(may_subscribe(of, who, "t/#"));
     CHECK_FALSE(may_subscribe(of, who, "#"));
     CHECK(may_publish(AccessRules(), who, "t/closed"));
+}
+
+TEST_CASE("a right to messages alone allows no subscription, also behind a file of mosquitto",
+          "[access]") {
+    const AccessRules split = rules(
+        "  - {allow: subscribe, topic: a/#, applies_to: filter}\n  - {allow: subscribe, "
+        "applies_to: messages}\n");
+    const AccessRules file({}, AccessRules::Subscribing::Any);
+    const AccessRules both = AccessRules::joined(std::array{&file, &split});
+    CHECK(may_subscribe(both, client("x", "ann"), "a/+"));
+    CHECK_FALSE(may_subscribe(both, client("x", "ann"), "#"));
 }
 
 TEST_CASE("a verdict is remembered for its client, topic and kind until rules change", "[access]") {

@@ -1,4 +1,5 @@
 #include "broker/access/rules_go_auth.h"
+#include "tests/unit/access/rights.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -44,7 +45,7 @@ TEST_CASE("go-auth's deny comes before its allows, and yields to another back en
     CHECK((scene.reads("$SYS/x") && !scene.reads("a/secret") && !scene.writes("a/secret")));
     CHECK((scene.subscribes("a/#").allowed && scene.subscribes("a/#").partly));
     CHECK_FALSE(scene.subscribes("a/secret").allowed);
-    const TokenAccess full{{}, {}, true, false};
+    const ClientRules full{{rights::allow(kAllSubscribe, "#")}};
     scene.who.access = &full;
     CHECK((scene.reads("a/secret") && scene.subscribes("a/secret").allowed));
 }
@@ -58,7 +59,8 @@ TEST_CASE("go-auth's subscribe allows a subscription and none of its messages", 
 
 TEST_CASE("no rule allows more than an exclusive list does", "[access]") {
     GoAuthScene scene("topic #\n");
-    const TokenAccess listed{{"a"}, {"b/#"}, false, true};
+    const ClientRules listed{{rights::allow(kAllPublish, "a"), rights::allow(kAllSubscribe, "b/#")},
+                             true};
     scene.who.access = &listed;
     CHECK((scene.writes("a") && scene.subscribes("b/+").allowed));
     CHECK_FALSE((scene.writes("b") || scene.reads("a") || scene.subscribes("#").allowed));

@@ -1,5 +1,6 @@
 #include "broker/access/rules_text.h"
 
+#include "tests/unit/access/rights.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::test {
@@ -256,7 +257,7 @@ TEST_CASE("a client of another node is judged by the listener most like its own"
     CHECK(topics("tcp://10.0.0.2:2000", Tie::AnyAllows) == "lan guest ");
     CHECK(topics("tls://10.0.0.2:2000") == "tls ");
     CHECK(topics("ws://10.0.0.2:80/mqtt") == "common ");
-    const TokenAccess token{{"tls"}, {}};
+    const ClientRules token{{rights::allow(kAllPublish, "tls")}};
     Principal bearer;
     bearer.listener = "tcp://127.0.0.1:1883";
     bearer.access = &token;

@@ -34,7 +34,7 @@ std::unique_ptr<AdminServer> serve(Logger& logger, const std::string& line) {
     const Error reached{ErrorCode::Corrupt, "reached the cluster"};
     target.summary = [reached] { return reached; };
     target.order = [reached](const cluster::NodeOrder&) { return reached; };
-    target.users = [] { return cluster::MetaUsers(); };
+    target.users = [] { return std::make_shared<const cluster::MetaUsers>(); };
     auto opened = AdminServer::open(options, std::move(target), Log(logger, "admin"));
     REQUIRE(opened.ok());
     return std::move(*opened);

@@ -14,6 +14,7 @@
 #include "broker/admin/overview/node_problems.h"
 #include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/recent_answers.h"
+#include "broker/admin_types/quotes.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -96,6 +97,23 @@ std::string problem_after(Change change) {
     REQUIRE(part.problems_size() == 1);
     CHECK(part.problems(0).node() == 2);
     return part.problems(0).code() + ": " + part.problems(0).text();
+}
+
+TEST_CASE("an error keeps the far side's code and loses what it quotes", "[admin]") {
+    using Case = std::pair<const char*, const char*>;
+    for (const auto& [error, kept] :
+         {Case{"HTTP status 500: hush", "HTTP status 500"},
+          Case{"a message was rejected: JSON path error near 'hush'", "was rejected"},
+          Case{"invalid input syntax: hush (SQLSTATE 22P02); COPY t: hush", "SQLSTATE 22P02"},
+          Case{"hush (SQLSTATE 42501); PL/pgSQL function f()", "SQLSTATE 42501"},
+          Case{"no space left (SQLSTATE 53100); COPY t: hush", "no space left"},
+          Case{"it sent 0x99 (Payload format invalid): hush", "Payload format invalid"},
+          Case{"cannot connect: Connection refused", "Connection refused"}}) {
+        INFO(error);
+        CHECK(error_without_quotes(error).find(kept) != std::string::npos);
+        CHECK((error_without_quotes(error) + cause_without_quotes(error)).find("hush") ==
+              std::string::npos);
+    }
 }
 
 TEST_CASE("logins are blocked when many fail and none succeeds, whatever the cause") {

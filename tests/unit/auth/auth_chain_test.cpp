@@ -234,11 +234,11 @@ TEST_CASE("A listener's own file replaces the common one, and a shared file is r
     CHECK(chain->judge({1, "alice", kPassword}).check->run() == nullptr);
     CHECK(chain->judge({1, "alice", "own"}).check->run() != nullptr);
     const auto alice = [&](const char* url, uint64_t mark) {
-        return chain->user(AuthMethod::PasswordFile, "alice", url, mark);
+        return chain->user(AuthMethod::PasswordFile, "alice", url, mark).value().hash.mark();
     };
     CHECK(alice("b", 0) == alice("c", 0));
     CHECK(alice("b", proof->password_mark) != alice("a", 0));
-    CHECK(alice("of another node", alice("b", 0)->hash.mark()) == alice("b", 0));
+    CHECK(alice("of another node", alice("b", 0)) == alice("b", 0));
     std::ofstream(dir.file("own")) << "alice:nonsense\n";
     CHECK(AuthChain::load(options, faults) == nullptr);
     REQUIRE(faults.size() == 1);

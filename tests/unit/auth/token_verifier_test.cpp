@@ -1,6 +1,7 @@
 #include "broker/auth/token_verifier.h"
 
 #include "proto/base/base64.h"
+#include "tests/unit/access/rights.h"
 #include "tests/unit/auth/signing_key.h"
 #include "tests/unit/catch.h"
 
@@ -63,7 +64,7 @@ TEST_CASE("Every claim option reaches nested claims", "[auth][jwt]") {
     REQUIRE(proof != nullptr);
     CHECK(proof->username == "ann");
     CHECK(proof->groups == std::vector<std::string>{"ops"});
-    CHECK(proof->access->publish == std::vector<std::string>{"a"});
+    CHECK(rights::writes(*proof->access, "a"));
     CHECK(verdict(by, nested, "e") == "refused: the JWT is for another client ID");
 }
 
@@ -136,11 +137,12 @@ TEST_CASE("A token allows what its claim of access says, and nothing when it say
     };
     const auto some = access(R"(,"acl":{"publish":["a/#","b"],"subscribe":["+/c"]})");
     REQUIRE(some != nullptr);
-    CHECK(some->publish == std::vector<std::string>{"a/#", "b"});
-    CHECK(some->subscribe == std::vector<std::string>{"+/c"});
+    CHECK((rights::writes(*some, "a/x") && rights::writes(*some, "b") &&
+           !rights::writes(*some, "x/c")));
+    CHECK((rights::subscribes(*some, "+/c") && !rights::subscribes(*some, "b")));
     const auto none = access("");
     REQUIRE(none != nullptr);
-    CHECK((none->publish.empty() && none->subscribe.empty()));
+    CHECK(none->rules.empty());
     for (const char* bad : {R"("all")", R"({"publish":"a"})", R"({"publish":["a#"]})",
                             R"({"subscribe":[1]})", R"({"subscribe":[""]})", "null"}) {
         CHECK(access(std::string(R"(,"acl":)") + bad) == nullptr);

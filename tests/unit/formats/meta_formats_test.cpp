@@ -8,6 +8,7 @@
 #include "tests/unit/catch.h"
 #include "tests/unit/formats/golden.h"
 #include "tests/unit/formats/samples.h"
+#include "tests/unit/meta/user_texts.h"
 
 namespace quorate::cluster::formats {
 namespace {
@@ -148,6 +149,13 @@ TEST_CASE("The meta command of feature level 5 keeps its bytes", "[formats]") {
     CHECK(std::get<RenameNode>(command->body).name == "n1");
 }
 
+TEST_CASE("The meta commands of feature level 16 keep their bytes", "[formats]") {
+    GoldenLines lines;
+    add_meta(lines, "ChangeUsers", ChangeUsers{{{"alice", "hash"}, {"bob", std::nullopt}}});
+    add_meta(lines, "ChangeRules", ChangeRules{{{"new", "allow"}, {"old", std::nullopt}}});
+    check_golden("level16/meta_commands.txt", lines);
+}
+
 TEST_CASE("All 18 meta commands of cdd5ea1 decode and encode to the same bytes", "[formats]") {
     std::set<std::size_t> kinds;
     for (const GoldenLine& line : read_golden(kMetaCommandsFile)) {
@@ -203,7 +211,7 @@ TEST_CASE("The meta records of cdd5ea1 load whole", "[formats]") {
     CHECK(state.group(kWildcardsGroup)->voided.size() == 1);
     CHECK(state.group(group_of(ShardId(0)))->configured_index == LogIndex(42));
     CHECK(state.group(group_of(ShardId(0)))->configured.joint());
-    CHECK((*state.users() == MetaUsers{{"alice", "new hash"}}));
+    CHECK((texts_of(*state.users()) == MetaTexts{{"alice", "new hash"}}));
     CHECK((*state.rules() == MetaRules{{"devices", "allow"}}));
 }
 

@@ -1,2 +1,2 @@
 target_sources(security_test_2 PRIVATE answer_cache_test.cpp auth_hook_test.cpp)
-target_sources(security_test_1 PRIVATE http_formats_test.cpp)
+target_sources(security_test_1 PRIVATE http_formats_test.cpp request_window_test.cpp)

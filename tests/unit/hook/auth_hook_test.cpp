@@ -7,6 +7,7 @@
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/hook.grpc.pb.h>
 
+#include "tests/unit/access/rights.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -75,7 +76,8 @@ class Rig {
         client.password = SecretText(password);
         client.address = "192.0.2.1";
         auto told = std::make_shared<std::promise<HookVerdict>>();
-        REQUIRE(hook->ask(client, [told](HookVerdict got) { told->set_value(std::move(got)); }));
+        REQUIRE(hook->ask(std::move(client),
+                          [told](HookVerdict got) { told->set_value(std::move(got)); }));
         return told->get_future();
     }
     [[nodiscard]] HookVerdict ask(const std::string& name, const std::string& password) const {
@@ -100,7 +102,7 @@ TEST_CASE("the service says who a client is and what it may do", "[auth]") {
     CHECK(good.proof->username == "alice");
     CHECK(good.proof->method == AuthMethod::Hook);
     CHECK(good.proof->groups == std::vector<std::string>{"devices"});
-    CHECK(good.proof->access->publish == std::vector<std::string>{"up/c"});
+    CHECK(rights::writes(*good.proof->access, "up/c"));
     CHECK(good.proof->ends_at.has_value());
     const HookVerdict bad = rig.ask("alice", "wrong");
     CHECK(bad.answered);

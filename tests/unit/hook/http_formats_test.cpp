@@ -3,6 +3,7 @@
 
 #include "broker/hook/hook_replies.h"
 #include "broker/hook/hook_requests.h"
+#include "tests/unit/access/rights.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -30,13 +31,13 @@ std::optional<HookRequest> request_for(const HookEndpoint& endpoint, const std::
 }
 
 Result<std::unique_ptr<Proof>> answered(HookFormat format, const std::string& body,
-                                        long status = 200, const std::string& client_id = "c1") {
+                                        long status = 200) {
     return read_login_reply(endpoint_of(format), {status, "application/json", body},
-                            {"bob", client_id, 1s, 1000s});
+                            {"bob", 1s, 1000s});
 }
 
-Result<std::unique_ptr<Proof>> with_acl(const std::string& acl, const std::string& id = "c1") {
-    return answered(HookFormat::Emqx, R"({"result": "allow", "acl": )" + acl + "}", 200, id);
+Result<std::unique_ptr<Proof>> with_acl(const std::string& acl) {
+    return answered(HookFormat::Emqx, R"({"result": "allow", "acl": )" + acl + "}");
 }
 
 TEST_CASE("what a client says is escaped for its place in the request", "[hook]") {
@@ -86,7 +87,7 @@ TEST_CASE("an answer in Quorate's format is taken whole or not at all", "[hook]"
         "groups": ["g"], "valid_s": 2, "access": {"publish": ["a/#"]}, "note": 1})");
     REQUIRE((full.ok() && *full != nullptr));
     CHECK(((*full)->username == "b" && (*full)->groups == Filters{"g"} && (*full)->ends_at == 3s));
-    CHECK((*full)->access->publish == Filters{"a/#"});
+    CHECK(rights::writes(*(*full)->access, "a/b"));
     CHECK(answered(HookFormat::Quorate, R"({"allowed": false})").value() == nullptr);
     CHECK(answered(HookFormat::Quorate, R"({"allowed": true})", 403).value() == nullptr);
     for (const char* body :
@@ -109,22 +110,35 @@ TEST_CASE("only allow or 204 lets a client in by EMQX's format", "[hook]") {
         CHECK_FALSE(answered(HookFormat::Emqx, body).ok());
     const auto root =
         answered(HookFormat::Emqx, R"({"result":"allow","is_superuser":true,"expire_at":1005})");
-    CHECK((root.value()->access->everything && root.value()->ends_at == 6s));
+    CHECK((rights::writes(*root.value()->access, "$any") && root.value()->ends_at == 6s));
 }
 
 TEST_CASE("an acl of EMQX is honoured, or the client is not let in", "[hook]") {
     const std::string own = R"({"permission":"allow","action":"all","topic":"d/${clientid}/#"})";
     const std::string rest = R"({"permission":"deny","action":"all","topic":"#"})";
-    CHECK(with_acl("[" + own + "]").value()->access->publish == Filters{"d/c1/#"});
-    CHECK_FALSE(with_acl("[" + own + "]").value()->access->exclusive);
-    CHECK(with_acl("[" + own + "," + rest + "]").value()->access->exclusive);
-    CHECK(with_acl("[" + own + "]", "+").value()->access->subscribe.empty());
-    CHECK(with_acl(R"({"sub": ["a"], "all": ["eq b/#"]})").value()->access->publish.empty());
-    for (const std::string& acl : Filters{
-             "[" + rest + "," + own + "]", R"([{"permission":"deny","action":"all","topic":"a"}])",
-             R"([{"permission":"allow","action":"publish","topic":"a","qos":[1]}])",
-             R"([{"permission":"allow","action":"publish","topic":"${client_attrs.a}"}])",
-             R"([{"permission":"allow","action":"publish"}])", R"({"deny": []})", "1"}) {
+    const auto of = [](const std::string& rules) {
+        return *with_acl("[" + rules + "]").value()->access;
+    };
+    CHECK(rights::writes(of(own), "d/c1/x"));
+    CHECK_FALSE(rights::writes(of(""), "d/c1/x"));
+    CHECK_FALSE(rights::writes(of(rest + "," + own), "d/c1/x"));
+    CHECK_FALSE(of(own).exclusive);
+    CHECK(of(own + "," + rest).exclusive);
+    CHECK_FALSE(rights::subscribes(of(own), "d/+/#", "+"));
+    CHECK_FALSE(rights::writes(*with_acl(R"({"all": ["eq b/#"]})").value()->access, "b/c"));
+    const ClientRules exact =
+        of(R"({"permission":"deny","action":"all","topic":"eq d/c1/#"},)" + own);
+    CHECK((rights::subscribes(exact, "d/c1/+") && !rights::subscribes(exact, "d/c1/#")));
+    const ClientRules narrow =
+        of(R"({"permission":"allow","action":"all","topic":"a","qos":"0,1","retain":false})");
+    CHECK(rights::writes(narrow, "a", publish_kind(mqtt::QoS::AtLeastOnce, false)));
+    CHECK_FALSE(rights::writes(narrow, "a", publish_kind(mqtt::QoS::AtLeastOnce, true)));
+    CHECK_FALSE(rights::writes(narrow, "a", publish_kind(mqtt::QoS::ExactlyOnce, false)));
+    for (const std::string& acl :
+         Filters{R"([{"permission":"deny","action":"all","topic":"a","zone":"x"}])",
+                 R"([{"permission":"allow","action":"publish","topic":"a","qos":[3]}])",
+                 R"([{"permission":"allow","action":"publish","topic":"${client_attrs.a}"}])",
+                 R"([{"permission":"allow","action":"publish"}])", R"({"deny": []})", "1"}) {
         INFO(acl);
         CHECK_FALSE(with_acl(acl).ok());
     }

@@ -2,7 +2,9 @@
 
 #include "cluster/topics/state_key.h"
 #include "proto/base/hash.h"
+#include "proto/base/random.h"
 #include "tests/unit/meta/meta_harness.h"
+#include "tests/unit/meta/user_texts.h"
 
 namespace quorate::cluster {
 namespace {
@@ -153,7 +155,7 @@ TEST_CASE("A user is replaced only while he is as he was read") {
     meta.ask(PutUser{"alice", "two"});
     CHECK(meta.code(ReplaceUser{"alice", "new", hash64("one")}) == MetaCode::Stale);
     meta.ask(ReplaceUser{"alice", "new", hash64("two")});
-    CHECK(*meta.state.users() == MetaUsers{{"alice", "new"}});
+    CHECK(texts_of(*meta.state.users()) == MetaTexts{{"alice", "new"}});
 }
 
 TEST_CASE("Users come, change and go, and who reads them keeps what he has") {
@@ -167,13 +169,64 @@ TEST_CASE("Users come, change and go, and who reads them keeps what he has") {
     meta.ask(JoinNode{"a", "h:1"});
     CHECK(meta.state.users() == before);
     meta.ask(PutUser{"alice", "two"});
-    CHECK(*before == MetaUsers{{"alice", "one"}});
-    CHECK(*meta.state.users() == MetaUsers{{"alice", "two"}});
+    CHECK(texts_of(*before) == MetaTexts{{"alice", "one"}});
+    CHECK(texts_of(*meta.state.users()) == MetaTexts{{"alice", "two"}});
     meta.ask(RemoveUser{"alice"});
     CHECK(meta.state.users()->empty());
     const std::string text(MetaState::kTextMax + 1, 'x');
     CHECK(meta.code(PutUser{text, "x"}) == MetaCode::LimitExceeded);
     CHECK(meta.code(PutUser{"x", text}) == MetaCode::LimitExceeded);
+}
+
+TEST_CASE("A table of users equals a map, and its earlier versions stay as they were") {
+    Random random(7);
+    UserTable table;
+    MetaTexts model;
+    for (int round = 0; round < 60; ++round) {
+        const MetaTexts before = model;
+        const std::string text = std::to_string(round);
+        std::vector<std::string> names(round % 2 == 0 ? 1 : 3000);
+        std::vector<TextChange> changes;
+        for (std::string& name : names) {
+            name = std::to_string(random.below(4000));
+            const bool puts = round < 20 && random.below(4) > 0;
+            changes.push_back({name, puts ? std::optional<std::string_view>(text) : std::nullopt});
+            model.erase(name);
+            if (puts) model[name] = text;
+        }
+        const UserTable next = table.with(changes);
+        REQUIRE((texts_of(table) == before && texts_of(next) == model));
+        REQUIRE(next.user_count() == model.size());
+        MetaTexts replayed = before;
+        table.scan_unshared(next, [&](const auto& entry) { replayed.erase(entry.first); });
+        if (names.size() == 1) CHECK(before.size() - replayed.size() <= 512);
+        next.scan_unshared(table, [&](const auto& entry) { replayed.insert(entry); });
+        REQUIRE(replayed == model);
+        table = next;
+    }
+}
+
+TEST_CASE(
+    "A batch needs the feature level, is applied whole or not at all, and leaves room for bans") {
+    Meta meta;
+    meta.ask(form_of({"n1"}, 1, 1));
+    std::vector<std::string> names(kOtherNamesMax + 1);
+    ChangeUsers fleet;
+    for (std::string& name : names) {
+        name = std::to_string(fleet.changes.size());
+        fleet.changes.push_back({name, "x"});
+    }
+    CHECK(meta.code(fleet) == MetaCode::TooOld);
+    meta.ask(StartNode{NodeId(1), "h:1"});
+    CHECK(meta.code(ChangeUsers{{{"a", "x"}, {"", "x"}}}) == MetaCode::Invalid);
+    CHECK(meta.code(ChangeRules{{{"a", "x"}, {"", "x"}}}) == MetaCode::Invalid);
+    CHECK((meta.state.users()->empty() && meta.state.rules()->empty()));
+    CHECK(meta.code(fleet) == MetaCode::Applied);
+    CHECK(meta.code(PutUser{"#ban user 7", "1"}) == MetaCode::Applied);
+    MetaState again;
+    REQUIRE(again.load(meta.store).ok());
+    CHECK(again.digest() == meta.state.digest());
+    CHECK(again.users()->user_count() == names.size());
 }
 
 TEST_CASE("Lists of access rules are kept beside users, within bounds of their own") {
@@ -245,6 +298,8 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
         RenameNode{NodeId(3), "b"},
         ChangeConnector{"sink", "record", 7},
         SetZone{NodeId(3), "a"},
+        ChangeUsers{{{"a", "x"}, {"b", std::nullopt}}},
+        ChangeRules{{{"a", "x"}}},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {

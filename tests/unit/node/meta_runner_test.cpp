@@ -4,6 +4,7 @@
 #include "cluster/group/command_batch.h"
 #include "storage/memory_stores.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/meta/user_texts.h"
 
 using namespace quorate;
 using namespace quorate::cluster;
@@ -159,11 +160,11 @@ TEST_CASE("users and bans neither vanish nor go back while the copy of meta is r
     REQUIRE(meta.load(empty, LogIndex(), {}).ok());
     for (uint64_t index = 1; index <= 4; ++index)
         apply(index);
-    const MetaUsers before{{"#ban client mallory", "1"}};
+    const MetaTexts before{{"#ban client mallory", "1"}};
     REQUIRE(meta.load(empty, LogIndex(), {}).ok());
     REQUIRE(meta.view().state->users()->empty());
     for (uint64_t index = 1; index <= 4; ++index) {
-        CHECK(*meta.newest_view().state->users() == before);
+        CHECK(texts_of(*meta.newest_view().state->users()) == before);
         apply(index);
     }
     // Once it has caught up, what is obeyed is the copy's own again.

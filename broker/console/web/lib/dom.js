@@ -13,6 +13,9 @@ const INVISIBLE_IN_BLOCK = /((?![\n\t]|\r\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}])/u;
 // Further ones are escaped as plain text, since a payload may consist of them.
 const ESCAPE_SPANS_MAX = 200;
 const SHORT_LENGTH = 200;
+const AFTER_SEPARATOR = /(?<=[-/_:@ ])/;
+const WORDS_MAX = 32;
+const WORD_LENGTH_MAX = 40;
 
 /** @param {Content[]} content @returns {(Node | string)[]} */
 function nodes(content) {
@@ -54,7 +57,15 @@ function escaped(text, invisible) {
 
 /** A name that a device or user chose, such as a client ID or a topic. @param {string} text */
 export function literal(text) {
-  return h("bdi", { class: "literal" }, escaped(text, INVISIBLE));
+  const parts = escaped(text, INVISIBLE);
+  const words = text.split(AFTER_SEPARATOR);
+  if (words.length > WORDS_MAX || words.some((word) => word.length > WORD_LENGTH_MAX)) {
+    return h("bdi", { class: "literal" }, parts);
+  }
+  // In a table it breaks only between its words.
+  return h("bdi", { class: "literal words" }, parts.flatMap((part) => (typeof part === "string"
+    ? part.split(AFTER_SEPARATOR).flatMap((word, at) => (at ? [h("wbr"), word] : [word]))
+    : [part])));
 }
 
 /** Such a name in a link or a title, where a very long one is cut. @param {string} text */

@@ -116,16 +116,19 @@ function putList(old, first) {
   };
 }
 
-/** @param {string} name @param {boolean} last @returns {Action} */
-function removeList(name, last) {
+/** @param {string} name @returns {Action} */
+function removeList(name) {
   return {
     title: ["Remove the list ", literal(name), "?"],
     confirm: "Remove list",
     danger: true,
     command: () => quoratectl("acl remove", [name]),
-    preview: async () => [last && notice("warning", "This is the last list. Without it, clients " +
-      "of a listener that has no ACL file may publish and subscribe to every topic."),
-    ...impact(await call("Admin/AclRemove", { name, dry_run: true }))],
+    preview: async () => {
+      const reply = await call("Admin/AclRemove", { name, dry_run: true });
+      return [reply.opens_all_topics && notice("warning", "This is the last list. Without it, " +
+        "clients of a listener that has no ACL file may publish and subscribe to every topic."),
+      ...impact(reply)];
+    },
     run: async () => outcome(`Removed the list ${name}.`, await call("Admin/AclRemove", { name })),
   };
 }
@@ -172,7 +175,7 @@ class AclPage {
       sections.push(h("section", { class: "acl-list", "data-key": `list ${name}` },
         h("header", { class: "row" }, h("h3", { class: "grow" }, literal(name)),
           this.#button("Edit", "small", () => putList({ name, text }, false)),
-          this.#button("Remove", "small", () => removeList(name, lists.length === 1))),
+          this.#button("Remove", "small", () => removeList(name))),
         numbered(text)));
     }
     update(this.#actions,

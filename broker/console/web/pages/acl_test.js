@@ -4,7 +4,7 @@ import { call, messageOf } from "../lib/api.js";
 import { commandLine, quoratectl } from "../lib/command.js";
 import { h, sentence, update } from "../lib/dom.js";
 import { card, field, notice } from "../lib/widgets.js";
-import { nameInput, splitGroups } from "./access.js";
+import { findUser, nameInput, splitGroups } from "./access.js";
 
 /** @param {[string, string][]} options value and text */
 function select(options) {
@@ -23,8 +23,7 @@ function verdict({ allowed, reason }) {
  * @param {AbortSignal} signal
  */
 async function storedGroups(user, signal) {
-  const { users } = await call("Admin/UserList", {}, signal);
-  return splitGroups(users.find(({ name }) => name === user)?.groups ?? "");
+  return splitGroups((await findUser(user, signal))?.groups ?? "");
 }
 
 /** @param {import("../lib/page.js").Page} page */

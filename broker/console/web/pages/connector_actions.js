@@ -8,16 +8,23 @@ import { h } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { field, notice } from "../lib/widgets.js";
 import { BROWSED_KINDS, BrowseBox } from "./connector_browse.js";
+import { EXAMPLE, EXAMPLES } from "./connector_examples.js";
 import { untrustedCertificates } from "./connector_parts.js";
 import { TryBox } from "./connector_try.js";
 
-export const EXAMPLE = `connectors:
-  alarms:
-    from: ["plant/+/alarm"]
-    queue: {bytes: 256MiB}
-    http:
-      url: https://hooks.example.com/alarms
-`;
+/** Puts a starting text into the editor. @param {HTMLTextAreaElement} yaml */
+function kindField(yaml) {
+  const drafts = { ...EXAMPLES };
+  let [shown] = Object.keys(drafts);
+  const kind = h("select", {}, Object.keys(drafts).map((title) => h("option", {}, title)));
+  kind.onchange = () => {
+    drafts[shown] = yaml.value;
+    shown = kind.value;
+    yaml.value = drafts[shown];
+    yaml.dispatchEvent(new Event("input", { bubbles: true }));
+  };
+  return field("Kind", kind);
+}
 
 /** @param {v1.ConnectorChangeReply} reply */
 function warnings(reply) {
@@ -93,7 +100,7 @@ export function editButton(stored, done) {
     return {
       title: stored ? `Edit ${stored.name}` : "Add a connector",
       confirm: "Save",
-      fields: [field("Definition", yaml,
+      fields: [...(stored ? [] : [kindField(yaml)]), field("Definition", yaml,
         "YAML. Passwords, tokens and keys are named by file, never written here."),
       h("details", {}, h("summary", {}, "Try it with a sample message"), trial.element),
       browse],

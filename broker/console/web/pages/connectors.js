@@ -6,7 +6,8 @@ import { commandLine, quoratectl } from "../lib/command.js";
 import { block, h, literal } from "../lib/dom.js";
 import { href } from "../lib/page.js";
 import { card, missingNotice, region, table } from "../lib/widgets.js";
-import { EXAMPLE, editButton } from "./connector_actions.js";
+import { editButton } from "./connector_actions.js";
+import { EXAMPLE } from "./connector_examples.js";
 import { age, connectorState, kindName, lag, lastError } from "./connector_parts.js";
 import { liveRegion } from "./live_region.js";
 

@@ -5,15 +5,18 @@ import { call, collect, hasRole } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
 import { quoratectl, quote } from "../lib/command.js";
 import { h, literal, shortLiteral, update } from "../lib/dom.js";
-import { plural } from "../lib/format.js";
+import { count, plural } from "../lib/format.js";
 import { badge, card, field, missingNotice, notice, region, table } from "../lib/widgets.js";
-import { Pager, accessTabs, nameInput, reloadTwice, splitGroups } from "./access.js";
+import { accessTabs, findUser, nameInput, reloadTwice, splitGroups } from "./access.js";
+import { importUsers } from "./user_import.js";
 
 /** @typedef {import("../lib/action.js").Action} Action */
 
 const EVERY_MS = 15_000;
 const PAGE_SIZE = 50;
 const CLIENTS_COUNTED = 100;
+const SESSIONS_NAMED = 10;
+const USER_EXISTS = "This user exists. Use Edit to change it.";
 const GROUPS_HINT = "Optional, separated by commas. ACL rules can match them.";
 
 /** It prompts for the password. @param {string} name @param {string} groups */
@@ -34,7 +37,7 @@ function passwordField(required) {
 /** @param {(name: string) => boolean} exists @returns {Action} */
 function addUser(exists) {
   const name = nameInput({ required: true, oninput: () => name.setCustomValidity(
-    exists(name.value) ? "This user exists. Use Edit to change it." : "") });
+    exists(name.value) ? USER_EXISTS : "") });
   const password = passwordField(true);
   const groups = nameInput();
   const groupList = () => splitGroups(groups.value).join(",");
@@ -46,6 +49,7 @@ function addUser(exists) {
       password.toggle, field("Groups", groups, GROUPS_HINT)],
     command: () => putCommand(name.value, groupList()),
     run: async () => {
+      if (await findUser(name.value)) throw new Error(USER_EXISTS);
       await call("Admin/UserPut",
         { name: name.value, password: password.input.value, groups: groupList() });
       return `Added the user ${name.value}.`;
@@ -97,10 +101,15 @@ function removeUser(name) {
       // The filter treats * as a wildcard.
       const clients = listed.filter(({ user }) => user === name).length;
       const missing = replies.flatMap((reply) => reply.missing);
+      const sessions = (await collect("Shards/SessionList", { user: name, limit: SESSIONS_NAMED }))
+        .flatMap((reply) => reply.sessions).filter((each) => each.durable && each.user === name);
       const partial = listed.length >= CLIENTS_COUNTED || missing.length > 0;
       return [notice(clients > 0 || partial ? "warning" : "info",
         "Dry run: the user can be removed. " +
         `This would disconnect ${partial ? "at least " : ""}${plural(clients, "client")}.`),
+      sessions.length > 0 && notice("warning", "Its durable sessions stay and go on queueing, " +
+        `such as ${sessions.map((each) => each.client_id).join(", ")}. ` +
+        "The command deletes them with --sessions."),
       missingNotice(missing)];
     },
     run: async () => {
@@ -121,21 +130,21 @@ function disabledNotice(nodes, here) {
 }
 
 class UsersPage {
-  /** @type {v1.User[] | null} */
-  #users = null;
+  /** @type {v1.UserListReply | null} */
+  #reply = null;
   #changeable = true;
   #warnings = h("div", { class: "stack" });
   #actions = h("div", { class: "row" });
   #list = region();
-  #pager = new Pager(PAGE_SIZE, () => this.#show());
+  /** The cursors that led to this page. @type {string[]} */
+  #trail = [];
 
   /** @param {import("../lib/page.js").Page} page */
   constructor(page) {
     this.search = nameInput({ type: "search", value: page.params.get("q") ?? "",
       placeholder: "Name or group", oninput: () => {
         page.remember({ q: this.search.value });
-        this.#pager.first = 0;
-        this.#show();
+        this.#turnTo([]);
       } });
     page.show({ title: "Access", lead: "Who may connect, and which topics they may use." },
       accessTabs("Users"), this.#warnings,
@@ -150,8 +159,30 @@ class UsersPage {
 
   /** @param {AbortSignal} signal */
   async #load(signal) {
-    this.#users = (await call("Admin/UserList", {}, signal)).users;
-    this.#show();
+    this.#reply = await call("Admin/UserList",
+      { text: this.search.value.trim(), limit: PAGE_SIZE, after: this.#trail.at(-1) }, signal);
+    if (this.#reply.users.length === 0 && this.#trail.length > 0) this.#turnTo([]);
+    else this.#show();
+  }
+
+  /** @param {string[]} trail */
+  #turnTo(trail) {
+    this.#trail = trail;
+    this.reload();
+  }
+
+  /** @param {v1.UserListReply} reply */
+  #pager({ users, next, total }) {
+    const trail = this.#trail;
+    const first = trail.length * PAGE_SIZE;
+    /** @param {string} label @param {string[] | false} to */
+    const button = (label, to) => h("button", { type: "button", class: "small",
+      "aria-disabled": !to && "true", onclick: () => to && this.#turnTo(to) }, label);
+    return (first > 0 || next !== "") && h("div", { class: "row end", "data-key": "pager" },
+      h("span", { class: "muted" }, `${count(first + 1)}–${count(first + users.length)}`,
+        this.search.value.trim() === "" && ` of ${count(total)}`),
+      button("Previous", first > 0 && trail.slice(0, -1)),
+      button("Next", next !== "" && [...trail, next]));
   }
 
   /** @param {AbortSignal} signal */
@@ -172,20 +203,19 @@ class UsersPage {
   }
 
   #show() {
-    if (!this.#users) return;
-    const text = this.search.value.trim().toLowerCase();
-    const found = this.#users.filter(({ name, groups }) =>
-      name.toLowerCase().includes(text) || groups.toLowerCase().includes(text));
+    if (!this.#reply) return;
+    const { users, total } = this.#reply;
     const none = this.#changeable && hasRole("admin")
       ? "There are no cluster users yet. Add one for each device or application."
       : "There are no cluster users.";
-    update(this.#actions, badge("neutral", plural(this.#users.length, "user")),
+    update(this.#actions, badge("neutral", plural(total, "user")),
+      this.#button("Import users", "", importUsers),
       this.#button("Add user", "primary",
-        () => addUser((name) => this.#users?.some((user) => user.name === name) ?? false)));
+        () => addUser((name) => users.some((user) => user.name === name))));
     update(this.#list, table({
-      rows: this.#pager.slice(found),
+      rows: users,
       key: (user) => user.name,
-      empty: this.#users.length > 0 ? "No user or group matches the search." : none,
+      empty: total > 0 ? "No user or group matches the search." : none,
       columns: [
         { title: "User name", cell: (user) => literal(user.name) },
         { title: "Groups", cell: (user) => h("div", { class: "row user-groups" },
@@ -194,7 +224,7 @@ class UsersPage {
         { title: "Actions", numeric: true, cell: (user) => h("div", { class: "row end" },
           this.#button("Edit", "small", () => editUser(user)),
           this.#button("Remove", "small", () => removeUser(user.name))) }],
-    }), this.#pager.controls(found.length));
+    }), this.#pager(this.#reply));
   }
 }
 

@@ -11,6 +11,7 @@
 #include "cluster/node/names.h"
 #include "cluster/steward/lease_items.h"
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
 
 namespace quorate::sim::whole {
 namespace {
@@ -333,10 +334,14 @@ void Process::follow_event_options() {
 }
 
 void Process::put_rules(const std::string& name, const std::string& text, const Work& answered) {
-    questions_.ask(cluster::PutRules{name, text}, kSecond_us,
-                   [answered](const cluster::MetaAnswer& answer) {
-                       if (answer.code == cluster::MetaCode::Applied) answered();
-                   });
+    cluster::MetaCommandBody command = cluster::PutRules{name, text};
+    // Half of the rooms are closed as `apply` does it.
+    if (hash64(name) % 2 == 0 &&
+        allows(meta_.view().state->cluster().feature_level, cluster::Feature::Fleets))
+        command = cluster::ChangeRules{{{name, std::nullopt}, {name, text}}};
+    questions_.ask(command, kSecond_us, [answered](const cluster::MetaAnswer& answer) {
+        if (answer.code == cluster::MetaCode::Applied) answered();
+    });
 }
 
 // As ClusterNodes::condition.

@@ -1,0 +1,58 @@
+// The methods of the service Admin that concern the cluster's ACL lists.
+//
+// Thread: gRPC's. Owner: the AdminServer. Errors: as in admin.proto.
+#pragma once
+
+#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_server.h"
+
+namespace quorate::v1 {
+class AclApplyRequest;
+class AclGetReply;
+class AclGetRequest;
+class AclListReply;
+class AclListRequest;
+class AclPutRequest;
+class AclRemoveRequest;
+class AclReply;
+class AclTestReply;
+class AclTestRequest;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+class AclCalls {
+  public:
+    AclCalls(const AdminTarget& target, const AdminGate& gate, const Log& log)
+        : target_(target), gate_(gate), log_(log) {}
+
+    [[nodiscard]] grpc::Status list(const grpc::ServerContext& context,
+                                    const v1::AclListRequest& /*request*/,
+                                    v1::AclListReply& reply) const;
+    [[nodiscard]] grpc::Status get(const grpc::ServerContext& context,
+                                   const v1::AclGetRequest& request, v1::AclGetReply& reply) const;
+    [[nodiscard]] grpc::Status put(const grpc::ServerContext& context,
+                                   const v1::AclPutRequest& request, v1::AclReply& reply) const;
+    [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,
+                                      const v1::AclRemoveRequest& request,
+                                      v1::AclReply& reply) const;
+    [[nodiscard]] grpc::Status apply(const grpc::ServerContext& context,
+                                     const v1::AclApplyRequest& request, v1::AclReply& reply) const;
+    [[nodiscard]] grpc::Status test(const grpc::ServerContext& context,
+                                    const v1::AclTestRequest& request,
+                                    v1::AclTestReply& reply) const;
+
+  private:
+    [[nodiscard]] std::string rules_now(const std::string& name) const;
+    // Adds the list as it is to be stored.
+    [[nodiscard]] grpc::Status check(const std::string& name, const std::string& text,
+                                     RulesChanges& changes, v1::AclReply& reply) const;
+    [[nodiscard]] grpc::Status change(const RulesChanges& changes, bool dry_run,
+                                      v1::AclReply& reply) const;
+
+    const AdminTarget& target_;
+    const AdminGate& gate_;
+    const Log log_;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,224 @@
+#include "broker/admin/services/user_calls.h"
+
+#include <algorithm>
+#include <set>
+
+#include <grpcpp/grpcpp.h>
+#include <quorate/v1/admin.pb.h>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "broker/admin/admin_answers.h"
+#include "proto/base/ascii.h"
+#include "proto/base/user_line.h"
+
+namespace quorate::broker {
+namespace {
+
+// A user's text is "HASH" or "HASH:group,group".
+std::string without_hash(const std::string& text) {
+    const std::size_t groups = text.find(':');
+    return groups == std::string::npos ? "a user" : "a user in " + text.substr(groups + 1);
+}
+
+grpc::Status users_disabled() {
+    return {grpc::StatusCode::FAILED_PRECONDITION,
+            "cluster users are disabled on this node; set auth.cluster_users: "
+            "true and restart it"};
+}
+
+AdminChange audited_change(const UserOrder& order) {
+    return {order.before ? without_hash(*order.before) : "none",
+            order.text ? without_hash(*order.text) : "none"};
+}
+
+void describe_order(const UserOrder& order, v1::UserImportReply::Entry& out) {
+    const std::string before = order.before.value_or("");
+    const std::string after = order.text.value_or("");
+    out.set_name(order.name);
+    out.set_change(before.empty() ? "created" : "updated");
+    if (after.empty()) out.set_change("removed");
+    if (before == after) out.set_change("unchanged");
+    out.set_groups_before(std::string(groups_of_entry(before)));
+    out.set_groups(std::string(groups_of_entry(after)));
+    out.set_new_password(before.substr(0, before.find(':')) != after.substr(0, after.find(':')));
+}
+
+}  // namespace
+
+grpc::Status UserCalls::list(const grpc::ServerContext& context, const v1::UserListRequest& request,
+                             v1::UserListReply& reply) const {
+    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+    const auto users = target_.users();
+    const std::string wanted = lower_case(request.text());
+    const auto matches = [&](std::string_view text) {
+        return lower_case(text).find(wanted) != std::string::npos;
+    };
+    reply.set_total(static_cast<uint32_t>(users->user_count()));
+    users->scan(request.after(), [&](const cluster::UserTable::Entry& entry) {
+        const std::string& name = entry.first;
+        const std::string_view groups = groups_of_entry(entry.second);
+        if (!cluster::is_user(name) || name == request.after()) return true;
+        if (!matches(name) && !matches(groups)) return true;
+        if (request.limit() != 0 && std::cmp_equal(reply.users_size(), request.limit())) {
+            reply.set_next(reply.users().rbegin()->name());
+            return false;
+        }
+        v1::User& user = *reply.add_users();
+        user.set_name(name);
+        user.set_groups(std::string(groups));
+        return true;
+    });
+    return grpc::Status::OK;
+}
+
+grpc::Status UserCalls::put(const grpc::ServerContext& context,
+                            const v1::UserPutRequest& request) const {
+    if (!request.name().empty() || !request.password().empty() || !request.groups().empty())
+        return put_user_form(context, request);
+    const std::string& line = request.line();
+    const std::string name = line.substr(0, line.find(':'));
+    AdminChange told;
+    const auto put = [&]() -> grpc::Status {
+        if (name.size() == line.size()) {
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    "expected a password file line of the form NAME:HASH"};
+        }
+        const std::string text = line.substr(name.size() + 1);
+        told = {user_now(name), without_hash(text)};
+        return change({name, text, request.dry_run()});
+    };
+    return gate_.perform({context, request.dry_run()}, name, put, told);
+}
+
+grpc::Status UserCalls::set_password(const grpc::ServerContext& context,
+                                     const v1::UserSetPasswordRequest& request) const {
+    // What follows a colon may be a hash or a password, and stays out of the logs.
+    const std::string name = request.name().substr(0, request.name().find(':'));
+    AdminChange audited;
+    const auto set = [&]() -> grpc::Status {
+        if (!target_.set_password) return users_disabled();
+        grpc::Status status =
+            change_status("user", name,
+                          target_.set_password({request.name(), request.password(),
+                                                request.hash_as(), request.dry_run()}));
+        if (!status.ok()) return status;
+        const std::string user = user_now(name);
+        audited = {user, user + ", with a new password"};
+        return status;
+    };
+    return gate_.perform({context, request.dry_run()}, name, set, audited);
+}
+
+grpc::Status UserCalls::remove(const grpc::ServerContext& context,
+                               const v1::UserRemoveRequest& request) const {
+    AdminChange told;
+    const auto remove = [&] {
+        told = {user_now(request.name()), "none"};
+        return change({request.name(), std::nullopt, request.dry_run()});
+    };
+    return gate_.perform({context, request.dry_run()}, request.name(), remove, told);
+}
+
+grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
+                                     const v1::UserImportRequest& request,
+                                     v1::UserImportReply& reply) const {
+    // A larger batch is one entry of the audit log, with the first and the last name.
+    constexpr std::size_t kAuditedSinglyMax = 100;
+    UserBatch batch{{},
+                    request.file().empty() ? "users" : request.file().substr(0, 512),
+                    request.dry_run(),
+                    request.created_before()};
+    const std::string line = request.lines().empty() ? "" : request.lines(0).text();
+    // Of a line without a colon nothing is logged: it may be a password.
+    std::string on = line.substr(0, line.find(':') == line.npos ? 0 : line.find(':'));
+    AdminChange audited;
+    const auto act = [&] {
+        grpc::Status status = change_all(request, batch, on);
+        if (!status.ok() || batch.orders.empty()) return status;
+        for (const UserOrder& order : batch.orders)
+            describe_order(order, *reply.add_users());
+        audited = audited_change(batch.orders.front());
+        if (batch.orders.size() <= kAuditedSinglyMax) return status;
+        on += " to " + batch.orders.back().name;
+        std::set<std::string> groups;
+        for (const v1::UserImportReply::Entry& each : reply.users()) {
+            if (each.groups() != each.groups_before()) groups.insert(each.groups());
+        }
+        audited = {"", fmt::format("{} users put, {} removed; new groups: {}", request.lines_size(),
+                                   request.remove_size(), fmt::join(groups, " "))};
+        return status;
+    };
+    const auto call = [&](bool puts) {
+        return AdminCall{context, request.dry_run(), {}, puts ? " put" : " remove"};
+    };
+    grpc::Status status = gate_.perform(call(!request.lines().empty()), on, act, audited);
+    if (!status.ok() || batch.orders.size() > kAuditedSinglyMax) return status;
+    for (std::size_t at = 1; at < batch.orders.size(); ++at)
+        (void)gate_.perform(
+            call(batch.orders[at].text.has_value()), batch.orders[at].name,
+            [] { return grpc::Status::OK; }, audited_change(batch.orders[at]));
+    return status;
+}
+
+grpc::Status UserCalls::change_all(const v1::UserImportRequest& request, UserBatch& batch,
+                                   std::string& on) const {
+    constexpr int kBatchMax = 5000;
+    if (!target_.change_users) return users_disabled();
+    if (request.lines_size() + request.remove_size() > kBatchMax)
+        return {grpc::StatusCode::INVALID_ARGUMENT, "expected at most 5,000 users in one request"};
+    for (const v1::UserImportRequest::Line& each : request.lines()) {
+        const TextLine line{batch.file, each.number(), each.text()};
+        std::optional<UserLine> user = split_user_line(line);
+        if (!user) return status_of(line.error("expected name:HASH or name:HASH:group,group"));
+        batch.orders.push_back(
+            {std::move(user->name), std::move(user->entry), false, each.number()});
+    }
+    for (const std::string& name : request.remove())
+        batch.orders.push_back({name, std::nullopt});
+    if (!batch.orders.empty()) on = batch.orders.front().name;
+    const Result<cluster::MetaCode> code = target_.change_users(batch);
+    if (code.ok() && *code == cluster::MetaCode::TooOld)
+        return {grpc::StatusCode::UNIMPLEMENTED,
+                "older nodes cannot import users; upgrade all nodes, or use `quoratectl user put`"};
+    return change_status("user", on, code);
+}
+
+std::string UserCalls::user_now(const std::string& name) const {
+    const auto users = target_.users();
+    const std::string* const text = cluster::is_user(name) ? users->find(name) : nullptr;
+    return text == nullptr ? "none" : without_hash(*text);
+}
+
+grpc::Status UserCalls::change(const UserOrder& order) const {
+    if (!target_.change_user) return users_disabled();
+    return change_status("user", order.name, target_.change_user(order));
+}
+
+grpc::Status UserCalls::put_user_form(const grpc::ServerContext& context,
+                                      const v1::UserPutRequest& request) const {
+    // What follows a colon may be a hash or a password, and stays out of the logs.
+    const std::string name = request.name().substr(0, request.name().find(':'));
+    AdminChange audited;
+    const auto put = [&]() -> grpc::Status {
+        if (!request.line().empty()) {
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    "expected either `line`, or `name` with `password` and `groups`"};
+        }
+        if (!target_.put_user) return users_disabled();
+        std::string before = user_now(name);
+        grpc::Status status =
+            change_status("user", name,
+                          target_.put_user({request.name(), request.password(), request.groups(),
+                                            request.dry_run()}));
+        if (!status.ok()) return status;
+        audited = {std::move(before),
+                   without_hash(request.groups().empty() ? "" : ":" + request.groups())};
+        if (!request.password().empty()) audited.after += ", with a new password";
+        return status;
+    };
+    return gate_.perform({context, request.dry_run()}, name, put, audited);
+}
+
+}  // namespace quorate::broker

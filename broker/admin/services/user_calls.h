@@ -1,0 +1,51 @@
+// The methods of the service Admin that concern the cluster's users.
+//
+// Thread: gRPC's. Owner: the AdminServer. Errors: as in admin.proto.
+#pragma once
+
+#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_server.h"
+
+namespace quorate::v1 {
+class UserImportReply;
+class UserImportRequest;
+class UserListReply;
+class UserListRequest;
+class UserPutRequest;
+class UserRemoveRequest;
+class UserSetPasswordRequest;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+class UserCalls {
+  public:
+    UserCalls(const AdminTarget& target, const AdminGate& gate) : target_(target), gate_(gate) {}
+
+    [[nodiscard]] grpc::Status list(const grpc::ServerContext& context,
+                                    const v1::UserListRequest& request,
+                                    v1::UserListReply& reply) const;
+    [[nodiscard]] grpc::Status put(const grpc::ServerContext& context,
+                                   const v1::UserPutRequest& request) const;
+    [[nodiscard]] grpc::Status set_password(const grpc::ServerContext& context,
+                                            const v1::UserSetPasswordRequest& request) const;
+    [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,
+                                      const v1::UserRemoveRequest& request) const;
+    [[nodiscard]] grpc::Status import_users(const grpc::ServerContext& context,
+                                            const v1::UserImportRequest& request,
+                                            v1::UserImportReply& reply) const;
+
+  private:
+    [[nodiscard]] std::string user_now(const std::string& name) const;
+    [[nodiscard]] grpc::Status change(const UserOrder& order) const;
+    [[nodiscard]] grpc::Status put_user_form(const grpc::ServerContext& context,
+                                             const v1::UserPutRequest& request) const;
+    // `on`: the name of the first user.
+    [[nodiscard]] grpc::Status change_all(const v1::UserImportRequest& request, UserBatch& batch,
+                                          std::string& on) const;
+
+    const AdminTarget& target_;
+    const AdminGate& gate_;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,1 @@
+target_sources(broker_security PRIVATE quotes.cpp)

@@ -1,0 +1,27 @@
+// What the files of `quoratectl apply` say. A YAML or JSON file is known by its content, and a
+// password file by its name.
+//
+// Thread: main. Errors: with file and line. The server checks hashes, rules and definitions.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "broker/ctl/user_import.h"
+
+namespace quorate::ctl {
+
+struct DesiredState {
+    std::set<std::string> files;
+    std::vector<ImportedUser> users;                // each name once
+    std::map<std::string, std::string> lists;       // YAML by the list's name
+    std::map<std::string, std::string> connectors;  // YAML by the file's name
+    std::set<std::string> surplus_lists;  // that a larger file of dynamic security has filled
+};
+
+// Of a directory with its subdirectories, or of one file.
+[[nodiscard]] Status read_desired_state(const std::string& path, DesiredState& out);
+
+}  // namespace quorate::ctl

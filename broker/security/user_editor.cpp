@@ -1,0 +1,152 @@
+#include "broker/security/user_editor.h"
+
+#include <algorithm>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "broker/auth/password_file.h"
+#include "broker/auth/user_form.h"
+#include "proto/base/hash.h"
+#include "proto/base/text_file.h"
+#include "proto/base/user_line.h"
+
+namespace quorate::broker {
+namespace {
+
+// Compare and swap: a stale replica or a concurrent change must not bring back an old password,
+// old groups or a removed user. `edit` makes the new entry from the present one.
+Result<cluster::MetaCode> edit_user(cluster::Cluster& cluster, const std::string& name,
+                                    const std::function<std::string(std::string_view)>& edit) {
+    constexpr int kAttempts = 4;  // of two seconds each, which outlast the failure of a node
+    for (int attempt = 1;; ++attempt) {
+        const auto users = cluster.users();
+        const std::string* const found = users->find(name);
+        if (found == nullptr) return cluster::MetaCode::NotFound;
+        const std::string entry = edit(*found);
+        auto code = cluster.replace_user({name, entry, hash64(*found)});
+        if (code.ok() && *code != cluster::MetaCode::Stale) return code;
+        if (attempt < kAttempts) continue;
+        if (!code.ok()) return code;
+        return Error{ErrorCode::Unavailable, "the user was changed at the same time; try again"};
+    }
+}
+
+Status check_order(const UserOrder& order, const std::string& file) {
+    const TextLine at{file, order.line, {}};
+    if (!cluster::is_user(order.name)) return at.error("a user name must not start with \"#\"");
+    if (!order.text) return {};
+    const auto read = PasswordFile::parse(order.name + ":" + *order.text, file, 0, order.line);
+    if (!read) return read.error();
+    if (read->size() != 1 || read->find(order.name) == nullptr)
+        return at.error(
+            "expected exactly one user; the name must not contain a colon, nor the entry a line "
+            "break");
+    if (std::max(order.name.size(), order.text->size()) <= cluster::kMetaTextMax) return {};
+    return Error{ErrorCode::LimitExceeded,
+                 at.error("the name, or the hash with its groups, exceeds the limit of 1,024 bytes")
+                     .message};
+}
+
+// `wanted`, but with the hash of `stored` if that was made of the same one.
+std::string keeping_upgrade(const std::string& wanted, std::string_view stored) {
+    stored = stored.substr(0, stored.find(':'));
+    const auto was = PasswordHash::parse(stored);
+    const auto now = PasswordHash::parse(wanted.substr(0, wanted.find(':')));
+    return was && now && was->mark() == now->mark() ? with_hash(wanted, stored) : wanted;
+}
+
+}  // namespace
+
+// Every node holds every user, so too many would stop them all, also after a restart.
+Status UserEditor::check_room(std::size_t more) const {
+    constexpr uint64_t kMemoryPerUser = 1024;  // of which a user takes about a quarter
+    const auto users = cluster_.users();
+    std::size_t held = users->user_count();
+    std::size_t limit = std::clamp<uint64_t>(memory_limit_.load() / kMemoryPerUser,
+                                             cluster::kOtherNamesMax, cluster::kUsersMax);
+    const char* why =
+        limit < cluster::kUsersMax ? ", one for each KiB of limits.memory_high_water" : "";
+    if (!cluster_.has(cluster::Feature::Fleets)) {
+        held = users->size();
+        limit = cluster::kOtherNamesMax;
+        why = " with bans and tokens, until all nodes are upgraded";
+    }
+    if (more == 0 || held + more <= limit) return {};
+    return Error{
+        ErrorCode::LimitExceeded,
+        fmt::format("the cluster would have more than its limit of {} users{}", limit, why)};
+}
+
+Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
+    const auto users = cluster_.users();
+    std::map<std::string_view, const UserOrder*> earlier;
+    std::vector<cluster::TextChange> changes;
+    std::size_t created = 0;
+    for (UserOrder& order : batch.orders) {
+        if (const Status valid = check_order(order, batch.file); !valid.ok()) return valid.error();
+        if (const std::string* const stored = users->find(order.name)) order.before = *stored;
+        if (const UserOrder* const same = std::exchange(earlier[order.name], &order))
+            order.before = same->text;
+        if (rehashes_ && order.text && order.before)
+            order.text = keeping_upgrade(*order.text, *order.before);
+        if (order.text && !order.before) ++created;
+        changes.push_back({order.name, order.text});
+    }
+    if (const Status room = check_room(batch.created_before + created); !room.ok())
+        return room.error();
+    if (batch.dry_run || changes.empty()) return cluster::MetaCode::Applied;
+    return cluster_.change_users(std::move(changes));
+}
+
+Result<cluster::MetaCode> UserEditor::change_user(const UserOrder& order) const {
+    UserBatch check{{order}, "user", true};
+    if (auto valid = change_users(check); !valid.ok()) return valid;
+    if (order.dry_run)
+        return order.text || check.orders.front().before ? cluster::MetaCode::Applied
+                                                         : cluster::MetaCode::NotFound;
+    return cluster_.change_user(order.name, order.text);
+}
+
+Result<cluster::MetaCode> UserEditor::put_user(const UserForm& form) const {
+    const Result<std::string> groups = check_user_form(form.name, form.password, form.groups);
+    if (!groups.ok()) return groups.error();
+    const auto users = cluster_.users();
+    const std::string* const found = users->find(form.name);
+    const std::string existing = found == nullptr ? "" : *found;
+    if (existing.empty() && form.password.empty()) {
+        return Error{ErrorCode::InvalidArgument,
+                     "user \"" + form.name + "\" does not exist, and a new user needs a password"};
+    }
+    if (const Status room = check_room(existing.empty() ? 1 : 0); !room.ok()) return room.error();
+    if (form.dry_run) return cluster::MetaCode::Applied;
+    if (form.password.empty()) {
+        return edit_user(cluster_, form.name, [&](std::string_view entry) {
+            return user_entry(entry, "", keeping_client_ids(*groups, groups_of_entry(entry)));
+        });
+    }
+    return change_user(
+        {form.name, user_entry(existing, form.password,
+                               keeping_client_ids(*groups, groups_of_entry(existing)))});
+}
+
+Result<cluster::MetaCode> UserEditor::set_password(const PasswordChange& change) const {
+    if (const auto checked = check_user_form(change.name, change.password, ""); !checked.ok())
+        return checked.error();
+    if (change.password.empty())
+        return Error{ErrorCode::InvalidArgument, "expected a password of 1 to 65535 bytes"};
+    if (!is_hash_form(change.hash_as)) {
+        return Error{ErrorCode::InvalidArgument,
+                     "expected the hash format argon2id, scram-sha-256 or scram-sha-512"};
+    }
+    const auto users = cluster_.users();
+    const std::string* const found = users->find(change.name);
+    if (found == nullptr) return cluster::MetaCode::NotFound;
+    if (change.dry_run) return cluster::MetaCode::Applied;
+    // Hashing is slow, so it stays outside the compare and swap.
+    const std::string hash = new_hash(change.hash_as, *found, change.password);
+    return edit_user(cluster_, change.name,
+                     [&](std::string_view entry) { return with_hash(entry, hash); });
+}
+
+}  // namespace quorate::broker
