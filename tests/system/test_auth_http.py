@@ -142,7 +142,7 @@ class OwnFormat(HttpCase):
                 (["url=http://localhost:1@auth.example/"], "without a fragment, a user name"),
                 (["url=ftp://localhost/"], "expected an http:// or https:// URL"),
                 ([own, "target=localhost:1"], "not both"),
-                ([own, "acl_url=http://localhost/"], "needs auth.hook.format: go_auth"),
+                ([own, "acl_url=http://localhost/"], "needs auth.hook.format: emqx or go_auth"),
                 ([own, "format=go_auth", "acl_" + remote], "auth.hook.allow_plain_http: true")):
             done = check(*options)
             self.assertEqual(done.returncode, 2, options)
@@ -158,7 +158,8 @@ class Emqx(HttpCase):
                    "ignored": json_reply(result="ignore"),
                    "root": json_reply(result="allow", is_superuser=True),
                    "listed": json_reply(result="allow", acl=listed),
-                   "odd": json_reply(result="allow", acl=listed[::-1])}
+                   "reversed": json_reply(result="allow", acl=listed[::-1]),
+                   "odd": json_reply(result="allow", acl=[{"permission": "perhaps"}])}
         endpoint = self.endpoint(lambda request: answers[fields_of(request)["user"]])
         broker = self.broker(endpoint.url + "/auth/${clientid}", format="emqx", acl="acl.yaml",
                              files={"acl.yaml": "rules: [{allow: all, topic: open}]"},
@@ -168,7 +169,8 @@ class Emqx(HttpCase):
         self.assertEqual((endpoint.requests[0].path, fields_of(endpoint.requests[0])),
                          ("/auth/c-denied", {"user": "denied", "secret": PASSWORD}))
         topics = ("open", "d/c-listed/a", "other")
-        for user, allowed in (("plain", topics[:1]), ("listed", topics[1:2]), ("root", topics)):
+        for user, allowed in (("plain", topics[:1]), ("listed", topics[1:2]), ("root", topics),
+                              ("reversed", ())):
             client = self.attempt(broker, user, PASSWORD)
             self.assertEqual(tuple(topic for topic in topics
                                    if client.publish(topic, b"x", qos=1).code < 0x80), allowed)

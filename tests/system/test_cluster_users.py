@@ -17,8 +17,8 @@ from lib.wait import wait_until
 class Users(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.nodes = Nodes(3, {"auth.cluster_users": True,
-                                "limits.auth_failure_rate": "off"})
+        cls.nodes = Nodes(3, {"auth.cluster_users": True, "auth.rehash_passwords": True,
+                              "limits.auth_failure_rate": "off"})
         cls.addClassCleanup(cls.nodes.stop)
         cls.nodes.start()
 
