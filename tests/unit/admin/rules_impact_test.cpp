@@ -28,7 +28,7 @@ TEST_CASE("ended subscriptions of all nodes merge into the first 1,000 in order"
         reply(part.SerializeAsString());
     };
     v1::AclReply merged;
-    count_ended_subscriptions(NodeAsker(door), "main", "", merged);
+    count_ended_subscriptions(NodeAsker(door), {{"main", ""}}, merged);
     CHECK(merged.subscriptions_ended() == 2406);
     CHECK_FALSE(merged.counted_all());
     REQUIRE(merged.subscriptions_size() == 1000);

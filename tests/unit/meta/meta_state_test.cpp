@@ -1,8 +1,8 @@
 #include "cluster/meta/meta_state.h"
 
 #include "cluster/topics/state_key.h"
+#include "proto/base/environment.h"
 #include "proto/base/hash.h"
-#include "proto/base/random.h"
 #include "tests/unit/meta/meta_harness.h"
 #include "tests/unit/meta/user_texts.h"
 
