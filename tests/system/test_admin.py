@@ -33,7 +33,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                      "node logs", "node loglevel", "node config", "config export", "debug dump",
                      "listener enable", "listener disable", "trace start", "trace stop",
                      "connector pause", "connector resume", "connector skip",
-                     "connector dead-letters redrive", "node scrub"),
+                     "connector dead-letters redrive", "node scrub", "user ban", "user unban"),
          "admin": ("node remove", "node forget", "user put", "user remove", "acl put", "acl remove",
                    "backup create", "session delete", "queue purge",
                    "retained delete", "config set", "config unset", "config apply",
@@ -41,7 +41,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "connector put", "connector test", "connector browse", "connector remove",
                    "topic publish", "user set-groups", "user set-password",
                    "connector dead-letters purge", "connector try", "history replay",
-                   "history purge"),
+                   "history purge", "user generate", "apply"),
          "inspect": ("retained get", "queue peek", "topic tree", "connector dead-letters show",
                      "history read")}
 LESSER_ROLES = ("read", "inspect", "operate")
@@ -68,13 +68,20 @@ def verbs(but=NO_SERVER):
     page = subprocess.run([CTL, "reference"], capture_output=True, text=True, check=True,
                           timeout=60).stdout
     for command in re.findall(r"^## quoratectl (.+)$", page, re.MULTILINE):
-        if not command.startswith(but):
+        if command.startswith("apply"):
+            yield ["apply", os.path.join(os.path.dirname(__file__),
+                                         "../fuzz/corpus/dynamic_security/roles.json")]
+        elif not command.startswith(but):
             yield [NEEDED.get(word, word) for word in command.replace("...", "").split()
                    if not word.startswith("[")]
 
 
 def name_of(verb):
-    return " ".join(verb[:3 if "dead-letters" in verb else 2])
+    return " ".join(verb[:3 if "dead-letters" in verb else 1 if verb[0] == "apply" else 2])
+
+
+def input_of(verb):
+    return "a\n" if name_of(verb) == "user generate" else "a:b\n"
 
 
 class Administrators(unittest.TestCase):
@@ -138,7 +145,7 @@ class Administrators(unittest.TestCase):
             for role in lacking:
                 with self.subTest(verb=name, role=role):
                     code = ctl(f"127.0.0.1:{broker.admin_port}", *verb, *MORE.get(name, ()),
-                               given="a:b\n", env={"QUORATECTL_TOKEN": tokens[role]})[0]
+                               given=input_of(verb), env={"QUORATECTL_TOKEN": tokens[role]})[0]
                     self.assertIn(code, (2, 3) if verb[0] == "check" else (DENIED,))
 
     def test_a_renewed_certificate_is_shown_without_a_restart_and_strangers_stay_out(self):
@@ -201,7 +208,7 @@ class ExitCodes(unittest.TestCase):
             with self.subTest(verb=" ".join(verb)):
                 count += 1
                 more = MORE.get(name_of(verb), ())
-                code = ctl(nobody, "--timeout", "1", *verb, *more, given="a:b\n")[0]
+                code = ctl(nobody, "--timeout", "1", *verb, *more, given=input_of(verb))[0]
                 expected = (2, 3) if verb[0] == "check" else (UNAVAILABLE,)
                 self.assertIn(code, expected)
         self.assertGreater(count, 10)

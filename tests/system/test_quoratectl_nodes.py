@@ -115,7 +115,7 @@ class Running(CtlCase):
         self.assertEqual([connack(node, name) for node in self.nodes], [BANNED] * 3)
         self.assertEqual(victim.wait_closed().code, ADMINISTRATIVE)
         self.assertEqual(self.asked("client", "bans", node=1)["bans"],
-                         [{"client_id": name, "until": ""}])
+                         [{"client_id": name, "until": "", "user": ""}])
         self.assertEqual(self.audited("client ban", name)["after"], "banned")
         self.asked("client", "unban", name, node=1)
         self.assertEqual(connack(self.nodes[2], name), 0)

@@ -114,7 +114,7 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::AuthHookFailing, "auth_hook_failing", kSeverityCritical, "QuorateAuthHookFailing",
      "Repair the service that auth.hook names, or the way to it. The log of {0} has the error."},
     {ProblemKind::AclRemoved, "acl_removed", kSeverityWarning, "QuorateAclRemoved",
-     "Add a list with `quoratectl acl put`. To keep all topics open, give it the rule allow: all."},
+     "Add an ACL list. To keep all topics open, give it the rule allow: all."},
     {ProblemKind::CrlEnds, "crl_ends", kSeverityWarning, "QuorateCrlEnds",
      "Replace the file in tls.crl with a new list. The node reads it by itself."},
     {ProblemKind::CrlExpired, "crl_expired", kSeverityCritical, "QuorateCrlExpired",

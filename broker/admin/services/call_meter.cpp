@@ -7,6 +7,7 @@
 #include <grpcpp/support/server_interceptor.h>
 
 #include "broker/admin/method_table.h"
+#include "broker/admin_types/request_metric.h"
 #include "broker/metrics/families.h"
 #include "proto/base/metrics.h"
 
@@ -104,9 +105,7 @@ const AdminMethod& CallMeter::method_of(const grpc::ServerContextBase& call) con
 
 std::string CallMeter::page() const {
     Families out;
-    out.begin(
-        "quorate_admin_requests_total",
-        "Admin API requests by method and result; refused: invalid, not found or in conflict.");
+    out.begin(kAdminRequestsMetric.name, kAdminRequestsMetric.help);
     const std::lock_guard lock(mutex_);
     for (const AdminMethod& method : admin_methods()) {
         const auto found = counts_.find(&method);

@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "broker/admin_types/request_metric.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "cluster/meta/features.h"
@@ -130,7 +131,9 @@ Answer<ExitCode> explain(AdminClient& client, const Request& request) {
         add_fields(out, *method->input_type(), "", "in the request");
         add_fields(out, *method->output_type(), "", "in the reply");
     }
-    for (const MetricRow& row : metric_rows()) {
+    std::vector<MetricRow> metrics(metric_rows().begin(), metric_rows().end());
+    metrics.push_back(broker::kAdminRequestsMetric);
+    for (const MetricRow& row : metrics) {
         if (request.name.find('_') != std::string::npos && row.name.starts_with(request.name))
             add_metric(out, row);
     }
