@@ -500,6 +500,14 @@ groups:
     annotations:
       summary: The auth hook does not answer {{ or $labels.pod $labels.instance }}
       description: Clients that need it cannot log in.
+  - alert: QuorateAclRemoved
+    expr: max by (namespace, job, cluster) (quorate_acl_removed) > 0
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: The last ACL list was removed
+      description: Clients of a listener without an ACL file may use every topic.
   - alert: QuorateClientsReconnect
     expr: sum by (namespace, job, cluster) (rate(quorate_connects_total{result="accepted"}[5m])) / sum
       by (namespace, job, cluster) (quorate_connections) > 0.1 and sum by (namespace, job, cluster) (quorate_connections)

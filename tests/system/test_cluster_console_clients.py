@@ -536,7 +536,7 @@ class Pages(ConsoleCase):
         recovering.answer = lambda request: 200
         self.await_connector("historian", state="running", lag=0)
         self.await_connector("erp-orders", state="retrying", lag=7)
-        self.log_in("read")
+        self.log_in("inspect")
         self.visit("connectors")
         browser = self.browser
         browser.wait(lambda: [(row[0], row[1], row[3], row[5]) for row in browser.rows()] == [

@@ -475,6 +475,14 @@
       annotations:
         summary: "The auth hook does not answer {{ NODE }}"
         description: "Clients that need it cannot log in."
+    - alert: QuorateAclRemoved
+      expr: >-
+        max by (CLUSTER) (quorate_acl_removed{SELF}) > 0
+      for: 2m
+      labels: {severity: warning}
+      annotations:
+        summary: "The last ACL list was removed"
+        description: "Clients of a listener without an ACL file may use every topic."
     - alert: QuorateClientsReconnect
       expr: >-
         sum by (CLUSTER) (rate(quorate_connects_total{SELF,result="accepted"}[5m])) / sum by

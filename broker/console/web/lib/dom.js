@@ -63,9 +63,9 @@ export function literal(text) {
     return h("bdi", { class: "literal" }, parts);
   }
   // In a table it breaks only between its words.
-  return h("bdi", { class: "literal words" }, parts.flatMap((part) => (typeof part === "string"
+  return h("bdi", { class: "literal words" }, parts.map((part) => (typeof part === "string"
     ? part.split(AFTER_SEPARATOR).flatMap((word, at) => (at ? [h("wbr"), word] : [word]))
-    : [part])));
+    : part)));
 }
 
 /** Such a name in a link or a title, where a very long one is cut. @param {string} text */
