@@ -323,6 +323,7 @@ struct MqttConfig {
     Milliseconds max_pace_delay{5'000};
     std::string queue_rules;
     std::vector<std::string> ordered_topics{"spBv1.0/#"};
+    bool copy_per_identifier = false;
     bool queue_qos0 = false;
     uint32_t max_qos0_queue = 1000;
     Milliseconds publish_timeout{10'000};

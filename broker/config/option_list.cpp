@@ -321,6 +321,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
     FILTERS(mqtt.ordered_topics, 64, Restart,
             "Topic filters for which a cluster delivers the messages of one connection in the "
             "order sent, even across topics. A single node keeps that order for all topics."),
+    OPTION(mqtt.copy_per_identifier, 0, 0, Restart,
+           "Send a copy of a message for each matching Subscription Identifier, instead of one "
+           "copy with all of them. Node-RED needs this with MQTT 5. A stored subscription changes "
+           "when its client subscribes again."),
     OPTION(mqtt.queue_qos0, 0, 0, Restart,
            "Queue QoS 0 messages in memory for offline sessions. A broker restart loses them. "
            "Regardless of this option, QoS 0 messages are dropped for a connected client that "

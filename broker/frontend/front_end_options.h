@@ -68,10 +68,11 @@ struct NodeStatus {
 };
 
 struct SubscriptionLimits {
-    uint32_t subscriptions_max = 1000;   // of a client
-    uint32_t shared_max = 1000;          // memberships of a client
-    uint32_t scans_max = 16;             // pages of retained messages under way on this loop
-    uint32_t scan_levels_min = 0;        // literal levels before the first wildcard of a scan
+    uint32_t subscriptions_max = 1000;  // of a client
+    uint32_t shared_max = 1000;         // memberships of a client
+    uint32_t scans_max = 16;            // pages of retained messages under way on this loop
+    uint32_t scan_levels_min = 0;       // literal levels before the first wildcard of a scan
+    bool copy_per_identifier = false;
     uint32_t history_readers_max = 256;  // of the node
 };
 

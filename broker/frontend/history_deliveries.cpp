@@ -177,7 +177,7 @@ std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
             break;
         }
         if (!subscription.entry.no_local || item->message.publisher != client.publisher()) {
-            const Clearance clearance = clear(client, item->message);
+            const Clearance clearance = access_.clear(client, item->message, true);
             if (clearance == Clearance::Unknown) break;  // the hook's answer resumes the client
             if (clearance == Clearance::Allowed) send(client, subscription, *item);
         }
@@ -185,13 +185,6 @@ std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
     }
     count_page(subscription);
     return passed;
-}
-
-// The channel of a hook's client asks again and counts the verdict, so this asks as for a later
-// message unless it has to wait.
-Clearance HistoryDesk::clear(const Client& client, const mqtt::MessageView& message) {
-    const Clearance known = access_.clear(client, message, false);
-    return known == Clearance::Unknown ? access_.clear(client, message, true) : known;
 }
 
 void HistoryDesk::send(Client& client, Subscription& subscription,
@@ -205,8 +198,16 @@ void HistoryDesk::send(Client& client, Subscription& subscription,
         properties = with_history_properties(message.forward, subscription.position, item.time_ms);
     }
     message.forward = properties;
+    std::string topic;
+    if (!subscription.prefix.empty()) {
+        message.topic = topic.append(subscription.prefix).append(message.topic);
+        if (topic.size() > mqtt::kTopicBytesMax)
+            return client.channel().count_drop(DropCause::TooLarge);
+    }
     Offer offer;
     offer.message = &message;
+    offer.cleared = true;  // by its original topic
+
     offer.qos = subscription.entry.qos;
     if (subscription.subscription_id != 0)
         offer.subscription_ids = {&subscription.subscription_id, 1};

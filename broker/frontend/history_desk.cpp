@@ -113,6 +113,7 @@ std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const Sub
         const HistoryPosition start{directory_->cluster, shard, SessionId(), 0};
         subscription = &readers_[client.key()].subscriptions.emplace_back(Subscription{
             entry, parsed.topics, start, HistoryCursor(parsed, client_id, directory_->cluster)});
+        subscription->prefix = parsed.prefix;
         subscription->account = client.quota().account;
         client.replay.reads_history = true;
         loop_.metrics.add<Metric::HistorySubscriptions>();

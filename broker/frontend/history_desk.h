@@ -89,6 +89,7 @@ class HistoryDesk {
         std::string topics;
         HistoryPosition position;  // of the last message that was offered
         HistoryCursor cursor;
+        std::string prefix{};  // see HistoryFilter
         uint32_t subscription_id = 0;
         std::vector<Waiter> waiters{};
         bool started = false;
@@ -125,7 +126,6 @@ class HistoryDesk {
     void serve_ready();
     // Looks at up to `messages_max` messages, and returns how many.
     std::size_t serve(Client& client, Subscription& subscription, std::size_t messages_max);
-    [[nodiscard]] Clearance clear(const Client& client, const mqtt::MessageView& message);
     void send(Client& client, Subscription& subscription, const HistoryCursor::Item& item);
     void count_page(Subscription& subscription);
     [[nodiscard]] uint64_t pages_budget() const;

@@ -68,7 +68,7 @@ bool LocalSubscriptions::match(std::string_view topic, std::vector<LocalTarget>&
     using Table = cluster::DirectoryTable;
     const bool complete =
         tree_.match(topic, take, whole ? Table::kNoStepLimit : Table::kMatchStepsMax);
-    if (filters > 1) std::ranges::stable_sort(found_, {}, &LocalSubscriber::client);
+    if (filters > 1) std::ranges::stable_sort(found_, {}, &LocalSubscriber::copy_key);
     merge(targets, subscription_ids);
     return complete;
 }
@@ -79,7 +79,7 @@ void LocalSubscriptions::merge(std::vector<LocalTarget>& targets,
     const std::span<const LocalSubscriber> found(found_);
     for (std::size_t from = 0; from < found.size();) {
         std::size_t to = from + 1;
-        while (to < found.size() && found[to].client == found[from].client)
+        while (to < found.size() && found[to].copy_key() == found[from].copy_key())
             ++to;
         targets.push_back(merge_one(found.subspan(from, to - from), subscription_ids));
         from = to;

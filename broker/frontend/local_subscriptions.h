@@ -22,8 +22,14 @@ struct LocalSubscriber {
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;
     bool no_local = false;
     bool retain_as_published = false;
-    bool partly = false;  // it matches topics that its client may not have
-    uint32_t place = 0;   // in its client's list of filters; kept when the subscription is replaced
+    bool partly : 1 = false;    // it matches topics that its client may not have
+    bool own_copy : 1 = false;  // mqtt.copy_per_identifier
+    uint32_t place = 0;  // in its client's list of filters; kept when the subscription is replaced
+
+    // Matching subscriptions share a copy of a message if they agree in this.
+    [[nodiscard]] uint64_t copy_key() const {
+        return uint64_t{client} << 32U | (own_copy ? subscription_id : 0);
+    }
 };
 
 // A client that gets a topic's messages, with its overlapping subscriptions merged: one copy, the
@@ -61,7 +67,7 @@ class LocalSubscriptions {
     // Null when the client does not have the filter; valid until the next change.
     [[nodiscard]] const LocalSubscriber* find(std::string_view filter, uint32_t client);
 
-    // Fills `targets`, one for each client, in no particular order, and the identifiers they refer
+    // Fills `targets`, one for each copy, in no particular order, and the identifiers they refer
     // to. False when the match was cut off at its step limit: then some may be missing. The node's
     // table has all these filters too, and the same limit. `whole`: without that limit.
     bool match(std::string_view topic, std::vector<LocalTarget>& targets,

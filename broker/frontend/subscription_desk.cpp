@@ -234,6 +234,8 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
     body.session = client.session.id;
     body.epoch = client.session.epoch;
     body.shared_max = limits_.shared_max;
+    const bool own_copy = limits_.copy_per_identifier && request.subscription_id != 0 &&
+                          loop_.port->has(cluster::Feature::Pipelines);
     std::vector<std::string> filters;
     filters.reserve(slice.end - slice.begin);
     CommandOf command{id, std::nullopt};
@@ -244,7 +246,7 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
         body.requests.push_back({filters.back(), entry.qos, entry.no_local,
                                  entry.retain_as_published, entry.retain_handling,
                                  request.subscription_id,
-                                 scan_allowed(entry.filter, limits_.scan_levels_min)});
+                                 scan_allowed(entry.filter, limits_.scan_levels_min), own_copy});
         command.entries.push_back(i);
     }
     if (filters.empty()) return;
@@ -263,9 +265,10 @@ void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& req
         return note_refused(client, false);
     }
     const auto added =
-        local_.add(entry.filter, {client.slot(), request.subscription_id, entry.qos, entry.no_local,
-                                  entry.retain_as_published, request.partly[index],
-                                  static_cast<uint32_t>(client.subscriptions.filters.size())});
+        local_.add(entry.filter,
+                   {client.slot(), request.subscription_id, entry.qos, entry.no_local,
+                    entry.retain_as_published, request.partly[index], limits_.copy_per_identifier,
+                    static_cast<uint32_t>(client.subscriptions.filters.size())});
     if (added.is_new) {
         if (client.subscriptions.filters.empty()) client.subscriptions.filters.reserve(1);
         client.subscriptions.filters.push_back(entry.filter);

@@ -40,7 +40,10 @@ std::string_view history_name_of(std::string_view filter) {
 std::optional<HistoryFilter> parse_history_filter(std::string_view filter, uint64_t now_ms) {
     const std::string_view name = history_name_of(filter);
     if (name.empty() || mqtt::has_wildcard(name)) return std::nullopt;
-    const std::size_t start_at = kHistoryRoot.size() + name.size() + 1;
+    constexpr std::string_view kPrefixed = "/prefixed/";
+    const std::size_t name_end = kHistoryRoot.size() + name.size();
+    const bool prefixed = filter.substr(name_end).starts_with(kPrefixed);
+    const std::size_t start_at = name_end + (prefixed ? kPrefixed.size() : 1);
     const std::size_t start_end = filter.find('/', start_at);
     if (start_end == std::string_view::npos) return std::nullopt;
     const std::string_view topics = filter.substr(start_end + 1);
@@ -51,6 +54,7 @@ std::optional<HistoryFilter> parse_history_filter(std::string_view filter, uint6
         return std::nullopt;
     out.name = name;
     out.topics = topics;
+    if (prefixed) out.prefix = filter.substr(0, start_end + 1);
     return out;
 }
 

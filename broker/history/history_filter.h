@@ -1,4 +1,4 @@
-// The topic filter `$history/NAME/START/FILTER`, by which an MQTT client reads a history.
+// The topic filter `$history/NAME/[prefixed/]START/FILTER`, by which a client reads a history.
 //
 // Pure. Thread: any. Errors: nothing is returned for a text of another form.
 #pragma once
@@ -25,6 +25,7 @@ struct HistoryFilter {
     uint64_t since_ms = 0;
     HistoryPosition after{};
     std::string topics{};  // FILTER: valid, and not shared
+    std::string prefix{};  // of each delivered topic: with `prefixed`, all that precedes FILTER
 };
 
 // NAME, whatever follows it. Empty: the filter is not below `$history/`.

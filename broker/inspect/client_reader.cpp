@@ -179,6 +179,8 @@ void ClientReader::subscribers(const std::string& topic, std::size_t max, v1::To
     std::vector<LocalTarget> targets;
     std::vector<uint32_t> ids;
     (void)front_end_.local().match(topic, targets, ids);
+    const auto same = [](const auto& a, const auto& b) { return a.client == b.client; };
+    targets.erase(std::unique(targets.begin(), targets.end(), same), targets.end());
     for (const LocalTarget& target : targets) {
         const Client* client = front_end_.client(target.client);
         if (client == nullptr || client->session.durable) continue;

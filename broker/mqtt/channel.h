@@ -93,6 +93,7 @@ struct Offer {
     EncodedPublishCache* cache = nullptr;  // holds `message`, for fan-out; null: encode here
     // encode_message(*message), for fan-out: queues that must wait share it instead of copying.
     const SharedBytes* shared = nullptr;
+    bool cleared = false;  // the host has allowed it. Requires: writes_at_once()
 
     // The pool's block with the message's payload.
     [[nodiscard]] const SharedBytes& payload_in(PayloadPool& pool) const {

@@ -112,7 +112,7 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
     if (state_ != State::Connected) {
         return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
     }
-    if (checks_deliveries_) [[unlikely]] {
+    if (checks_deliveries_ && !offer.cleared) [[unlikely]] {
         if (const auto screened = screen(now, offer)) return *screened;
     }
     if (offer.qos == QoS::AtMostOnce) {

@@ -228,6 +228,7 @@ FrontEndOptions front_end_options(const Config& config, const MemoryPlan& plan) 
     options.subscriptions.subscriptions_max = mqtt.max_subscriptions;
     options.subscriptions.shared_max = mqtt.max_shared_groups;
     options.subscriptions.scan_levels_min = mqtt.retained_scan_min_levels;
+    options.subscriptions.copy_per_identifier = mqtt.copy_per_identifier;
     options.subscriptions.history_readers_max = config.limits.history_readers;
     options.subscriptions.scans_max = std::max<uint32_t>(1, mqtt.retained_scans / loops);
     for (const ListenerConfig& listener : config.listeners)

@@ -55,6 +55,7 @@ enum class Feature : uint32_t {
     Isolation = 16,        // totals and members' terms in shards, held rules, crashes of connectors
     SelfRepair = 16,       // disk reports on links; timelines of shards that were down
     Fleets = 16,           // batches of users and of ACL lists, over 10,000 users, bans of users
+    Pipelines = 16,  // subscriptions with a copy of their own, and large records of connectors
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -42,7 +42,8 @@ class MetaState {
     static constexpr std::size_t kRuleListsMax = kAclListsMax;
     static constexpr std::size_t kRuleBytesMax = kAclListBytesMax;  // of a list
     static constexpr std::size_t kConnectorsMax = 256;
-    static constexpr std::size_t kConnectorBytesMax = 256U << 10;  // of a record
+    static constexpr std::size_t kConnectorBytesMax = 1792U << 10;  // of a record
+    static constexpr std::size_t kConnectorBytesMaxBelowLevel16 = 256U << 10;
     static constexpr std::size_t kVotersMax = 9;  // of a group, and so of the replication factor
 
     Result<MetaAnswer> apply(std::string_view command, storage::StateBatch& batch);

@@ -124,8 +124,10 @@ void MetaState::on(const ChangeConnector& body, MetaAnswer& answer) {
     } else if (body.text.empty()) {
         answer.code = exists ? MetaCode::Applied : MetaCode::NotFound;
     } else {
-        answer.code =
-            fits(*connectors_, body.name, body.text, {kConnectorsMax, kConnectorBytesMax});
+        const std::size_t bytes_max = allows(cluster_.feature_level, Feature::Pipelines)
+                                          ? kConnectorBytesMax
+                                          : kConnectorBytesMaxBelowLevel16;
+        answer.code = fits(*connectors_, body.name, body.text, {kConnectorsMax, bytes_max});
     }
     if (answer.code != MetaCode::Applied) return;
     changed_.connectors.emplace(body.name);

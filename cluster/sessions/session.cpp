@@ -289,9 +289,9 @@ std::unique_ptr<Session> read_session(SessionId id, std::string_view value) {
 void write_subscription(RecordWriter& out, const Subscription& subscription) {
     out.u8(kVersion);
     out.u8(static_cast<uint8_t>(subscription.qos));
-    out.u8(static_cast<uint8_t>((subscription.no_local ? 1U : 0U) |
-                                (subscription.retain_as_published ? 2U : 0U) |
-                                (subscription.may_sleep ? 4U : 0U)));
+    out.u8(static_cast<uint8_t>(
+        (subscription.no_local ? 1U : 0U) | (subscription.retain_as_published ? 2U : 0U) |
+        (subscription.may_sleep ? 4U : 0U) | (subscription.own_copy ? 8U : 0U)));
     out.u8(static_cast<uint8_t>(subscription.retain_handling));
     out.u32(subscription.id);
     out.u16(subscription.share);
@@ -308,10 +308,11 @@ std::optional<Subscription> read_subscription(std::string_view value) {
     subscription.no_local = (flags & 1U) != 0;
     subscription.retain_as_published = (flags & 2U) != 0;
     subscription.may_sleep = (flags & 4U) != 0;
+    subscription.own_copy = (flags & 8U) != 0;
     subscription.retain_handling = static_cast<mqtt::RetainHandling>(handling);
     subscription.id = in.u32();
     subscription.share = in.u16();
-    if (!in.finished() || version != kVersion || qos > 2 || flags > 7 || handling > 2) return {};
+    if (!in.finished() || version != kVersion || qos > 2 || flags > 15 || handling > 2) return {};
     return subscription;
 }
 

@@ -101,6 +101,10 @@ struct Subscription {
     // Made for a session that may sleep. Its route has at least QoS 1 from the start, so that
     // acknowledged publishes are committed for a sleeper, and sleep changes no route.
     bool may_sleep = false;
+    bool own_copy = false;  // see SubscriptionRequest
+
+    // The matching subscriptions of a session share a copy of a message if they agree in this.
+    [[nodiscard]] uint32_t copy_key() const { return own_copy ? id : 0; }
     bool operator==(const Subscription&) const = default;
 
     [[nodiscard]] mqtt::QoS route_qos() const {

@@ -217,7 +217,8 @@ void SubscriptionIndex::match(std::string_view topic, std::vector<Hit>& out) con
     std::stable_sort(out.begin() + static_cast<std::ptrdiff_t>(before), out.end(),
                      [](const Hit& a, const Hit& b) {
                          if (a.session->id != b.session->id) return a.session->id < b.session->id;
-                         return a.subscription.id < b.subscription.id;
+                         return std::pair(a.subscription.copy_key(), a.subscription.id) <
+                                std::pair(b.subscription.copy_key(), b.subscription.id);
                      });
 }
 

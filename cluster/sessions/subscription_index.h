@@ -66,6 +66,10 @@ struct OwedRoute {
 struct Hit {
     Session* session = nullptr;
     Subscription subscription;
+
+    [[nodiscard]] bool shares_copy(const Hit& other) const {
+        return session == other.session && subscription.copy_key() == other.subscription.copy_key();
+    }
 };
 
 class SubscriptionIndex {

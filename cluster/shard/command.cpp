@@ -126,7 +126,8 @@ void write(RecordWriter& out, const Subscribe& body) {
         out.text(request.filter);
         out.u8(static_cast<uint8_t>(request.qos));
         out.u8(static_cast<uint8_t>((request.no_local ? 1U : 0U) |
-                                    (request.retain_as_published ? 2U : 0U)));
+                                    (request.retain_as_published ? 2U : 0U) |
+                                    (request.own_copy ? 4U : 0U)));
         out.u8(static_cast<uint8_t>(request.retain_handling));
         out.u32(request.subscription_id);
         out.u8(request.replay ? 1 : 0);
@@ -487,7 +488,8 @@ Subscribe read_subscribe(RecordReader& in) {
         request.filter = in.text();
         request.qos = read_qos(in);
         const uint8_t flags = in.u8();
-        if (flags > 3) in.fail();
+        if (flags > 7) in.fail();
+        request.own_copy = (flags & 4U) != 0;
         request.no_local = (flags & 1U) != 0;
         request.retain_as_published = (flags & 2U) != 0;
         request.retain_handling = read_enum<mqtt::RetainHandling>(in, 2);

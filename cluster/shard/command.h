@@ -127,6 +127,8 @@ struct SubscriptionRequest {
     mqtt::RetainHandling retain_handling = mqtt::RetainHandling::Send;
     uint32_t subscription_id = 0;  // 0: none
     bool replay = false;  // retained messages follow, if retain_handling has it so (see Replay)
+    // Its identifier gets a copy of each message for itself. Needs Feature::Pipelines.
+    bool own_copy = false;
 };
 
 struct Subscribe {

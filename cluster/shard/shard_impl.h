@@ -320,7 +320,7 @@ class ShardState::Impl {
                             EnqueueResult& result);
     // Whether the replay is to skip this retained message.
     [[nodiscard]] bool gets_live(Session& session, const ReplayId& replay,
-                                 const mqtt::MessageView& message);
+                                 const mqtt::MessageView& message, bool own_copy);
     // Queues the held messages that came before the replay `pending`, or all.
     void release_held(Session& session, const std::optional<ReplayId>& pending = {});
     void abandon_hold(Session& session, QueueLimit limit);

@@ -82,14 +82,14 @@ void ShardState::Impl::match(const Incoming& incoming, EnqueueResult& result) {
     subscriptions_.match(incoming.view.topic, hits_);
     for (std::size_t from = 0; from < hits_.size();) {
         std::size_t to = from + 1;
-        while (to < hits_.size() && hits_[to].session == hits_[from].session)
+        while (to < hits_.size() && hits_[to].shares_copy(hits_[from]))
             ++to;
         match_session(incoming, from, to, result);
         from = to;
     }
 }
 
-// One copy for all matching subscriptions of a session, at their best QoS and with all their
+// One copy for the matching subscriptions that share it, at their best QoS and with all their
 // Subscription Identifiers, an equal one as often as it matches [MQTT-3.3.4-2] to -5.
 void ShardState::Impl::match_session(const Incoming& incoming, std::size_t from, std::size_t to,
                                      EnqueueResult& result) {

@@ -341,7 +341,8 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
         MatchedSession match;
         ids.clear();
         bool any = false;
-        for (; from < hits.size() && hits[from].session == session; ++from) {
+        for (const Hit& first = hits[from]; from < hits.size() && hits[from].shares_copy(first);
+             ++from) {
             const Subscription& subscription = hits[from].subscription;
             if (subscription.no_local && publisher == session->publisher) continue;
             any = true;

@@ -71,7 +71,8 @@ void ShardState::Impl::push_during_replay(Session& session, const Incoming& inco
     ReplayHolds::Mark mark;
     if (waits || message.retain) mark.after = replay_range(durable).second;
     if (waits) {
-        if (entry.body == BodyId()) {
+        // The body is the key of a held message, so a further copy needs its own.
+        if (entry.body == BodyId() || hold->held.contains(entry.body)) {
             entry.body = bodies_.add(incoming.flat, *batch_);
         } else {
             bodies_.hold(entry.body);
@@ -90,14 +91,15 @@ void ShardState::Impl::push_during_replay(Session& session, const Incoming& inco
 }
 
 bool ShardState::Impl::gets_live(Session& session, const ReplayId& replay,
-                                 const mqtt::MessageView& message) {
+                                 const mqtt::MessageView& message, bool own_copy) {
     const ReplayHolds::Hold* hold = holds_.find(session.id);
     if (hold == nullptr) return false;
     const auto found = hold->marks.find(hash64(message.topic));
     if (found == hold->marks.end()) return false;
     const ReplayHolds::Mark& mark = found->second;
     const bool held = mark.held != BodyId();
-    if (mark.payload == hash64(message.payload)) return held || mark.after >= replay;
+    // What is held from before a subscription has no copy for it.
+    if (mark.payload == hash64(message.payload)) return (held && !own_copy) || mark.after >= replay;
     // The held value is the older one, and must not follow this (G4).
     if (held) release_held(session);
     return false;

@@ -115,6 +115,7 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
     subscription.retain_as_published = request.retain_as_published;
     subscription.retain_handling = request.retain_handling;
     subscription.id = request.subscription_id;
+    subscription.own_copy = request.own_copy;
     if (parsed->shared()) {
         result = subscribe_shared(session, request, subscription);
         if (mqtt::is_failure(result.code)) return result;
@@ -355,7 +356,8 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         const bool fits = queue.messages() == 0 ||
                           (replay_room(session) > 0 && queue.bytes() + mqtt::counted_size(flat) <=
                                                            replay_share(session).bytes_max);
-        const bool taken = flow.takes(view->topic) && !gets_live(session, body.id, *view);
+        const bool taken =
+            flow.takes(view->topic) && !gets_live(session, body.id, *view, subscription.own_copy);
         if (taken && delivery.queued() && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;
         deliveries_.assign(own || !taken ? 0 : 1, delivery);

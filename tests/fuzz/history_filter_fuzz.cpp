@@ -40,5 +40,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     require(quorate::mqtt::valid_topic_filter(filter->topics));
     if (filter->start == HistoryFilter::Start::Position) check_position(filter->after);
     check_time(filter->since_ms);
+    require(filter->prefix.empty() || filter->prefix + filter->topics == text);
     return 0;
 }

@@ -268,11 +268,12 @@ class WithAuthHook(HistoryCase):
             writer.publish(f"plant/{level}", level.encode(), 1)
         self.store.broken.add((READ, "plant/slow"))
         readers = [self.reader(ALL, qos, client_id=f"r{qos}", **login) for qos in (0, 1)]
+        readers.append(self.reader("$history/h/prefixed/earliest/plant/#", client_id="p", **login))
         self.store.await_check(READ, "plant/slow")
         self.store.broken.clear()
         for reader in readers:
             self.assertEqual(payloads(reader.until("end")), ["a", "slow", "b"])
-        self.assertEqual(self.store.checks("plant/#"), [SUBSCRIBE] * 2)
+        self.assertEqual(self.store.checks("plant/#"), [SUBSCRIBE] * 3)
         self.assertEqual(writer.subscribe("$history/h/latest/plant/no-4").codes, [NOT_AUTHORIZED])
 
 

@@ -133,6 +133,7 @@ class LimitWriter {
             out_.put("queue_full", "drop_newest", limit);
             break;
         }
+        put_flag("copy_per_identifier", "allow_duplicate_messages");
         put_flag("queue_qos0", "queue_qos0_messages");
         if (global_.enabled("queue_qos0_messages")) {
             put_limit("max_qos0_queue", "max_queued_messages", 1, kFourBytesMax);

@@ -660,6 +660,7 @@ void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedByt
         if (message.retain && std::min(message.qos, match.qos) != mqtt::QoS::AtMostOnce &&
             will_replay(*state_, match.session, message.topic))
             return;
+        if (!promoted.empty() && promoted.back() == match.session) return;  // a further copy
         // A live message would overtake one that is on its way into the queue.
         const bool sleeper = match.sleeper || promotions_.names(match.session);
         if (sleeper) sleepers.push_back(match.session);

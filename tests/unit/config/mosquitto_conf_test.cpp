@@ -112,6 +112,13 @@ TEST_CASE("empty client IDs are refused everywhere, or by one listener", "[mosqu
     CHECK(each.listeners.at(1).auth.allow_empty_client_id);
 }
 
+TEST_CASE("only an explicit allow_duplicate_messages gives a copy for each identifier",
+          "[mosquitto]") {
+    CHECK_FALSE(converted("listener 1").config.mqtt.copy_per_identifier);
+    CHECK_FALSE(converted("allow_duplicate_messages false").config.mqtt.copy_per_identifier);
+    CHECK(converted("allow_duplicate_messages true").config.mqtt.copy_per_identifier);
+}
+
 TEST_CASE("listeners get the addresses that mosquitto gives them", "[mosquitto]") {
     const std::map<std::string, Names> cases = {
         {"listener 1883", {"tcp://*:1883"}},

@@ -33,6 +33,20 @@ TEST_CASE("Commands and records of level 16 keep their bytes", "[formats]") {
           held);
 }
 
+TEST_CASE("A subscription with a copy of its own keeps its bytes", "[formats]") {
+    RecordedShard shard;
+    Attach attach;
+    attach.client_id = "c";
+    attach.session_expiry_s = kNeverExpires;
+    attach.connection = sample_connection();
+    shard.add("Attach", attach);
+    shard.add("Subscribe", Subscribe{SessionId(1),
+                                     Epoch(1),
+                                     {{.filter = "t", .subscription_id = 7, .own_copy = true}}});
+    check_golden("level16/copy_commands.txt", shard.lines);
+    check_golden("level16/copy_records.txt", dump_records(shard.store));
+}
+
 TEST_CASE("Totals, terms, holds and crashes of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
     SetLimits limits = limits_of_level16();

@@ -28,6 +28,7 @@ struct ModelMessage {
 struct ModelSubscription {
     int qos = 0;
     bool no_local = false;
+    uint32_t copy = 0;
 };
 
 // A durable session, with an ordered map instead of every clever thing.
@@ -203,8 +204,11 @@ class Run {
         request.filter = filter;
         request.qos = static_cast<mqtt::QoS>(1 + random_.below(2));
         request.no_local = random_.chance(1, 4);
+        request.subscription_id = static_cast<uint32_t>(random_.below(3));
+        request.own_copy = random_.chance(1, 2);
         apply(Subscribe{model->id, Epoch(model->epoch), {request}});
-        model->subscriptions[filter] = {static_cast<int>(request.qos), request.no_local};
+        model->subscriptions[filter] = {static_cast<int>(request.qos), request.no_local,
+                                        request.own_copy ? request.subscription_id : 0};
     }
 
     void unsubscribe(const std::string& client) {
@@ -227,16 +231,20 @@ class Run {
         apply(Enqueue{message, {}, {}});
         uint32_t queued = 0;
         for (auto& [client, model] : sessions_) {
-            int best = -1;
+            std::map<uint32_t, int> copies;
             for (const auto& [filter, subscription] : model.subscriptions) {
                 if (subscription.no_local && client == publisher) continue;
-                if (mqtt::filter_matches(filter, topic)) best = std::max(best, subscription.qos);
+                if (!mqtt::filter_matches(filter, topic)) continue;
+                int& best = copies[subscription.copy];
+                best = std::max(best, subscription.qos);
             }
-            if (best < 0 || !make_room(model)) continue;
             const uint64_t expires_at =
                 expiry ? harness_.now.value() + uint64_t{*expiry} * 1000 : 0;
-            model.queue[model.next++] = {payload, std::min(best, qos), expires_at, false};
-            ++queued;
+            for (const auto& [copy, best] : copies) {
+                if (!make_room(model)) continue;
+                model.queue[model.next++] = {payload, std::min(best, qos), expires_at, false};
+                ++queued;
+            }
         }
         CHECK(std::get<EnqueueResult>(harness_.actions.answers.at(0).result).queued == queued);
     }

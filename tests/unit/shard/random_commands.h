@@ -224,6 +224,7 @@ class RandomCommands {
             out.requests.push_back({filter(), qos(), below_(2) == 0, below_(2) == 0,
                                     static_cast<mqtt::RetainHandling>(below_(3)),
                                     static_cast<uint32_t>(below_(3)), below_(2) == 0});
+            out.requests.back().own_copy = out.requests.back().subscription_id == 2;
         }
         return out;
     }

@@ -76,9 +76,15 @@ void Guest::flush() {
     if (!output_.empty()) lines_.send(line_, std::exchange(output_, {}));
 }
 
-void Guest::subscribe(const std::string& filter, mqtt::RetainHandling handling) {
+void Guest::subscribe(const std::string& filter, mqtt::RetainHandling handling,
+                      uint32_t subscription_id) {
     Request& request = add_request();
+    std::string properties;
+    if (subscription_id != 0)
+        mqtt::PropertyWriter(properties)
+            .variable(mqtt::PropertyId::SubscriptionIdentifier, subscription_id);
     mqtt::Subscribe packet;
+    packet.properties = mqtt::PropertyView(properties);
     packet.packet_id = request.id;
     mqtt::SubscriptionRequest wish;
     wish.filter = filter;
@@ -226,6 +232,10 @@ void Guest::on_publish(const mqtt::Frame& frame) {
     std::string scratch;
     if (!mqtt::decode_publish(version_, frame, limits_, scratch, packet).ok()) return;
     heard_.push_back({std::string(packet.payload), packet.packet_id, stage_.now(), connections_});
+    for (const mqtt::Property& property : packet.properties) {
+        if (property.id == mqtt::PropertyId::SubscriptionIdentifier)
+            heard_.back().subscription_ids.push_back(property.number);
+    }
     if (stage_.tracing()) {
         note(fmt::format("<- {} id {}{}", packet.payload, packet.packet_id.value(),
                          packet.dup ? ", again" : ""));

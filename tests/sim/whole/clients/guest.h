@@ -28,6 +28,7 @@ class Guest final : private LineEnd {
         PacketId id;
         Micros at = 0;
         uint32_t connection = 0;  // see connections()
+        std::vector<uint32_t> subscription_ids{};
     };
     struct Will {
         std::string topic;
@@ -51,7 +52,8 @@ class Guest final : private LineEnd {
     // What it does until idle() says that it is done. connect() requires that it is away.
     void connect(uint32_t node, uint32_t session_expiry_s, std::optional<Will> will = {});
     void subscribe(const std::string& filter,
-                   mqtt::RetainHandling handling = mqtt::RetainHandling::Send);
+                   mqtt::RetainHandling handling = mqtt::RetainHandling::Send,
+                   uint32_t subscription_id = 0);
     void publish(const std::string& topic, const std::string& payload, uint32_t expiry_s);
     void retain(const std::string& topic, const std::string& payload);
     // Sent at once and never again. Requires: connected.
