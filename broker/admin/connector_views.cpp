@@ -59,6 +59,8 @@ void add_counters(const ConnectorRun& run, v1::ConnectorPartition& partition, v1
     sum.set_dead_letters(sum.dead_letters() + run.dead_letters());
     sum.set_dropped(sum.dropped() + run.dropped());
     sum.set_retries(sum.retries() + run.retries());
+    sum.set_unreadable(sum.unreadable() + run.unreadable());
+    sum.set_late_cycles(sum.late_cycles() + run.late_cycles());
     sum.set_remote_sessions_lost(sum.remote_sessions_lost() + run.remote_sessions_lost());
     keep_later_error(run, partition);
     keep_later_error(run, sum);
@@ -128,6 +130,10 @@ void describe_connector(const ConnectorEntry& entry, const v1::ConnectorStatusPa
             partition.set_node(holder->node());
             partition.set_revision(holder->revision());
             partition.set_subscribed(holder->subscribed());
+            sum.set_points_good(holder->points_good());
+            sum.set_points_uncertain(holder->points_uncertain());
+            sum.set_points_bad(holder->points_bad());
+            sum.set_points_late(holder->points_late());
             if (std::ranges::count(sum.nodes(), holder->node()) == 0) sum.add_nodes(holder->node());
         }
         for (const ConnectorRun& run : status.runs()) {

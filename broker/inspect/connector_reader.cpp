@@ -28,6 +28,12 @@ void fill_run(const connector::RunStatus& run, v1::ConnectorStatusPart::Run& out
     out.set_dead_letters(count(Counter::DeadLettered));
     out.set_dropped(count(Counter::Dropped));
     out.set_retries(count(Counter::Retries));
+    out.set_unreadable(count(Counter::Unreadable));
+    out.set_late_cycles(count(Counter::LateCycles));
+    out.set_points_good(run.points.good);
+    out.set_points_uncertain(run.points.uncertain);
+    out.set_points_bad(run.points.bad);
+    out.set_points_late(run.points.late);
     out.set_remote_sessions_lost(count(Counter::SessionsLost));
 }
 

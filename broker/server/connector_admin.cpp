@@ -104,10 +104,10 @@ class ManagedConnectors final : public ConnectorTarget {
     }
 
     std::optional<ConnectorEntry> find(const std::string& name) const override {
-        const auto records = cluster_.connectors();
-        const auto found = records->find(name);
-        if (found == records->end()) return std::nullopt;
-        return connector_entry(name, connector::Store::parse(cluster::MetaTexts{*found}).at(name));
+        const connector::StoredConnectors all = manager_.store().read();
+        const auto found = all.find(name);
+        if (found == all.end()) return std::nullopt;
+        return connector_entry(name, found->second);
     }
 
     std::optional<ConnectorVersion> version_of(const std::string& name) const override {
@@ -201,7 +201,7 @@ class ManagedConnectors final : public ConnectorTarget {
     }
 
   private:
-    // A record that this version cannot decode reads as the default one, as in Store::parse().
+    // A record that this version cannot decode reads as the default one, as in Store::read().
     [[nodiscard]] std::optional<connector::Record> record_of(const std::string& name) const {
         const auto records = cluster_.connectors();
         const auto found = records->find(name);

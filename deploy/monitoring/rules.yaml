@@ -608,6 +608,24 @@ groups:
       summary: Connector {{ $labels.connector }} has been failing for 10 minutes
       description: Its far side is down or refuses it, or it is a rule on a loop. Messages are queued.
         quoratectl connector list shows the last error.
+  - alert: QuorateGatewayPointsBad
+    expr: max by (namespace, job, cluster, connector) (quorate_connector_points{quality="bad"}) > 0 unless
+      max by (namespace, job, cluster, connector) (quorate_connector_state{state="retrying"}) > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Gateway {{ $labels.connector }} cannot read {{ $value }} points
+      description: Their readings have bad quality. quoratectl connector test names them.
+  - alert: QuorateGatewayLate
+    expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_late_cycles_total[10m]))
+      > 0
+    for: 20m
+    labels:
+      severity: warning
+    annotations:
+      summary: Gateway {{ $labels.connector }} polls less often than its definition asks
+      description: Its device or the broker is too slow for the period, so changes can be missed.
   - alert: QuorateConnectorSaturated
     expr: max by (namespace, job, cluster, connector) (quorate_connector_saturated_seconds) > 60 unless
       sum by (namespace, job, cluster, connector) (increase(quorate_connector_retries_total[5m])) > 0

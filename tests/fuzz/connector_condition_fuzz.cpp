@@ -26,6 +26,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         if (same || same.error().message.find("at most") == std::string::npos) std::abort();
         return 0;
     }
-    if (same->holds(fields) != condition->holds(fields) || !always->holds(fields)) std::abort();
+    const auto outcome = [&fields](const Condition& each) {
+        const Result<bool> holds = each.holds(fields);
+        return holds.ok() ? int{*holds} : -1;
+    };
+    if (outcome(*same) != outcome(*condition) || outcome(*always) != 1) std::abort();
     return 0;
 }

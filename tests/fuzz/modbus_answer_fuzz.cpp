@@ -29,8 +29,8 @@ modbus::Request chosen_request(uint8_t choice) {
 
 // The request has the identifier 2, and 1 was given up.
 modbus::Reply reply_to(const modbus::Request& request, std::string_view bytes, std::size_t piece,
-                       std::string& sent) {
-    modbus::Transactions transactions(0);
+                       std::string& sent, modbus::Framing framing = modbus::Framing::Tcp) {
+    modbus::Transactions transactions(0, framing);
     (void)transactions.begin(request);
     (void)transactions.give_up();
     sent = transactions.begin(request);
@@ -59,6 +59,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const modbus::Request request = chosen_request(data[0]);
     const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
     std::string sent;
+    const modbus::Reply rtu = reply_to(request, bytes, size, sent, modbus::Framing::Rtu);
+    const modbus::Reply rtu_split = reply_to(request, bytes, 1, sent, modbus::Framing::Rtu);
+    if (rtu.kind != rtu_split.kind || rtu.words != rtu_split.words) std::abort();
     const modbus::Reply whole = reply_to(request, bytes, size, sent);
     const modbus::Reply split = reply_to(request, bytes, 1, sent);
     if (whole.kind != split.kind || whole.words != split.words || whole.cause != split.cause)

@@ -56,6 +56,8 @@ HEALTHY = {
     of_connector("state", state="starting"): level(0),
     of_connector("oldest_queued_seconds"): level(300),
     of_connector("saturated_seconds"): "0+60x5 0x100",
+    of_connector("points", quality="bad"): "0x5 9x4 0x100",
+    of_connector("late_cycles_total"): "0x5 1x100",
     of_connector("queued_bytes"): level(7e8), of_connector("queue_limit_bytes"): level(1e9),
     of_connector("queued_messages"): level(7e5), of_connector("queue_limit_messages"): level(1e6),
     **{of_connector(f"{name}_total"): level(4)
@@ -195,6 +197,8 @@ FAULTS = (
     ("QuorateConnectorQuarantined",
      {RUNNING: level(0), of_connector("state", state="quarantined"): level(1)}, 15),
     ("QuorateConnectorRetrying", {RUNNING: level(0), RETRYING: level(1)}, 15),
+    ("QuorateGatewayPointsBad", {of_connector("points", quality="bad"): level(3)}, 25),
+    ("QuorateGatewayLate", {of_connector("late_cycles_total"): "0+5x100"}, 25),
     ("QuorateConnectorSaturated", {of_connector("saturated_seconds"): "0+60x100"}, 15),
     ("QuorateConnectorBehind", {of_connector("oldest_queued_seconds"): level(2000)}, 10),
     ("QuorateConnectorQueueFilling", {of_connector("queued_bytes"): level(9e8)}, 5),

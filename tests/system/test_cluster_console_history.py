@@ -184,6 +184,8 @@ class History(ConsoleCase):
         browser.click("Try it with a sample message")
         browser.fill("Definition", RULE.replace("176", "176 AND"))
         tried({}, "Not tried", "dialog")
+        browser.fill("Definition", RULE.replace("176", "50 AND payload > 30"))
+        tried({"f": 70, "to": "a"}, "compare number(...)", "dialog")
         browser.fill("Definition", RULE.replace("176", "50"))
         tried({"f": 70, "to": "a"}, "alarms/a", "dialog")
         self.assertIn("alarms/a", self.run_command(self.shown_command()))

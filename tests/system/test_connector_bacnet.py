@@ -65,6 +65,17 @@ class Connector(BacnetCase):
                 self.assertEqual((reading["value"], reading["quality"], reading.get("alarm")),
                                  expected)
 
+    def test_points_are_counted_and_repeated_and_a_slow_device_is_late(self) -> None:
+        station = self.station(air_handler())
+        watcher = self.poll([entry("a", station.address, 1001,
+                                   [*BOTH, point("none", "analog-input:9")])],
+                            repeat="1s", timeout="10s")
+        self.assertEqual(watcher.next_with("a/setpoint", repeat=True)["value"], 21)
+        wait_until(lambda: [self.metric("points", "d", quality=each) for each in ("good", "bad")]
+                   == [2, 1], "the points are counted")
+        station.delay = 1.5
+        wait_until(lambda: self.metric("late_cycles_total", "d") > 0, "a cycle is late")
+
     def test_each_type_is_written_as_tshark_expects(self) -> None:
         cases = [("binary-value", 5, True, "Present Value (enum index): 1"),
                  ("multi-state-value", 19, 300, "Present Value (uint): 300"),

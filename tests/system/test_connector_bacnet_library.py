@@ -2,24 +2,13 @@
 
 import json
 import os
-import shutil
 import subprocess
 import unittest
 
+from lib import npm
 from lib.bacnet_case import WRITABLE, BacnetCase, entry, point
 from lib.ports import free_port
-from lib.wait import DEADLINE, wait_until
-
-FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "bacnet_js")
-
-
-def setUpModule() -> None:
-    if not shutil.which("node") or not shutil.which("npm"):
-        raise unittest.SkipTest("node is not installed")
-    if not os.path.isdir(os.path.join(FOLDER, "node_modules", "@bacnet-js")) and subprocess.run(
-            ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=FOLDER,
-            capture_output=True, check=False, timeout=4 * DEADLINE).returncode:
-        raise unittest.SkipTest("npm ci failed")
+from lib.wait import wait_until
 
 
 class Library(BacnetCase):
@@ -30,7 +19,8 @@ class Library(BacnetCase):
     def start_device(self) -> str:
         port = free_port()
         with open(self.file("device.out", ""), "wb") as out:
-            process = subprocess.Popen(["node", "device.mjs", str(port)], cwd=FOLDER, stdout=out)
+            process = subprocess.Popen(["node", "device.mjs", str(port)], stdout=out,
+                                       cwd=npm.installed("bacnet_js"))
         self.addCleanup(lambda: self.sent.extend(
             bytes.fromhex(line) for line in self.printed() if line.startswith("81")))
         self.addCleanup(process.wait)

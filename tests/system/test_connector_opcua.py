@@ -183,7 +183,8 @@ class Opcua(OpcuaCase):
         watcher = Watcher(self.client(), "browsed")
         self.put(f"connectors:\n  d:\n    to: browsed\n    opcua:\n      url: {self.server.url}\n"
                  f"      security: none\n      points:\n{listed}")
-        for name, value in {"Heat": 20.5, "say_a_b_c": 7, "status_2": True, "z39": 39}.items():
+        for name, value in {"Heat": 20.5, "say_a_b_c": 7, "status_2": True,
+                            "Zones.z39": 39}.items():
             self.assertEqual(watcher.next(name)["value"], value)
         self.assertIn("read every point", self.ctl("test", "d")[1])
 

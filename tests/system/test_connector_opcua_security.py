@@ -159,7 +159,7 @@ class Security(OpcuaCase):
         shutil.copy(self.path("press.crt"), self.path("current.crt"))
         # A request has to renew the channel in the last quarter of its lifetime.
         watcher = self.watch(points("a", write=WRITE), security=self.security(trust="current.crt"),
-                             verify_every="100ms")
+                             verify_every="100ms", timeout="10s")
         watcher.next_with("a", value=1)
         self.start("issued", channel_ms=12_000)
         self.assert_bad(watcher, "a", "refused the server's certificate")

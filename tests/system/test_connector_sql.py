@@ -77,7 +77,8 @@ class Sql(PostgresCase):
         rows = self.await_rows(2, "readings", "readings")
         self.assertEqual([tuple(row.values()) for row in rows],
                          [("g", "'); --", 0.1), ("g", "b", None)])
-        wait_until(lambda: self.metric("filtered_total", "readings") == 2, "two are filtered")
+        wait_until(lambda: [self.metric(f"{name}_total", "readings") for name in (
+            "filtered", "dead_letters", "unreadable")] == [1, 1, 1], "each is counted")
 
     def test_a_refused_row_takes_its_message_with_it_and_a_redrive_repeats_none(self):
         dead = self.watch_dead_letters()

@@ -360,6 +360,15 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
         add(ProblemKind::ConnectorRetrying, fmt::format("is retrying after an error: {:.200}",
                                                         error_without_quotes(sum.last_error())));
     }
+    const std::string points =
+        count_text(sum.points_good() + sum.points_uncertain() + sum.points_bad(), "point");
+    if (sum.points_bad() > 0 && !retries)
+        add(ProblemKind::GatewayPointsBad,
+            fmt::format("cannot read {} of {}", sum.points_bad(), points));
+    if (sum.points_late() > 0)
+        add(ProblemKind::GatewayLate,
+            fmt::format("polls {} of {} less often than its definition asks", sum.points_late(),
+                        points));
     const auto saturated = std::ranges::count_if(connector.partitions(), [](const auto& each) {
         return each.saturated_seconds() >= kConnectorSaturatedSeconds;
     });

@@ -141,6 +141,13 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::ConnectorRetrying, "connector_retrying", kSeverityWarning,
      "QuorateConnectorRetrying",
      "Check the remote system and the credentials with `quoratectl connector test {0}`."},
+    {ProblemKind::GatewayPointsBad, "gateway_points_bad", kSeverityWarning,
+     "QuorateGatewayPointsBad",
+     "`quoratectl connector test {0}` names the points and the causes. Correct their addresses, or "
+     "repair the device."},
+    {ProblemKind::GatewayLate, "gateway_late", kSeverityWarning, "QuorateGatewayLate",
+     "Raise `every`, poll fewer points, or set max_gap for Modbus. `quoratectl connector show {0}` "
+     "counts the late cycles."},
     {ProblemKind::ConnectorSaturated, "connector_saturated", kSeverityWarning,
      "QuorateConnectorSaturated",
      "Use more partitions, which send different topics in parallel. Their number cannot change, "

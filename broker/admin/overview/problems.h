@@ -55,6 +55,8 @@ enum class ProblemKind : uint8_t {
     ConnectorStopped,
     ConnectorQuarantined,
     ConnectorRetrying,
+    GatewayPointsBad,
+    GatewayLate,
     ConnectorSaturated,
     ConnectorBehind,
     ConnectorQueueFilling,

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "proto/mqtt/utf8.h"
+
 namespace quorate::broker::connector {
 namespace {
 
@@ -19,30 +21,65 @@ std::size_t bytes_of(const BrowseEntry& entry) {
     return bytes;
 }
 
+// Of the first character; 0 if a name cannot have it. UTF-8 sorts as its code points do.
+std::size_t name_character_bytes(std::string_view text) {
+    const char c = text.front();
+    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
+        c == '-' || c == '_')
+        return 1;
+    // Between the two ranges lie punctuation, symbols and invisible characters.
+    const bool letter =
+        (text >= "\u00C0" && text < "\u2000") || (text >= "\u3041" && text < "\uD7A4");
+    const std::string_view first = text.substr(0, text < "\u0800" ? 2 : 3);
+    return letter && mqtt::valid_utf8(first) ? first.size() : 0;
+}
+
 // Each run of other characters becomes one underscore.
 std::string stem_of(std::string_view name) {
     std::string out;
-    for (const char c : name) {
-        const bool kept = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                          (c >= '0' && c <= '9') || c == '.' || c == '-';
-        if (kept) {
-            out += c;
-        } else if (!out.empty() && out.back() != '_') {
-            out += '_';
-        }
+    while (!name.empty()) {
+        const std::size_t size = name.starts_with('_') ? 0 : name_character_bytes(name);
+        if (out.size() + size > kStemBytesMax) break;
+        out += name.substr(0, size);
+        if (size == 0 && !out.empty() && out.back() != '_') out += '_';
+        name.remove_prefix(std::max<std::size_t>(size, 1));
     }
-    out.resize(std::min(out.size(), kStemBytesMax));
     if (out.ends_with('_')) out.pop_back();
-    return out.empty() ? "point" : out;
+    return out;
+}
+
+// With as many of the last levels as fit.
+std::string stem_of_path(const std::vector<std::string>& path) {
+    std::string out = path.back().empty() ? "point" : path.back();
+    for (auto level = path.rbegin() + 1; level != path.rend(); ++level) {
+        const std::string before = *level + '.';
+        // Some servers have the path in each name.
+        if (level->empty() || out.starts_with(before)) continue;
+        if (before.size() + out.size() > kStemBytesMax) break;
+        out.insert(0, before);
+    }
+    return out;
 }
 
 }  // namespace
+
+bool is_point_name(std::string_view name) {
+    for (std::string_view rest = name; !rest.empty();) {
+        const std::size_t size = name_character_bytes(rest);
+        if (size == 0) return false;
+        rest.remove_prefix(size);
+    }
+    return !name.empty() && name.size() <= kPointNameBytesMax;
+}
 
 bool Listing::add(BrowseEntry entry) {
     if (entries_.size() >= kEntriesMax) {
         cut_short("it has reached the limit of " + std::to_string(kEntriesMax) + " entries");
         return false;
     }
+    // The name of a device is a topic level of its own.
+    path_.resize(entry.device.empty() ? entry.depth - 1 : 0);
+    path_.push_back(stem_of(entry.name));
     if (!entry.point_keys.empty()) entry.point_name = unique_point_name(entry);
     bytes_ += bytes_of(entry);
     if (bytes_ > kBytesMax) {
@@ -64,7 +101,7 @@ bool Listing::has_time(std::chrono::milliseconds now) {
 }
 
 std::string Listing::unique_point_name(const BrowseEntry& entry) {
-    const std::string stem = stem_of(entry.name);
+    const std::string stem = stem_of_path(path_);
     const auto [known, is_new] = names_.try_emplace({entry.device, stem}, 1);
     // The status topic has this name.
     if (is_new && stem != "status") return stem;

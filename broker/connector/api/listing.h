@@ -16,6 +16,9 @@ namespace quorate::broker::connector {
 
 inline constexpr std::size_t kPointNameBytesMax = 64;
 
+// Letters of any script, digits, '.', '_' and '-'.
+[[nodiscard]] bool is_point_name(std::string_view name);
+
 struct BrowseEntry {
     std::string address;  // which `from` takes
     uint32_t depth = 1;   // 1: directly below `from`
@@ -60,6 +63,8 @@ class Listing {
     std::vector<BrowseEntry> entries_;
     std::size_t bytes_ = 0;
     std::string incomplete_;
+    std::vector<std::string> path_;  // to the last entry, as parts of a name
+
     // By device and name: the last number that was appended to it.
     std::map<std::pair<std::string, std::string>, uint32_t> names_;
 };

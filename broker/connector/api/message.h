@@ -25,13 +25,16 @@ struct Message {
     std::string birth{};  // see mqtt::Origin; needs SessionPlan::decodes_sparkplug
     // Set by `decode`. Each document makes one record, and all of them are written together.
     std::vector<std::string> documents{};
-    std::string decode_error{};
+    std::string decode_error{};  // also of `sql` and `where`
+
     // Counts the messages that a sink has taken, also at QoS 0. The same in each of its repeats.
     uint64_t ordinal = 0;
     bool outbound = false;      // the session delivered it; otherwise it came from the far side
     bool brief_origin = false;  // see mqtt::Origin::brief
     uint64_t timeline = 0;      // of `number`, see Timelines; at QoS 0 that of the message before
 
+    // It deletes its topic's retained message, and holds no value.
+    [[nodiscard]] bool is_deletion() const { return content.retain && content.payload.empty(); }
     [[nodiscard]] std::size_t records() const { return documents.empty() ? 1 : documents.size(); }
     // What templates see as the payload. A dead letter has the original.
     [[nodiscard]] const std::string& payload(std::size_t record) const {

@@ -19,8 +19,18 @@ enum class Counter : uint8_t {
     SessionsLost,   // the remote broker had lost the bridge's session
     UntypedValues,  // Sparkplug integers that give no number, because their sign is unknown
     Outputs,        // of a rule, committed; Sent counts their inputs
+    Unreadable,     // messages in which something unreadable counted as null
+    LateCycles,     // of a gateway that polls
 };
-inline constexpr std::size_t kCounters = 9;
+inline constexpr std::size_t kCounters = 11;
+
+// The points of a gateway, by their last reading.
+struct PointCounts {
+    uint32_t good = 0;
+    uint32_t uncertain = 0;
+    uint32_t bad = 0;
+    uint32_t late = 0;  // of the first two
+};
 
 class Reporter {
   public:
@@ -34,6 +44,7 @@ class Reporter {
     virtual void failed(std::string_view cause) = 0;
     // A problem that does not stop the connector, such as a rejected message.
     virtual void warn(std::string_view cause) = 0;
+    virtual void set_points(const PointCounts& /*points*/) {}
 };
 
 }  // namespace quorate::broker::connector

@@ -138,6 +138,7 @@ void Gateway::on_sample(Now now, std::size_t point, Sample sample) {
     if (last && (last->doubted || at - last->at > late)) attachment_.readings().restart(point);
     if (sample.value.ok()) {
         last = LastRead{std::move(sample), at};
+        attachment_.readings().on_polled(at, point);
         doubt_if_old(now.steady, *last);
         attachment_.readings().offer(point, last->sample);
         return;

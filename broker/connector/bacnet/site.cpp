@@ -140,6 +140,8 @@ Site read_site(Section& connector, const Settings& settings) {
     site.timeout = bacnet.duration("timeout", {10ms, 30s}, site.timeout);
     site.retries = static_cast<uint32_t>(bacnet.number("retries", {0, 10}, site.retries));
     site.table.retain = bacnet.flag("retain", false);
+    site.table.every = site.every;
+    site.table.repeat = gateway::read_repeat(bacnet);
     std::set<std::string> names;
     for (Section& each : bacnet.sections("devices")) {
         const Device& device = site.devices.emplace_back(read_device(each, settings.needs_points));
@@ -151,7 +153,7 @@ Site read_site(Section& connector, const Settings& settings) {
     if (site.devices.empty() || site.devices.size() > kDevicesMax)
         bacnet.fail("devices", "devices must list from 1 to 256 devices");
     if (site.points.size() > gateway::kPointsMax)
-        bacnet.fail("devices", "the devices have more than 2000 points; use several connectors");
+        bacnet.fail("devices", "the devices have more than 5000 points; use several connectors");
     return site;
 }
 

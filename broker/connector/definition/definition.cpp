@@ -210,8 +210,9 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     out.names_partitions = has_key(element, "partitions");
     out.text = canonical_text(element);
     if (out.text.size() > kDefinitionBytesMax) {
-        connector.fail("", fmt::format("the definition is larger than the limit of {} KiB",
-                                       kDefinitionBytesMax >> 10U));
+        connector.fail("", fmt::format("the definition is larger than the limit of {} KiB: as it "
+                                       "is stored, with one key on each line, it has {} KiB",
+                                       kDefinitionBytesMax >> 10U, out.text.size() >> 10U));
     }
     if (const Status checked = reading.finish(); !checked.ok()) return checked.error();
     const Redaction redacted = redact(element);

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/connector/sql/sql_statement.h"
 #include "proto/base/number.h"
 
 namespace quorate::broker::connector {
@@ -54,6 +55,57 @@ bool expands_topic_tail(const Element& element) {
            (element.key_expanded && has_topic_tail(element.key)) ||
            std::ranges::any_of(element.children, expands_topic_tail);
 }
+
+bool has_level16_placeholder(std::string_view text) {
+    const Result<Template> parsed = Template::parse(text);
+    return parsed.ok() && parsed->needs_level16();
+}
+
+bool expands_level16_placeholder(const Element& element) {
+    return ((element.expanded || element.key == "where") &&
+            has_level16_placeholder(element.text)) ||
+           (element.key_expanded && has_level16_placeholder(element.key)) ||
+           std::ranges::any_of(element.children, expands_level16_placeholder);
+}
+
+bool has_level16_function(const Element& sql) {
+    const Result<SqlStatement> statement = SqlStatement::compile(sql.text);
+    return statement.ok() && statement->needs_level16();
+}
+
+std::size_t points_in(const Element& element) {
+    if (element.key == "points") return element.children.size();
+    std::size_t sum = 0;
+    for (const Element& child : element.children)
+        sum += points_in(child);
+    return sum;
+}
+
+bool has_wide_name(const Element& element) {
+    const auto wide = [](char c) { return static_cast<unsigned char>(c) >= 0x80; };
+    return (element.key == "name" && std::ranges::any_of(element.text, wide)) ||
+           std::ranges::any_of(element.children, has_wide_name);
+}
+
+bool has_level16_points(const Element& gateway) {
+    constexpr std::size_t kPointsBefore = 2000;
+    return points_in(gateway) > kPointsBefore || has_wide_name(gateway);
+}
+
+constexpr const char* kLevel16Points = "with over 2000 points, or a name that is not ASCII";
+constexpr auto kLevel16Keys = std::to_array<KeyPattern>({
+    {"*", "with number(), time() or received_ms", expands_level16_placeholder},
+    {"bacnet", kLevel16Points, has_level16_points},
+    {"bacnet.repeat"},
+    {"http.format", "jsonl", [](const Element& value) { return value.text == "jsonl"; }},
+    {"modbus", kLevel16Points, has_level16_points},
+    {"modbus.framing"},
+    {"modbus.max_gap"},
+    {"modbus.repeat"},
+    {"opcua", kLevel16Points, has_level16_points},
+    {"opcua.repeat"},
+    {"sql", "with a function that 0.4.0 lacks", has_level16_function},
+});
 
 constexpr auto kLevel15Keys = std::to_array<KeyPattern>({{"bacnet"}, {"opcua"}});
 
@@ -108,8 +160,8 @@ std::string describe_key(const KeyPattern& key) {
 
 NewerKey newest_key(const Element& connector) {
     using Level = std::pair<uint32_t, std::span<const KeyPattern>>;
-    for (const auto& [level, keys] :
-         {Level{15, kLevel15Keys}, Level{14, kLevel14Keys}, Level{11, kLevel11Keys}}) {
+    for (const auto& [level, keys] : {Level{16, kLevel16Keys}, Level{15, kLevel15Keys},
+                                      Level{14, kLevel14Keys}, Level{11, kLevel11Keys}}) {
         for (const KeyPattern& key : keys) {
             if (has_newer_key(connector, key.path, key)) return {level, describe_key(key)};
         }

@@ -145,6 +145,8 @@ std::size_t Section::choice(std::string_view key, std::initializer_list<std::str
 Template Section::templated(std::string_view key, std::optional<std::string_view> fallback) {
     if (Element* found = impl_->find(key)) found->expanded = true;
     Result<Template> parsed = Template::parse(text(key, fallback));
+    if (parsed.ok() && parsed->is_broken_json())
+        warn(key, "it looks like JSON but is none, so a device's text can change its structure");
     if (parsed.ok()) return std::move(parsed).value();
     fail(key, fmt::format("{}: {}", impl_->path(key), parsed.error().message));
     return {};

@@ -36,7 +36,7 @@ Attachment::Attachment(const BrokerParts& parts, PointTable table, const WriteTa
     : table_(std::move(table)),
       outlet_(parts.session, parts.reporter, unanswered_max),
       fence_(parts.session),
-      readings_(table_, outlet_),
+      readings_(table_, outlet_, parts.reporter),
       writer_(parts, table_, target, outlet_, fence_) {}
 
 void Attachment::on_event(Now now, SessionEvent event) {
@@ -54,8 +54,8 @@ void Attachment::on_event(Now now, SessionEvent event) {
 Milliseconds Attachment::tick(Now now) {
     const bool resends = outlet_.resend(now.steady);
     publish_statuses();
-    const bool retries = readings_.flush(now.steady);
-    return resends || retries || !writer_.idle() ? kTimerPeriod : kIdleWait;
+    return std::min(readings_.flush(now) - now.steady,
+                    resends || !writer_.idle() ? kTimerPeriod : kIdleWait);
 }
 
 void Attachment::set_status(Now now, const std::string& topic, std::string_view cause) {

@@ -41,13 +41,18 @@ std::string read_topic_prefix(Section& connector, bool has_devices) {
 
 std::string read_level_name(Section& section, std::string_view of) {
     std::string name = section.text("name");
-    if (!is_word(name, "._-", kPointNameBytesMax)) {
-        section.fail(
-            "name",
-            fmt::format("the name of a {} has 1 to 64 letters, digits, '.', '_' or '-'", of));
+    if (!is_point_name(name)) {
+        section.fail("name", fmt::format("the name of a {} has 1 to 64 letters, digits, '.', '_' "
+                                         "or '-', in at most 64 bytes",
+                                         of));
     }
     if (name == "status") section.fail("name", "the name status is taken by the status topic");
     return name;
+}
+
+Milliseconds read_repeat(Section& kind) {
+    using namespace std::chrono_literals;
+    return kind.has("repeat") ? kind.duration("repeat", {1s, 24h}) : 0ms;
 }
 
 double read_deadband(Section& point) {

@@ -27,12 +27,12 @@ Result<PointValue> scalar_of(const Json& json) {
     return bad_command("the value must be a number, a string, true or false");
 }
 
-std::string time_member(Milliseconds time) {
+std::string time_member(Milliseconds time, std::string_view key = "time") {
     using namespace std::chrono;
     const sys_days day(floor<days>(time));
     const year_month_day date(day);
     const hh_mm_ss<Milliseconds> clock(time - day.time_since_epoch());
-    return fmt::format(R"("time":"{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z")",
+    return fmt::format(R"("{}":"{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z")", key,
                        static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
                        static_cast<unsigned>(date.day()), clock.hours().count(),
                        clock.minutes().count(), clock.seconds().count(),
@@ -86,6 +86,9 @@ std::string reading_payload(const Sample& sample, bool gap) {
     } else if (!sample.uncertain.empty()) {
         quality = R"("uncertain",)" + error_member(sample.uncertain);
     }
+    if (sample.source_time)
+        quality.append(",").append(time_member(*sample.source_time, "source_time"));
+    if (sample.repeated) quality += R"(,"repeat":true)";
     return fmt::format(R"({{"value":{},{},"quality":{}{}{}}})",
                        ok ? value_text(*sample.value) : "null", time_member(sample.time), quality,
                        sample.alarm ? R"(,"alarm":true)" : "", gap ? R"(,"gap":true)" : "");

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,11 @@ struct Sample {
     Milliseconds time{0};      // since the Unix epoch
     std::string uncertain{};   // why the value is in doubt; empty: it is not
     bool alarm = false;
+    // If `time` is by the device's clock: when the node got the sample.
+    std::optional<Milliseconds> received{};
+    // Readings sets these two.
+    std::optional<Milliseconds> source_time{};  // what `time` was, if it had to be later
+    bool repeated = false;
 };
 
 enum class Outcome : uint8_t {

@@ -23,6 +23,8 @@ struct PointTable {
     bool retain = false;       // of readings
     bool has_devices = false;  // in the paths
     bool takes_null = false;   // as the value of a command
+    Milliseconds every{0};     // the period, if the points are polled
+    Milliseconds repeat{0};    // of readings that do not change; 0: never
 
     [[nodiscard]] std::string status_topic() const { return to + "/status"; }
     [[nodiscard]] std::string reading_topic(std::size_t point) const {

@@ -40,13 +40,12 @@ Writer::Writer(const BrokerParts& parts, const PointTable& table, const WriteTar
 }
 
 void Writer::on_command(Message message) {
-    if (!parts_.settings.where.empty()) {
-        Fields fields(message, parts_.session.info().stream);
-        if (!parts_.settings.where.holds(fields)) {
-            parts_.reporter.count(Counter::Filtered, 1);
-            if (message.number != 0) parts_.session.acknowledge(message.packet_id, Ack::Done);
-            return;
-        }
+    Fields fields(message, parts_.session.info().stream);
+    const Result<bool> wanted = parts_.settings.where.holds(fields, &parts_.reporter);
+    if (wanted.ok() && !*wanted) {
+        parts_.reporter.count(Counter::Filtered, 1);
+        if (message.number != 0) parts_.session.acknowledge(message.packet_id, Ack::Done);
+        return;
     }
     if (message.number == 0 && commands_.size() + claimed_.size() >= kWaitingMax)
         return parts_.reporter.count(Counter::Dropped, 1);
@@ -59,6 +58,7 @@ void Writer::on_command(Message message) {
     }
     if (const Status valid = validate(command); !valid.ok())
         command.verdict = Verdict{Outcome::Rejected, valid.error().message, true};
+    if (!wanted.ok()) command.verdict = Verdict{Outcome::Rejected, wanted.error().message, true};
     shorten(command.message.content);
 }
 

@@ -2,13 +2,9 @@
 
 #include <optional>
 
-#include "broker/connector/http/json_record.h"
+#include "broker/connector/template/json_template.h"
 #include "proto/base/ascii.h"
-#include "proto/base/base64.h"
 #include "proto/base/hex.h"
-#include "proto/base/json_string.h"
-#include "proto/base/json_text.h"
-#include "proto/base/text.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -24,37 +20,6 @@ std::optional<BodySyntax> syntax_of(std::string_view content_type) {
     if (type == "text/csv") return BodySyntax::Csv;
     if (type == "text/plain" || type == "application/octet-stream") return BodySyntax::None;
     return std::nullopt;
-}
-
-// Follows the double quotes of a growing body. An escaped value leaves their state as it was.
-class QuoteTracker {
-  public:
-    QuoteTracker(std::size_t from, bool backslashes) : at_(from), backslashes_(backslashes) {}
-
-    // Whether the end of `body` lies between quotes.
-    bool inside(std::string_view body) {
-        for (; at_ < body.size(); ++at_) {
-            if (body[at_] == '"') inside_ = !inside_;
-            if (body[at_] == '\\' && backslashes_) ++at_;
-        }
-        return inside_;
-    }
-
-  private:
-    std::size_t at_;
-    bool backslashes_;
-    bool inside_ = false;
-};
-
-std::string text_or_base64(const Value& value) {
-    return value.kind == Value::Kind::Bytes ? encode_base64(value.text, Base64::Padded)
-                                            : value.text;
-}
-
-void append_inside_json_string(std::string& out, std::string_view text) {
-    std::string quoted;
-    append_json_string(quoted, text);
-    out.append(quoted, 1, quoted.size() - 2);
 }
 
 // False: XML has no way to write it.
@@ -79,24 +44,6 @@ void append_csv_text(std::string& out, std::string_view text, bool quoted) {
     if (adds_quotes) out += '"';
 }
 
-// With stand-ins that fit only where every value does: x completes no escape, and null no number.
-bool makes_json(const Template& source, bool lines) {
-    Message sample;
-    sample.content.payload = "{}";
-    Fields fields(sample, {});
-    std::string body;
-    QuoteTracker quotes(0, true);
-    const auto stand_in = [&quotes](std::string& out, const Value&) {
-        out += quotes.inside(out) ? "x" : "null";
-    };
-    source.expand(fields, body, stand_in).ignore_because("only a payload that is not JSON fails");
-    if (!lines) return check_json(body, {}).ok();
-    for (std::string_view rest = body; !rest.empty();) {
-        if (!check_json(take_line(rest), {}).ok()) return false;
-    }
-    return true;
-}
-
 }  // namespace
 
 Result<BodyTemplate> BodyTemplate::make(Template source, std::string_view content_type) {
@@ -107,7 +54,7 @@ Result<BodyTemplate> BodyTemplate::make(Template source, std::string_view conten
                      "a URL-encoded form, text/csv, text/plain or application/octet-stream"};
     }
     const bool lines = lower_case(content_type).find("ndjson") != std::string::npos;
-    if (*syntax == Syntax::Json && !makes_json(source, lines)) {
+    if (*syntax == Syntax::Json && !is_json_text(json_shape(source), lines)) {
         return Error{ErrorCode::InvalidArgument,
                      "expected JSON with each placeholder in a string or in place of a value; for "
                      "other text, set the header Content-Type"};
@@ -118,14 +65,12 @@ Result<BodyTemplate> BodyTemplate::make(Template source, std::string_view conten
 Status BodyTemplate::append(Fields& fields, std::string& out) const {
     QuoteTracker quotes(out.size(), syntax_ == Syntax::Json);
     bool fits = true;
-    const Status expanded = source_.expand(fields, out, [&](std::string& to, const Value& value) {
+    const auto escape = [&](std::string& to, const Value& value) {
         switch (syntax_) {
             case Syntax::None:
-                to += value.text;
                 return;
             case Syntax::Json:
-                if (!quotes.inside(to)) return append_json_value(to, value);
-                return append_inside_json_string(to, text_or_base64(value));
+                return append_to_json(to, quotes, value);
             case Syntax::Form:
                 return append_percent_encoded(to, value.text);
             case Syntax::Xml:
@@ -134,7 +79,9 @@ Status BodyTemplate::append(Fields& fields, std::string& out) const {
             case Syntax::Csv:
                 return append_csv_text(to, text_or_base64(value), quotes.inside(to));
         }
-    });
+    };
+    const Status expanded =
+        syntax_ == Syntax::None ? source_.append(fields, out) : source_.expand(fields, out, escape);
     if (!expanded) return Error{expanded.error().code, "body: " + expanded.error().message};
     if (!fits)
         return Error{ErrorCode::InvalidArgument, "body: XML cannot hold a control character"};

@@ -15,17 +15,6 @@ namespace {
 
 using HttpFormat = HttpSinkSettings::Format;
 
-// The text with x for each placeholder, for checks of its literal parts.
-std::string literal_shape(const Template& source) {
-    Message sample;
-    sample.content.payload = "{}";
-    Fields fields(sample, {});
-    std::string shape;
-    source.expand(fields, shape, [](std::string& out, const Value&) { out += 'x'; })
-        .ignore_because("only a payload that is not JSON fails");
-    return shape;
-}
-
 void read_http_url(Section& http, HttpSinkSettings& out) {
     out.url_file = http.text("url_file", "");
     if (!out.url_file.empty()) {
@@ -42,7 +31,7 @@ void read_http_url(Section& http, HttpSinkSettings& out) {
 void read_http_format(Section& connector, Section& http, HttpSinkSettings& out) {
     const bool body = http.has("body");
     out.format = static_cast<HttpFormat>(
-        http.choice("format", {"json", "raw", "influx", "object"}, body ? 1 : 0));
+        http.choice("format", {"json", "raw", "influx", "object", "jsonl"}, body ? 1 : 0));
     if (body && out.format != HttpFormat::Raw)
         http.fail("body", "body takes the place of a format; remove format");
     if (!out.one_message_a_request()) return;
@@ -60,6 +49,7 @@ std::string_view default_content_type(Section& http, HttpFormat format) {
     constexpr std::string_view kJson = "application/json";
     constexpr std::string_view kText = "text/plain; charset=utf-8";
     if (format == HttpFormat::Influx) return kText;
+    if (format == HttpFormat::JsonLines) return "application/x-ndjson";
     if (format != HttpFormat::Raw) return kJson;
     if (http.shape("body") != Section::Shape::Scalar) return "application/octet-stream";
     const std::string body = http.text("body");
@@ -79,7 +69,7 @@ void read_http_body(Section& http, HttpSinkSettings& out) {
     });
     if (type == out.headers.end() || !type->second.constant())
         return http.fail("body", "body needs a Content-Type in headers, without placeholders");
-    auto body = BodyTemplate::make(http.templated("body"), literal_shape(type->second));
+    auto body = BodyTemplate::make(http.templated("body"), type->second.shape());
     if (!body) return http.fail("body", "body: " + body.error().message);
     out.body = std::move(body).value();
 }
@@ -107,7 +97,7 @@ void read_http_headers(Section& http, HttpSinkSettings& out) {
             headers.refuse_secret(name, "token_file, password_file or header_files");
         check_header_name(headers, name, seen);
         Template value = headers.templated(name);
-        if (mqtt::traits_of(literal_shape(value)).control)
+        if (mqtt::traits_of(value.shape()).control)
             headers.fail(name, "a header value must not hold control characters");
         if (lower_case(name) == "host" && !value.constant())
             headers.fail(name, "the header Host takes no placeholders");
@@ -196,7 +186,7 @@ bool asks_for_coarse_precision(const std::string& url) {
 InfluxPoint read_influx_point(Section& http) {
     InfluxPoint point;
     point.measurement = http.templated("measurement");
-    const std::string shape = literal_shape(point.measurement);
+    const std::string shape = point.measurement.shape();
     if (!is_influx_name(shape) || shape.starts_with('#'))
         http.fail("measurement", "InfluxDB does not take this name for a measurement");
     point.tags = read_influx_columns(http.section("tags"));
@@ -236,7 +226,7 @@ void read_http_responses(Section& http, HttpSinkSettings& out) {
     out.response_topic = response.templated("topic");
     out.response_bytes_max =
         response.size("max_size", {1024, uint64_t{16} << 20U}, out.response_bytes_max);
-    const Status usable = check_response_topic(literal_shape(out.response_topic), out.sink.from);
+    const Status usable = check_response_topic(out.response_topic.shape(), out.sink.from);
     if (!usable) response.fail("topic", usable.error().message);
 }
 
@@ -249,7 +239,7 @@ Status HttpSinkSettings::set_url(const std::string& text) {
     Result<Template> parsed = Template::parse(text);
     if (!parsed) return wrong("url has a wrong placeholder; write $$ for a literal $");
     const std::string server = text.substr(0, text.find_first_of("/?#", text.find("//") + 2));
-    const std::string shape = literal_shape(*parsed);
+    const std::string shape = parsed->shape();
     if (server.find('$') != std::string::npos)
         return wrong("url takes placeholders only in its path and query");
     if (server.find('@') != std::string::npos)
@@ -293,7 +283,7 @@ HttpSinkSettings read_http_settings(Section& connector) {
     read_http_format(connector, http, out);
     read_http_url(http, out);
     out.put = http.choice("method", {"POST", "PUT"}, 0) == 1;
-    if (out.format == HttpFormat::Json || out.format == HttpFormat::Object)
+    if (out.format != HttpFormat::Raw && out.format != HttpFormat::Influx)
         out.record = read_json_record(http);
     if (out.format == HttpFormat::Influx) out.point = read_influx_point(http);
     out.point.rounds = out.sink.decode == Decode::SparkplugMetrics;

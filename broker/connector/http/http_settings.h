@@ -18,7 +18,7 @@
 namespace quorate::broker::connector {
 
 struct HttpSinkSettings {
-    enum class Format : uint8_t { Json, Raw, Influx, Object };
+    enum class Format : uint8_t { Json, Raw, Influx, Object, JsonLines };
 
     SinkSettings sink;
     std::string url_file;  // with it, the next three are empty until set_url()

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/connector/template/json_template.h"
 #include "proto/base/base64.h"
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
@@ -9,12 +10,6 @@
 
 namespace quorate::broker::connector {
 namespace {
-
-void append_json_base64(std::string& out, std::string_view bytes) {
-    out += '"';
-    out += encode_base64(bytes, Base64::Padded);
-    out += '"';
-}
 
 // The parser skips a byte order mark and stops at NUL; neither may stand inside a document.
 bool is_embeddable_json(std::string_view text) {
@@ -25,7 +20,7 @@ bool is_embeddable_json(std::string_view text) {
 void append_payload_members(std::string& out, std::string_view payload) {
     if (!mqtt::valid_utf8_payload(payload)) {
         out += R"("payload_encoding":"base64","payload":)";
-        append_json_base64(out, payload);
+        append_json_string(out, encode_base64(payload, Base64::Padded));
     } else if (is_embeddable_json(payload)) {
         out += R"("payload_encoding":"json","payload":)";
         out += payload;
@@ -66,24 +61,6 @@ bool member_needs_origin(const JsonRecord::Member& member) {
 }
 
 }  // namespace
-
-void append_json_value(std::string& out, const Value& value) {
-    switch (value.kind) {
-        case Value::Kind::Null:
-            out += "null";
-            return;
-        case Value::Kind::Text:
-        case Value::Kind::Time:
-            return append_json_string(out, value.text, JsonEscapes::UpperHex);
-        case Value::Kind::Bytes:
-            return append_json_base64(out, value.text);
-        case Value::Kind::Boolean:
-        case Value::Kind::Integer:
-        case Value::Kind::Real:
-        case Value::Kind::Json:
-            out += value.text;
-    }
-}
 
 JsonRecord JsonRecord::standard() {
     JsonRecord record;

@@ -12,9 +12,6 @@
 
 namespace quorate::broker::connector {
 
-// With its type. Bytes become a string in Base64.
-void append_json_value(std::string& out, const Value& value);
-
 class JsonRecord {
   public:
     struct Member {

@@ -1,13 +1,12 @@
 #include "broker/connector/http/line_protocol.h"
 
 #include <algorithm>
-#include <cmath>
 #include <iterator>
 #include <optional>
 
 #include <fmt/format.h>
 
-#include "proto/base/number.h"
+#include "broker/connector/template/value_readers.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector {
@@ -28,33 +27,23 @@ void append_backslashed(std::string& out, std::string_view text, std::string_vie
     }
 }
 
-bool only_digits(std::string_view text) {
-    return text.find_first_not_of("0123456789") == std::string_view::npos;
-}
-
 // Each of these returns why the value does not fit, or null.
 const char* append_float_field(std::string& out, std::string_view text, bool rounds) {
-    const std::optional<double> real = parse_number<double>(text);
-    if (!real || !std::isfinite(*real))
-        return "the value is not a number; `types` declares fields of other types";
-    if (!rounds && only_digits(text.substr(text.starts_with('-') ? 1 : 0))) {
-        const std::optional<int64_t> whole = parse_number<int64_t>(text);
+    const std::optional<Decimal> number = Decimal::read(text);
+    if (!number) return "the value is not a number; `types` declares fields of other types";
+    if (!rounds && number->written_whole()) {
+        const std::optional<int64_t> whole = number->integer();
         if (!whole || *whole > kExactInDoubleMax || *whole < -kExactInDoubleMax)
             return "a float would round this integer";
     }
-    fmt::format_to(std::back_inserter(out), "{}", *real);
+    fmt::format_to(std::back_inserter(out), "{}", number->real());
     return nullptr;
 }
 
 const char* append_integer_field(std::string& out, std::string_view text) {
-    std::optional<int64_t> whole = parse_number<int64_t>(text);
-    if (!whole) {
-        const std::optional<double> real = parse_number<double>(text);
-        if (!real || std::trunc(*real) != *real ||
-            std::abs(*real) >= static_cast<double>(kExactInDoubleMax))
-            return "the value is not a 64-bit integer";
-        whole = static_cast<int64_t>(*real);
-    }
+    const std::optional<Decimal> number = Decimal::read(text);
+    const std::optional<int64_t> whole = number ? number->integer() : std::nullopt;
+    if (!whole) return "the value is not a 64-bit integer";
     fmt::format_to(std::back_inserter(out), "{}i", *whole);
     return nullptr;
 }
@@ -70,6 +59,7 @@ const char* append_string_field(std::string& out, std::string_view text) {
 }
 
 std::string_view as_number(std::string_view text) {
+    text = bare_value(text);
     if (text == "true") return "1";
     return text == "false" ? "0" : text;
 }
@@ -82,7 +72,7 @@ const char* append_typed_field(std::string& out, InfluxPoint::Type type, std::st
         case InfluxPoint::Type::Integer:
             return append_integer_field(out, as_number(text));
         case InfluxPoint::Type::String:
-            return append_string_field(out, text);
+            return append_string_field(out, without_final_nuls(text));
         case InfluxPoint::Type::Boolean:
             break;
     }
@@ -159,6 +149,8 @@ Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t 
         if (!value) return inexpressible("time", value.error().message);
         if (value->kind != Value::Kind::Time) {
             if (const auto scaled = nanoseconds_of(value->text, point.unit)) return *scaled;
+            if (point.unit == TimeUnit::Automatic && !read_time(value->text))
+                return inexpressible("time", kNotATime);
             return inexpressible("time",
                                  "the value is not a time from 1970 to 2262, in ISO 8601 or as a "
                                  "number in time_unit");

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "broker/connector/template/template.h"
-#include "broker/connector/template/value_readers.h"
+#include "broker/connector/template/time_reader.h"
 
 namespace quorate::broker::connector {
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
+#include "broker/connector/template/json_template.h"
 #include "proto/base/hex.h"
 #include "proto/mqtt/properties.h"
 #include "proto/mqtt/topic.h"
@@ -47,6 +48,13 @@ Status append_body_part(const HttpSinkSettings& settings, Fields& fields, std::s
             return settings.record.append(fields, body);
         case HttpSinkSettings::Format::Influx:
             return settings.point.append(fields, body, fields.message().ordinal);
+        case HttpSinkSettings::Format::JsonLines: {
+            const std::ptrdiff_t begin = std::ssize(body);
+            Status appended = settings.record.append(fields, body);
+            join_json_lines(body, begin);
+            body += '\n';
+            return appended;
+        }
         case HttpSinkSettings::Format::Object:
             return settings.record.append(fields, body);
         case HttpSinkSettings::Format::Raw:

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "broker/connector/api/dead_letter.h"
-#include "broker/connector/template/value_readers.h"
+#include "broker/connector/template/time_reader.h"
 #include "proto/mqtt/properties.h"
 
 namespace quorate::broker::connector {
@@ -40,7 +40,8 @@ Result<int64_t> kafka_timestamp_of(const Template& source, Fields& fields) {
     const Result<Value> value = source.evaluate(fields);
     if (!value) return not_a_record("timestamp", value.error().message);
     const std::optional<Instant> time = read_time(value->text);
-    const int64_t ms = time ? time->seconds * 1000 + time->nanoseconds / 1'000'000 : 0;
+    if (!time) return not_a_record("timestamp", kNotATime);
+    const int64_t ms = time->milliseconds();
     if (ms <= 0)
         return not_a_record("timestamp", "the value is not a time after the start of 1970");
     return ms;

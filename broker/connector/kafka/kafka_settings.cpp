@@ -36,12 +36,7 @@ std::string read_kafka_brokers(Section& kafka) {
 
 void read_kafka_topic(Section& kafka, KafkaSettings& out) {
     out.format.topic = kafka.templated("topic");
-    Message sample;
-    sample.content.payload = "{}";
-    Fields fields(sample, {});
-    std::string shape;
-    out.format.topic.expand(fields, shape, [](std::string& text, const Value&) { text += 'x'; })
-        .ignore_because("only a payload that is not JSON fails");
+    const std::string shape = out.format.topic.shape();
     if (!is_kafka_topic(shape))
         kafka.fail("topic", "a Kafka topic has up to 249 letters, digits, dots, - and _");
     if (out.format.topic.constant()) out.fixed_topic = shape;

@@ -22,6 +22,8 @@ constexpr Milliseconds kLookupTimeMax = std::chrono::minutes(1);
 // For a device that takes one connection to notice the end of the last one.
 constexpr Milliseconds kRedialPause{100};
 constexpr int kUnaskedReadsMax = 16;
+constexpr uint8_t kOwedAnswersMax = 7;
+constexpr const char* kLateCause = "the answer may be a late one to an earlier request";
 constexpr const char* kBusyCause = "the connection is busy with a request of another connector";
 
 Milliseconds steady_now() {
@@ -65,7 +67,8 @@ class Connection::Turn {
     Connection& connection_;
 };
 
-Connection::Connection() : transactions_(static_cast<uint16_t>(system_seed())) {}
+Connection::Connection(Framing framing)
+    : transactions_(static_cast<uint16_t>(system_seed()), framing) {}
 
 Result<Connection::Opened> Connection::open(const Caller& caller) {
     Turn turn(*this);
@@ -107,6 +110,37 @@ Reply Connection::exchange(const Caller& caller, uint64_t generation, const Requ
         return {Reply::Kind::Postponed, {}, kBusyCause};
     discard_input();
     if (!socket_ || generation != generation_) return {Reply::Kind::NotSent, {}, end_cause_};
+    Reply reply = ask(caller, request);
+    if (caller.address.framing == Framing::Tcp || owed_[request.unit] == 0 || !reply.answered())
+        return reply;
+    if (!request.words.empty())
+        return reply.kind == Reply::Kind::Ok ? reply : Reply{Reply::Kind::Lost, {}, kLateCause};
+    // RTU has no identifiers, so these may be the registers of an earlier request.
+    if (!await_silence(caller))
+        return {.kind = Reply::Kind::Lost, .cause = kLateCause, .closed = !socket_};
+    owed_[request.unit] = 0;
+    return ask(caller, request);
+}
+
+bool Connection::await_silence(const Caller& caller) {
+    // The answer has shown that the unit needs at most so long for each that it owes.
+    const Milliseconds silence = (owed_[unit_] + 1) * caller.address.timeout;
+    const Milliseconds limit = std::min(steady_now() + 4 * silence, caller.end_by);
+    std::optional<Reply> ignored;
+    unit_spoke_ = false;
+    for (Milliseconds until = steady_now() + silence;
+         socket_ && until <= limit && !caller.interrupt.requested();) {
+        const Milliseconds now = steady_now();
+        (void)caller.interrupt.wait(socket_.get(), POLLIN, until - now);
+        const bool more = read_input(ignored);
+        if (std::exchange(unit_spoke_, false)) until = steady_now() + silence;
+        if (socket_ && now >= until && !more) return true;
+        if (now > limit) break;
+    }
+    return false;
+}
+
+Reply Connection::ask(const Caller& caller, const Request& request) {
     const std::string frame = transactions_.begin(request);
     const ssize_t sent = ::send(socket_.get(), frame.data(), frame.size(), MSG_NOSIGNAL);
     if (sent != static_cast<ssize_t>(frame.size())) {
@@ -136,6 +170,7 @@ std::optional<Reply> Connection::await_reply(const Interrupt& interrupt, Millise
         }
     }
     const Milliseconds now = steady_now();
+    if (!reply->answered() && owed_[unit_] < kOwedAnswersMax) ++owed_[unit_];
     pacer_.on_reply(sent_at_, now, unit_, *reply);
     if (socket_ && pacer_.gives_up(now)) close(reply->cause);
     return reply;
@@ -148,7 +183,9 @@ bool Connection::read_input(std::optional<Reply>& reply) {
         reply = on_broken(got == 0 ? ECONNRESET : errno);
         return true;
     }
-    reply = transactions_.receive({bytes.data(), got < 0 ? 0 : static_cast<std::size_t>(got)});
+    const std::string_view input(bytes.data(), got < 0 ? 0 : static_cast<std::size_t>(got));
+    unit_spoke_ = unit_spoke_ || may_begin_rtu_frame(input, unit_);
+    reply = transactions_.receive(input);
     if (reply && reply->closed) close(reply->cause);
     return got > 0;
 }

@@ -3,6 +3,7 @@
 // Thread: any but a loop. Calls block, and return soon after the interrupt. Times are steady.
 #pragma once
 
+#include <array>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -31,17 +32,20 @@ class Connection {
         Milliseconds at{0};
     };
 
-    Connection();
+    explicit Connection(Framing framing);
 
     // Connects, unless it is open.
     [[nodiscard]] Result<Opened> open(const Caller& caller);
-    // Never repeats a request. NotSent, unless the connection is still that of `generation`.
+    // Never repeats a write. NotSent, unless the connection is still that of `generation`.
     [[nodiscard]] Reply exchange(const Caller& caller, uint64_t generation, const Request& request);
 
   private:
     class Turn;
 
     [[nodiscard]] Status dial(const Caller& caller);
+    [[nodiscard]] Reply ask(const Caller& caller, const Request& request);
+    // Discards what arrives, until the unit of the last request is silent. False: it was not.
+    [[nodiscard]] bool await_silence(const Caller& caller);
     // Takes what came without a request, and closes a connection that cannot be used.
     void discard_input();
     // Reads once. False: nothing was there.
@@ -62,6 +66,8 @@ class Connection {
     Milliseconds dial_at_{0};
     Transactions transactions_;
     Pacer pacer_;
+    std::array<uint8_t, kUnits> owed_{};  // by unit: late answers that may still come
+    bool unit_spoke_ = false;             // `unit_`, as opposed to noise
     // Of the open request.
     uint8_t unit_ = 0;
     Milliseconds sent_at_{0};

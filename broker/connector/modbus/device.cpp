@@ -12,14 +12,14 @@ namespace quorate::broker::connector::modbus {
 namespace {
 
 std::shared_ptr<Connection> connection_to(const DeviceAddress& address) {
-    if (!address.shared) return std::make_shared<Connection>();
+    if (!address.shared) return std::make_shared<Connection>(address.framing);
     static std::mutex mutex;
-    static std::map<std::string, std::weak_ptr<Connection>> connections;
+    static std::map<std::pair<std::string, Framing>, std::weak_ptr<Connection>> connections;
     const std::lock_guard lock(mutex);
     std::erase_if(connections, [](const auto& each) { return each.second.expired(); });
-    std::weak_ptr<Connection>& known = connections[address_text(address)];
+    std::weak_ptr<Connection>& known = connections[{address_text(address), address.framing}];
     std::shared_ptr<Connection> connection = known.lock();
-    if (connection == nullptr) connection = std::make_shared<Connection>();
+    if (connection == nullptr) connection = std::make_shared<Connection>(address.framing);
     known = connection;
     return connection;
 }

@@ -17,6 +17,10 @@ DeviceAddress read_address(Section& device) {
     out.timeout = device.duration("timeout", {10ms, 30s}, out.timeout);
     out.connect_delay = device.duration("connect_delay", {0ms, 30s}, out.connect_delay);
     out.shared = device.flag("shared", out.shared);
+    out.framing = static_cast<Framing>(device.choice("framing", {"tcp", "rtu"}, 0));
+    // The answer to an earlier holder's request may still come, and RTU cannot tell it from ours.
+    if (out.framing == Framing::Rtu && !device.has("connect_delay"))
+        out.connect_delay = out.timeout;
     return out;
 }
 
@@ -133,14 +137,18 @@ DeviceSettings read_device_settings(Section& connector) {
     out.address = read_address(device);
     out.every = device.duration("every", {10ms, 24h}, out.every);
     out.retain = device.flag("retain", false);
+    out.repeat = gateway::read_repeat(device);
+    out.gap_max = static_cast<uint16_t>(device.number("max_gap", {0, 2000}, 0));
     const uint64_t unit = device.number("unit", {0, UINT8_MAX}, 1);
     std::set<std::string> names;
     for (Section& each : device.sections("points")) {
         const Point& point = out.points.emplace_back(read_point(each, unit));
         if (!names.insert(point.name).second) each.fail("name", "two points have this name");
+        if (point.unit == 0 && out.address.framing == Framing::Rtu)
+            each.fail("unit", "with framing: rtu, unit 0 is a broadcast, which no device answers");
     }
     if (out.points.empty() || out.points.size() > gateway::kPointsMax)
-        device.fail("points", "points must list from 1 to 2000 points");
+        device.fail("points", "points must list from 1 to 5000 points");
     return out;
 }
 

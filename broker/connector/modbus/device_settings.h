@@ -9,6 +9,7 @@
 #include "broker/connector/definition/section.h"
 #include "broker/connector/gateway/point_table.h"
 #include "broker/connector/modbus/point.h"
+#include "broker/connector/modbus/request.h"
 
 namespace quorate::broker::connector::modbus {
 
@@ -18,6 +19,7 @@ struct DeviceAddress {
     Milliseconds timeout{1000};  // for connecting, and for each answer
     Milliseconds connect_delay{0};
     bool shared = true;
+    Framing framing = Framing::Tcp;
 };
 
 struct DeviceSettings {
@@ -26,6 +28,8 @@ struct DeviceSettings {
     Milliseconds every{1000};
     bool retain = false;  // of readings
     std::vector<Point> points;
+    Milliseconds repeat{0};
+    uint16_t gap_max = 0;  // addresses between two points of one request
 
     [[nodiscard]] std::set<uint8_t> units() const {
         std::set<uint8_t> out;
@@ -34,7 +38,7 @@ struct DeviceSettings {
         return out;
     }
     [[nodiscard]] gateway::PointTable table() const {
-        gateway::PointTable out{to, {}, retain};
+        gateway::PointTable out{.to = to, .retain = retain, .every = every, .repeat = repeat};
         for (const Point& point : points) {
             out.points.push_back({point.name, point.deadband, {}, point.unit});
             if (point.write) out.points.back().max_age = point.write->max_age;

@@ -29,6 +29,7 @@ void Poller::on_device_lost(Now now, std::string_view cause) {
 }
 
 bool Poller::publish_if_changed(Now now, const Reading& reading) {
+    if (reading.value.ok()) readings_.on_polled(now.steady, reading.point);
     if (reading.delayed) readings_.mark_gap(reading.point);
     return readings_.offer(reading.point, {reading.value, now.wall});
 }

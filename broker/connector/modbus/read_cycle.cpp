@@ -9,10 +9,10 @@ namespace {
 
 constexpr int kReadBitsMax = 2000;
 
-bool extend(Request& request, const Point& point) {
+bool extend(Request& request, const Point& point, int gap_max) {
     const int start = point.address - request.address;
     const int count = std::max<int>(request.count, start + width_of(point));
-    if (point.table != request.table || start > request.count ||
+    if (point.table != request.table || start > request.count + gap_max ||
         count > (holds_bits(point.table) ? kReadBitsMax : kReadRegistersMax))
         return false;
     request.count = static_cast<uint16_t>(count);
@@ -33,8 +33,8 @@ std::vector<std::size_t> sorted_points(std::span<const Point> points, uint8_t un
 }
 
 ReadCycle::ReadCycle(std::span<const Point> points, std::span<const std::size_t> indexes,
-                     const std::set<std::size_t>& cuts)
-    : points_(points) {
+                     const std::set<std::size_t>& cuts, uint16_t gap_max)
+    : points_(points), gap_max_(gap_max) {
     prepend(indexes, cuts);
 }
 
@@ -42,7 +42,7 @@ void ReadCycle::prepend(std::span<const std::size_t> indexes, const std::set<std
     std::vector<Block> added;
     for (const std::size_t index : indexes) {
         const Point& point = points_[index];
-        if (added.empty() || cuts.contains(index) || !extend(added.back().request, point))
+        if (added.empty() || cuts.contains(index) || !extend(added.back().request, point, gap_max_))
             added.push_back({read_request(point), {}});
         added.back().points.push_back(index);
     }

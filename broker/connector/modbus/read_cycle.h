@@ -1,6 +1,6 @@
-// Reads points of one unit once, in as few requests as the protocol allows. A request covers only
-// addresses of points, because reading another register can fail or have side effects. After an
-// exception it is halved until the points at fault are alone.
+// Reads points of one unit once, in as few requests as the protocol allows. By default a request
+// covers only addresses of points, because reading another register can fail or have side effects.
+// After an exception it is halved until the points at fault are alone.
 //
 // Pure.
 #pragma once
@@ -29,7 +29,7 @@ class ReadCycle {
     // `points` outlives it. `indexes` are in the order of sorted_points(), and each of `cuts`
     // begins a request.
     ReadCycle(std::span<const Point> points, std::span<const std::size_t> indexes,
-              const std::set<std::size_t>& cuts = {});
+              const std::set<std::size_t>& cuts = {}, uint16_t gap_max = 0);
 
     [[nodiscard]] bool done() const { return blocks_.empty(); }
     // All that follow require !done(), and concern the next request.
@@ -51,6 +51,7 @@ class ReadCycle {
     void prepend(std::span<const std::size_t> indexes, const std::set<std::size_t>& cuts = {});
 
     std::span<const Point> points_;
+    uint16_t gap_max_;
     std::vector<Block> blocks_;  // the next one is last
 };
 

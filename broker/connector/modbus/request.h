@@ -17,6 +17,8 @@ using gateway::system_now;
 // Fewer may be the work of one register, or of a gateway that still holds the last connection.
 inline constexpr int kFruitlessConnectionsMax = 3;
 
+enum class Framing : uint8_t { Tcp, Rtu };
+
 struct Request {
     Table table = Table::Holding;
     uint16_t address = 0;

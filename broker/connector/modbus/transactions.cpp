@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include <boost/crc.hpp>
 #include <fmt/format.h>
 
 namespace quorate::broker::connector::modbus {
@@ -25,6 +26,12 @@ uint16_t word_at(std::string_view bytes, std::size_t at) {
 void append_word(std::string& out, std::size_t word) {
     out += static_cast<char>(word >> 8U);
     out += static_cast<char>(word);
+}
+
+// As on the wire, with its low byte first.
+std::string crc_of(std::string_view bytes) {
+    const auto crc = boost::crc<16, 0x8005, 0xFFFF, 0, true, true>(bytes.data(), bytes.size());
+    return {static_cast<char>(crc), static_cast<char>(crc >> 8U)};
 }
 
 uint8_t function_of(const Request& request) {
@@ -86,10 +93,17 @@ Reply exception_reply(uint8_t code) {
             static_cast<Exception>(code)};
 }
 
+// Of what follows the function code in an answer that is no exception.
+std::size_t answer_bytes(const Request& request) {
+    if (!request.words.empty()) return request.function == WriteFunction::Mask ? 6 : 4;
+    const std::size_t count = request.count;
+    return 1 + (holds_bits(request.table) ? (count + 7) / 8 : 2 * count);
+}
+
 Reply read_reply(const Request& request, std::string_view data) {
     const std::size_t count = request.count;
     const bool bits = holds_bits(request.table);
-    const std::size_t size = bits ? (count + 7) / 8 : 2 * count;
+    const std::size_t size = answer_bytes(request) - 1;
     if (data.size() != 1 + size || byte_at(data, 0) != size)
         return invalid_answer("it has the wrong size");
     Reply reply;
@@ -103,8 +117,7 @@ Reply read_reply(const Request& request, std::string_view data) {
 
 Reply write_reply(const Request& request, std::string_view data) {
     // Functions 15 and 16 repeat only the address and the count.
-    const std::string echo =
-        data_of(request).substr(0, request.function == WriteFunction::Mask ? 6 : 4);
+    const std::string echo = data_of(request).substr(0, answer_bytes(request));
     if (data.size() != echo.size()) return invalid_answer("it has the wrong size");
     for (std::size_t at = 0; at < echo.size(); at += 2) {
         if (word_at(data, at) == word_at(echo, at)) continue;
@@ -120,24 +133,38 @@ Reply write_reply(const Request& request, std::string_view data) {
 
 }  // namespace
 
+bool may_begin_rtu_frame(std::string_view bytes, uint8_t unit) {
+    for (std::size_t at = 0; at < bytes.size(); ++at) {
+        if (byte_at(bytes, at) != unit) continue;
+        if (at + 1 == bytes.size()) return true;
+        const int function = byte_at(bytes, at + 1) & ~kExceptionFlag;
+        if (function <= 6 || function == 15 || function == 16 || function == 22) return true;
+    }
+    return false;
+}
+
 std::string Transactions::begin(const Request& request) {
     do {
         ++id_;
     } while (std::ranges::count(abandoned_, id_) > 0);
     request_ = request;
     stray_.clear();
-    const std::string data = data_of(request);
+    std::string body{static_cast<char>(request.unit), static_cast<char>(function_of(request))};
+    body += data_of(request);
+    if (framing_ == Framing::Rtu) {
+        input_.clear();
+        return body + crc_of(body);
+    }
     std::string frame;
     append_word(frame, id_);
     append_word(frame, 0);
-    append_word(frame, 2 + data.size());
-    frame += static_cast<char>(request.unit);
-    frame += static_cast<char>(function_of(request));
-    return frame + data;
+    append_word(frame, body.size());
+    return frame + body;
 }
 
 std::optional<Reply> Transactions::receive(std::string_view bytes) {
     input_ += bytes;
+    if (framing_ == Framing::Rtu) return find_rtu_answer();
     std::string_view rest = input_;
     std::optional<Reply> reply;
     while (!reply && rest.size() >= kPrefixBytes) {
@@ -155,6 +182,27 @@ std::optional<Reply> Transactions::receive(std::string_view bytes) {
     input_.erase(0, input_.size() - rest.size());
     if (reply) request_.reset();
     return reply;
+}
+
+// TCP does not keep the pauses between frames, so the answer may follow noise or another frame.
+std::optional<Reply> Transactions::find_rtu_answer() {
+    for (std::string_view rest = input_; request_ && rest.size() > 2; rest.remove_prefix(1)) {
+        stray_ = "it is no RTU frame with the request's unit, function and size and a right CRC";
+        const uint8_t asked = function_of(*request_);
+        const bool refused = byte_at(rest, 1) == (asked | kExceptionFlag);
+        if (byte_at(rest, 0) != request_->unit || (!refused && byte_at(rest, 1) != asked)) continue;
+        const std::size_t size = 2 + (refused ? 1 : answer_bytes(*request_));
+        // The registers of an unfinished answer may look like a frame.
+        if (rest.size() < size + 2) break;
+        if (rest.substr(size, 2) != crc_of(rest.substr(0, size))) continue;
+        const Request request = std::move(*request_);
+        request_.reset();
+        const std::string_view data = rest.substr(2, size - 2);
+        if (refused) return exception_reply(byte_at(data, 0));
+        return request.words.empty() ? read_reply(request, data) : write_reply(request, data);
+    }
+    input_.erase(0, input_.size() - std::min(input_.size(), kLengthMax + 2));
+    return std::nullopt;
 }
 
 // A frame that is not the answer does not end the wait: a serial gateway may give a late answer

@@ -1,9 +1,10 @@
 // Frames requests, and finds the answer to the open one among the bytes that come back. An answer
 // has the request's transaction identifier, unit and function, and its size or echo. Other frames
-// are skipped.
+// are skipped. An RTU frame has a CRC, and neither an identifier nor a length.
 //
 // Pure. Bounded: one frame, beyond what one call is given.
-// Spec: Modbus Application Protocol V1.1b3 §6, §7; Messaging on TCP/IP V1.0b §3.1.3.
+// Spec: Modbus Application Protocol V1.1b3 §6, §7; Messaging on TCP/IP V1.0b §3.1.3;
+// Modbus over Serial Line V1.02 §2.5.1.
 #pragma once
 
 #include <cstdint>
@@ -16,12 +17,16 @@
 
 namespace quorate::broker::connector::modbus {
 
+// Some converters send a text of their own at intervals, which this tells from a frame.
+[[nodiscard]] bool may_begin_rtu_frame(std::string_view bytes, uint8_t unit);
+
 class Transactions {
   public:
-    explicit Transactions(uint16_t last_id) : id_(last_id) {}
+    explicit Transactions(uint16_t last_id, Framing framing = Framing::Tcp)
+        : framing_(framing), id_(last_id) {}
 
     [[nodiscard]] bool open() const { return request_.has_value(); }
-    [[nodiscard]] bool mid_frame() const { return !input_.empty(); }
+    [[nodiscard]] bool mid_frame() const { return framing_ == Framing::Tcp && !input_.empty(); }
 
     // The frame to send. Requires: !open().
     [[nodiscard]] std::string begin(const Request& request);
@@ -36,7 +41,9 @@ class Transactions {
 
   private:
     [[nodiscard]] std::optional<Reply> on_frame(std::string_view frame);
+    [[nodiscard]] std::optional<Reply> find_rtu_answer();
 
+    Framing framing_;
     uint16_t id_;
     std::optional<Request> request_;
     std::string stray_;               // why a frame was not taken for its answer

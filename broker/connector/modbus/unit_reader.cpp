@@ -71,7 +71,7 @@ void UnitReader::begin_cycle(Milliseconds now) {
     std::vector<std::size_t> asked;
     std::ranges::copy_if(points_, std::back_inserter(asked),
                          [this](std::size_t point) { return !silent_.contains(point); });
-    cycle_.emplace(device_.points, asked, cuts_);
+    cycle_.emplace(device_.points, asked, cuts_, device_.gap_max);
     cycle_start_ = now - next_cycle_ < std::min(device_.every, kGapMin) ? next_cycle_ : now;
     resume_at_ = next_cycle_;
 }
@@ -93,6 +93,13 @@ std::vector<Reading> UnitReader::on_answer(Milliseconds now, const Reply& reply)
     down_backoff_.reset();
     ReadCycle& asked = task_ == Task::Cycle ? *cycle_ : *single_;
     proven_ = asked.points().front();
+    // A gap that cannot be read would be refused in every cycle.
+    if (task_ == Task::Cycle && device_.gap_max > 0 &&
+        (reply.exception == Exception::IllegalAddress ||
+         reply.exception == Exception::IllegalValue ||
+         reply.exception == Exception::DeviceFailure) &&
+        cut(now))
+        return {};
     std::vector<Reading> readings = asked.on_reply(reply);
     for (Reading& reading : readings) {
         reading.delayed = missed_.erase(reading.point) > 0;
@@ -125,12 +132,16 @@ std::vector<Reading> UnitReader::on_miss(Milliseconds now, const Reply& reply) {
     return readings;
 }
 
+bool UnitReader::cut(Milliseconds now) {
+    const std::optional<std::size_t> second = cycle_->halve();
+    if (!second) return false;
+    if (cuts_.empty()) cuts_until_ = now + kCutsLast;
+    cuts_.insert(*second);
+    return true;
+}
+
 std::vector<Reading> UnitReader::narrow(Milliseconds now, std::string_view cause) {
-    if (const std::optional<std::size_t> cut = cycle_->halve()) {
-        if (cuts_.empty()) cuts_until_ = now + kCutsLast;
-        cuts_.insert(*cut);
-        return {};
-    }
+    if (cut(now)) return {};
     std::vector<Reading> readings;
     for (const std::size_t point : cycle_->points())
         readings.push_back(silence(now, point, cause));
@@ -141,8 +152,9 @@ std::vector<Reading> UnitReader::narrow(Milliseconds now, std::string_view cause
 Reading UnitReader::silence(Milliseconds now, std::size_t point, std::string_view cause) {
     missed_.erase(point);
     silent_.insert(point);
-    if (probe_at_ <= now)
-        probe_at_ = now + std::max(probe_backoff_.next(), kPausePerProbe * (now - asked_at_));
+    // With RTU, the next request waits for two more timeouts.
+    const Milliseconds cost = (device_.address.framing == Framing::Rtu ? 3 : 1) * (now - asked_at_);
+    if (probe_at_ <= now) probe_at_ = now + std::max(probe_backoff_.next(), kPausePerProbe * cost);
     const Point& named = device_.points[point];
     return {point,
             Error{ErrorCode::Unavailable, fmt::format("{} {} of unit {}: {}", key_of(named.table),

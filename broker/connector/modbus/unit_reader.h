@@ -67,6 +67,8 @@ class UnitReader {
     void begin_cycle(Milliseconds now);
     [[nodiscard]] std::vector<Reading> on_answer(Milliseconds now, const Reply& reply);
     [[nodiscard]] std::vector<Reading> on_miss(Milliseconds now, const Reply& reply);
+    // Halves the cycle's request, also for later cycles. False: it cannot be halved.
+    [[nodiscard]] bool cut(Milliseconds now);
     // For the second miss of the cycle's request.
     [[nodiscard]] std::vector<Reading> narrow(Milliseconds now, std::string_view cause);
     [[nodiscard]] Reading silence(Milliseconds now, std::size_t point, std::string_view cause);

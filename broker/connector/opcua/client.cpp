@@ -164,7 +164,7 @@ struct Client::SignatureHook {
     }
 };
 
-Client::Client() = default;
+Client::Client(RequestLimit& limit) : limit_(limit) {}
 
 Client::~Client() {
     // With a channel, deleting would wait for the server.
@@ -283,6 +283,7 @@ void Client::note_progress() {
     UA_Client_getState(client_, &channel, &session, nullptr);
     if (channel == UA_SECURECHANNELSTATE_OPN_SENT) stage_ = Stage::OpeningChannel;
     if (channel != UA_SECURECHANNELSTATE_OPEN) return;
+    limit_.set_bytes(announced_bytes(transport_.acknowledge()));
     stage_ = std::max(stage_, session == UA_SESSIONSTATE_ACTIVATED            ? Stage::Active
                               : session == UA_SESSIONSTATE_ACTIVATE_REQUESTED ? Stage::Activating
                                                                               : Stage::ChannelOpen);
@@ -306,6 +307,7 @@ void Client::note_loss() {
                                   replies_.back().status.bits == UA_STATUSCODE_BADENCODINGERROR))
             replies_.back().undecodable = true;
     }
+    loss_->of_channel = true;
 }
 
 void Client::abort() {
@@ -322,6 +324,12 @@ void Client::close_channel() {
     abort();
 }
 
+bool Client::has_session() const {
+    UA_SessionState session{};
+    UA_Client_getState(client_, nullptr, &session, nullptr);
+    return session != UA_SESSIONSTATE_CLOSED;
+}
+
 bool Client::can_send() const {
     return !loss_ && !transport_.closing() && transport_.flushed();
 }
@@ -335,7 +343,10 @@ void Client::submit(Pending pending) {
     if (loss_) return;
     if (Read* read = std::get_if<Read>(&pending.request)) {
         std::ranges::move(pending.rest, std::back_inserter(read->items));
-        const std::size_t size = std::min(read->items.size(), facts_.reads_max);
+        RequestLimit::Room room = limit_.room(std::min(facts_.reads_max, pending.part_max));
+        std::size_t size = 0;
+        while (size < read->items.size() && room.take(read->items[size].node))
+            ++size;
         pending.rest.assign(read->items.begin() + static_cast<std::ptrdiff_t>(size),
                             read->items.end());
         read->items.resize(size);
@@ -366,11 +377,19 @@ void Client::on_response(UA_Client* /*client*/, void* self, uint32_t id, void* r
 void Client::complete(Pending pending, Reply reply) {
     if (Read* read = std::get_if<Read>(&pending.request)) {
         // Many servers do not declare their limit.
-        if (reply.status.bits == UA_STATUSCODE_BADTOOMANYOPERATIONS && read->items.size() > 1) {
-            facts_.reads_max = std::min(facts_.reads_max, read->items.size() / 2);
+        if ((reply.status.too_large() || reply.status.answer_too_large()) &&
+            read->items.size() > 1) {
+            pending.part_max = read->items.size() / 2;
+            pending.by_values = reply.status.answer_too_large();
             return parts_.push_back(std::move(pending));
         }
         if (!reply.status.bad()) {
+            // One value that is too large says nothing about the limit, and its part will fail.
+            const bool large = pending.values.size() + read->items.size() + pending.rest.size() >
+                               RequestLimit::kFewItems;
+            if (large && (!pending.by_values || pending.rest.empty()))
+                limit_.lower(pending.part_max);
+            limit_.on_answered(read->items.size());
             std::ranges::move(reply.values, std::back_inserter(pending.values));
             read->items.clear();
             if (!pending.rest.empty()) return parts_.push_back(std::move(pending));

@@ -38,7 +38,8 @@ class Client final : public Services {
     // How far the handshake has come.
     enum class Stage : uint8_t { Hello, OpeningChannel, ChannelOpen, Activating, Active };
 
-    Client();
+    // `limit` outlives it.
+    explicit Client(RequestLimit& limit);
     ~Client() override;
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
@@ -55,10 +56,13 @@ class Client final : public Services {
     uint64_t send(Request request) override;
     [[nodiscard]] bool can_send() const override;
     [[nodiscard]] const ServerFacts& facts() const override { return facts_; }
+    [[nodiscard]] RequestLimit& limit() override { return limit_; }
     void set_facts(ServerFacts facts) { facts_ = std::move(facts); }
     [[nodiscard]] std::vector<Reply> take() { return std::exchange(replies_, {}); }
 
     [[nodiscard]] const Transport& transport() const { return transport_; }
+    // False also after the server has said that it is gone.
+    [[nodiscard]] bool has_session() const;
     [[nodiscard]] Stage stage() const { return stage_; }
     // Replies that came before it can still be taken.
     [[nodiscard]] const std::optional<Loss>& loss() const { return loss_; }
@@ -70,6 +74,8 @@ class Client final : public Services {
         Request request;
         std::vector<ReadItem> rest{};
         std::vector<DataValue> values{};
+        std::size_t part_max = kOperationsMax;
+        bool by_values = false;  // it was lowered for the size of an answer
     };
 
     struct SignatureHook;
@@ -83,6 +89,7 @@ class Client final : public Services {
     void note_progress();
     void note_loss();
 
+    RequestLimit& limit_;
     MessageGuard guard_;
     std::unique_ptr<SignatureHook> hook_;  // null: the channel has no security
     Transport transport_;

@@ -12,7 +12,7 @@
 
 #include <fmt/format.h>
 
-#include "broker/connector/template/value_readers.h"
+#include "broker/connector/template/time_reader.h"
 #include "proto/base/base64.h"
 #include "proto/mqtt/utf8.h"
 
@@ -279,12 +279,11 @@ struct RequestEncoder {
         submit(&out, UA_TYPES[UA_TYPES_WRITEREQUEST], UA_TYPES[UA_TYPES_WRITERESPONSE]);
     }
     void operator()(const CreateSubscription& wanted) const {
-        constexpr UA_UInt32 kChangesMax = 10'000;  // of one notification
         UA_CreateSubscriptionRequest out{};
         out.requestedPublishingInterval = static_cast<double>(wanted.interval.count());
         out.requestedLifetimeCount = wanted.lifetime_count;
         out.requestedMaxKeepAliveCount = wanted.keep_alive_count;
-        out.maxNotificationsPerPublish = kChangesMax;
+        out.maxNotificationsPerPublish = wanted.changes_max;
         out.publishingEnabled = true;
         submit(&out, UA_TYPES[UA_TYPES_CREATESUBSCRIPTIONREQUEST],
                UA_TYPES[UA_TYPES_CREATESUBSCRIPTIONRESPONSE]);
@@ -310,10 +309,22 @@ struct RequestEncoder {
                UA_TYPES[UA_TYPES_DELETEMONITOREDITEMSRESPONSE]);
     }
     void operator()(const Publish& publish) const {
-        UA_SubscriptionAcknowledgement ack{publish.subscription, publish.acknowledged.value_or(0)};
-        UA_PublishRequest out{{}, publish.acknowledged ? 1U : 0U, &ack};
+        std::vector<UA_SubscriptionAcknowledgement> acks;
+        acks.reserve(publish.acknowledged.size());
+        for (const uint32_t sequence : publish.acknowledged)
+            acks.push_back({publish.subscription, sequence});
+        UA_PublishRequest out{
+            {},
+            acks.size(),
+            acks.empty() ? static_cast<UA_SubscriptionAcknowledgement*>(UA_EMPTY_ARRAY_SENTINEL)
+                         : acks.data()};
         submit(&out, UA_TYPES[UA_TYPES_PUBLISHREQUEST], UA_TYPES[UA_TYPES_PUBLISHRESPONSE]);
     }
+    void operator()(const Republish& again) const {
+        UA_RepublishRequest out{{}, again.subscription, again.sequence};
+        submit(&out, UA_TYPES[UA_TYPES_REPUBLISHREQUEST], UA_TYPES[UA_TYPES_REPUBLISHRESPONSE]);
+    }
+
     void operator()(const Browse& browse) const {
         std::vector<UA_BrowseDescription> nodes;
         nodes.reserve(browse.nodes.size());
@@ -416,12 +427,20 @@ struct ResponseDecoder {
                 const double sample = result.revisedSamplingInterval;
                 return CreatedItem{
                     status_code(result.statusCode), result.monitoredItemId,
-                    Milliseconds(sample > 0 ? std::lround(std::min(sample, kRevisedMsMax)) : 0)};
+                    Milliseconds(sample > 0 ? std::lround(std::min(sample, kRevisedMsMax)) : 0),
+                    result.revisedQueueSize};
             });
     }
     bool operator()(const Publish& publish) const {
         const auto& in = as<UA_PublishResponse>(response);
-        const UA_NotificationMessage& message = in.notificationMessage;
+        return in.subscriptionId == publish.subscription && notification(in.notificationMessage);
+    }
+
+    bool operator()(const Republish& /*again*/) const {
+        return notification(as<UA_RepublishResponse>(response).notificationMessage);
+    }
+
+    [[nodiscard]] bool notification(const UA_NotificationMessage& message) const {
         Notification& out = reply.notification;
         out = {message.sequenceNumber, message.notificationDataSize == 0};
         for (const UA_ExtensionObject& data :
@@ -435,7 +454,7 @@ struct ResponseDecoder {
             for (const auto& item : span_of(changes.monitoredItems, changes.monitoredItemsSize))
                 out.changes.push_back({item.clientHandle, data_of(item.value)});
         }
-        return in.subscriptionId == publish.subscription;
+        return true;
     }
     bool operator()(const Browse& browse) const {
         return results<UA_BrowseResponse>(browse.nodes.size(), reply.children, children_in);

@@ -14,6 +14,7 @@ namespace quorate::broker::connector::opcua {
 namespace {
 
 constexpr Milliseconds kCloseTime{500};
+constexpr const char* kHandshakeLate = "the server has not answered the OPC UA handshake in time";
 constexpr uint32_t kMaxNodesPerRead = 11705;
 constexpr uint32_t kMaxNodesPerBrowse = 11710;
 constexpr uint32_t kMaxMonitoredItemsPerCall = 11714;
@@ -140,8 +141,46 @@ Result<UniqueFd> Connection::dial_any() {
     }
 }
 
+bool Connection::await_stage(Client::Stage goal) {
+    const Client& client = *client_;
+    // A controller can take seconds for each step that uses its key.
+    Client::Stage reached = client.stage();
+    for (Milliseconds until = deadline(); !client.loss() && client.stage() < goal; serve(until)) {
+        if (std::exchange(reached, client.stage()) != client.stage()) until = deadline();
+        if (steady_time() >= until || stopped()) return false;
+    }
+    return true;
+}
+
+Result<bool> Connection::resume() {
+    constexpr uint32_t kBrokenResumesMax = 2;
+    if (!client_ || !client_->has_session()) return false;
+    Result<UniqueFd> socket = dial_any();
+    if (!socket.ok()) return socket.error();
+    Client& client = *client_;
+    client.start(std::move(socket).value());
+    const bool in_time = await_stage(Client::Stage::Active);
+    if (in_time && !client.loss()) {
+        broken_resumes_ = 0;
+        return true;
+    }
+    // A server that still holds the broken channel may have no room for a new one. One with a new
+    // certificate may ignore the request.
+    const bool refused = !client.loss() || (client.loss()->cause.starts_with("Bad") &&
+                                            !client.loss()->cause.starts_with("BadTcp"));
+    const std::string cause = client.loss()
+                                  ? explain_refusal(client.stage(), nullptr, client.loss()->cause)
+                                  : kHandshakeLate;
+    client.abort();
+    if (client.stage() == Client::Stage::Hello ||
+        (!refused && ++broken_resumes_ <= kBrokenResumesMax))
+        return unreachable(cause);
+    broken_resumes_ = 0;
+    return false;
+}
+
 Status Connection::handshake(UniqueFd socket, const Login* login) {
-    Client& client = client_.emplace();
+    Client& client = client_.emplace(limit_);
     has_login_ = login != nullptr;
     if (Status status = client.configure(settings_.url.text, login); !status.ok()) {
         client_.reset();
@@ -149,13 +188,7 @@ Status Connection::handshake(UniqueFd socket, const Login* login) {
     }
     client.start(std::move(socket));
     const Client::Stage goal = has_login_ ? Client::Stage::Active : Client::Stage::ChannelOpen;
-    // A controller can take seconds for each step that uses its key.
-    Client::Stage reached = client.stage();
-    for (Milliseconds until = deadline(); !client.loss() && client.stage() < goal; serve(until)) {
-        if (std::exchange(reached, client.stage()) != client.stage()) until = deadline();
-        if (steady_time() >= until || stopped())
-            return unreachable("the server has not answered the OPC UA handshake in time");
-    }
+    if (!await_stage(goal)) return unreachable(kHandshakeLate);
     if (!client.loss()) return {};
     return unreachable(explain_refusal(client.stage(), login, client.loss()->cause));
 }
@@ -217,9 +250,8 @@ Status Connection::read_facts() {
         reply = unreachable(reply->values[0].status.name);
     if (!reply.ok()) return unreachable("cannot read the namespaces: " + reply.error().message);
     std::vector<DataValue>& values = reply->values;
-    client_->set_facts({std::move(values[0].texts),
-                        std::min(limit_of(values[1]), client_->facts().reads_max),
-                        limit_of(values[2]), limit_of(values[3])});
+    client_->set_facts({std::move(values[0].texts), limit_of(values[1]), limit_of(values[2]),
+                        limit_of(values[3])});
     return {};
 }
 

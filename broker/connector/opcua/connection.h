@@ -27,6 +27,9 @@ class Connection {
     Connection& operator=(const Connection&) = delete;
 
     [[nodiscard]] Status open();
+    // Takes the session up on a new channel. False: there is none, or the server has refused it.
+    // An error: the server was not reached, and may still have it.
+    [[nodiscard]] Result<bool> resume();
     // Frees the server's session, within half a second, also after the interrupt. Until then, a
     // session that needs a new channel for it has the time-out.
     void close();
@@ -47,6 +50,8 @@ class Connection {
     [[nodiscard]] Result<UniqueFd> dial(const addrinfo& peer);
     [[nodiscard]] Result<UniqueFd> dial_any();
     [[nodiscard]] Status handshake(UniqueFd socket, const Login* login);
+    // False: the time ran out before the goal or a loss.
+    [[nodiscard]] bool await_stage(Client::Stage goal);
     [[nodiscard]] Result<std::vector<Endpoint>> discover();
     [[nodiscard]] Result<Login> read_login() const;
     [[nodiscard]] Status complete_login(Login& login, const std::vector<Endpoint>& endpoints);
@@ -62,8 +67,10 @@ class Connection {
     std::optional<Milliseconds> close_by_;  // while it closes
     AddressList addresses_;
     const addrinfo* peer_ = nullptr;  // the one that has answered
+    RequestLimit limit_;
     std::optional<Client> client_;
     bool has_login_ = false;
+    uint32_t broken_resumes_ = 0;  // in a row; some servers refuse without a status
     std::string untrusted_;
 };
 

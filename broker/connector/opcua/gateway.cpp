@@ -12,13 +12,19 @@ namespace {
 constexpr std::size_t kUnansweredReadingsMax = 32'768;
 // A session that lasts so long resets the back-off.
 constexpr Milliseconds kStableSession{10'000};
+constexpr Milliseconds kUsefulChannel{1000};
 // Enough to find a point whose value ends the session.
-constexpr uint32_t kQuickReconnectsMax = 6;
+constexpr uint32_t kQuickReconnectsMax = 8;
+constexpr uint32_t kFailedChannelsMax = 2;
 
 ReadPlan::Timing timing_of(const ServerSettings& settings) {
     const Milliseconds pause = 3 * settings.verify_every;
     if (settings.polls) return {settings.every, settings.timeout, pause};
-    return {settings.verify_every, settings.timeout, pause, settings.verify_every / 2};
+    Milliseconds period = settings.verify_every;
+    // A read confirms each repeat, so the period divides that interval.
+    if (settings.repeat > Milliseconds(0))
+        period = settings.repeat / ((settings.repeat - Milliseconds(1)) / period + 1);
+    return {period, settings.timeout, pause, period / 2};
 }
 
 }  // namespace
@@ -65,7 +71,7 @@ Milliseconds Gateway::step_session(Now now) {
     if (!heartbeat_->passed()) return next;
     next = std::min(next, plan_.step(now.steady));
     take_findings(now);
-    if (subscription_) next = std::min(next, subscription_->step(now));
+    if (subscription_) subscription_->step(now);
     if (!online_ && (!subscription_ || subscription_->created())) {
         online_ = true;
         point_writer_.on_opened(*services_);
@@ -77,19 +83,29 @@ Milliseconds Gateway::step_session(Now now) {
 }
 
 std::optional<Loss> Gateway::fault() const {
-    if (heartbeat_ && heartbeat_->fault()) return Loss{*heartbeat_->fault()};
+    if (heartbeat_ && heartbeat_->fault())
+        return Loss{*heartbeat_->fault(), false, heartbeat_->silent(), heartbeat_->silent()};
     // The outcome of a write is worth its time-out.
     if (!subscription_ || point_writer_.writing()) return std::nullopt;
     return subscription_->fault();
 }
 
-void Gateway::on_opened(Now now, Services& services) {
+void Gateway::on_opened(Now now, Services& services, bool resumed) {
+    if (const std::string cause = std::exchange(quiet_loss_, {}); !cause.empty()) {
+        reporter_.warn(resumed ? "the channel has broken; the session goes on with a new one"
+                               : "opening a new session: " + cause);
+        for (std::size_t point = 0; !resumed && point < bad_.size(); ++point)
+            attachment_.readings().restart(point);
+    }
+    for (std::size_t point = 0; resumed && subscription_ && point < bad_.size(); ++point) {
+        if (subscription_->monitors(point)) confirm_by_[point] = kNever;
+    }
     phase_ = Phase::Open;
     services_ = &services;
     opened_at_ = now.steady;
     fence_ = attachment_.fence().request();
     heartbeat_.emplace(settings_, services);
-    if (!settings_.polls)
+    if (!settings_.polls && !resumed)
         subscription_.emplace(settings_, services, static_cast<SampleSink&>(*this));
     plan_.on_opened(now.steady, services);
 }
@@ -103,32 +119,47 @@ void Gateway::on_reply(Now now, Reply& reply) {
     if (subscription_) subscription_->on_reply(now, reply);
 }
 
-void Gateway::on_lost(Now now, const Loss& loss) {
-    if (phase_ == Phase::Open) {
-        if (now.steady - opened_at_ >= kStableSession) {
-            backoff_.reset();
-            quick_reconnects_ = 0;
-        }
-        point_writer_.on_lost(now, loss.cause, attachment_.writer());
-        plan_.on_lost(now.steady, loss);
-        subscription_.reset();
-        heartbeat_.reset();
-        services_ = nullptr;
-        online_ = false;
-        take_findings(now);
+void Gateway::leave(Now now, const Loss& loss) {
+    if (now.steady - opened_at_ >= kStableSession) {
+        backoff_.reset();
+        quick_reconnects_ = 0;
     }
+    // Some servers close the connection at a request that is too large.
+    const bool oversized = loss.of_channel && !loss.silent && !loss.garbled && subscription_ &&
+                           subscription_->creating() > RequestLimit::kFewItems;
+    if (oversized) services_->limit().lower(subscription_->creating() / 2);
+    // A server may take a session up again and again, and answer none of its requests.
+    failed_channels_ = heartbeat_->passed() ? 0 : failed_channels_ + 1;
+    keeps_session_ = loss.of_channel && failed_channels_ < kFailedChannelsMax &&
+                     (!subscription_ || subscription_->suspend(loss));
+    if (!keeps_session_) {
+        subscription_.reset();
+        failed_channels_ = 0;
+    }
+    point_writer_.on_lost(now, loss.cause, attachment_.writer());
+    plan_.on_lost(now.steady, loss, oversized);
+    heartbeat_.reset();
+    services_ = nullptr;
+    online_ = false;
+    take_findings(now);
+}
+
+void Gateway::on_lost(Now now, const Loss& loss) {
+    // The renewal of a token can end every channel.
+    const bool served = online_ && now.steady - opened_at_ >= kUsefulChannel;
+    if (phase_ == Phase::Open) leave(now, loss);
     phase_ = Phase::Waiting;
-    if (loss.garbled && quick_reconnects_ < kQuickReconnectsMax) {
-        ++quick_reconnects_;
-        reporter_.warn("opening a new session: " + loss.cause);
+    quiet_loss_.clear();
+    const bool may_work = loss.garbled || (loss.of_channel && !loss.silent);
+    if (may_work && ((served && keeps_session_) || quick_reconnects_++ < kQuickReconnectsMax)) {
+        quiet_loss_ = loss.cause;
         connect_at_ = now.steady;
-        for (std::size_t point = 0; point < settings_.points.size(); ++point) {
-            attachment_.readings().restart(point);
-            doubt(now.steady, point);
-        }
+        for (std::size_t point = 0; point < settings_.points.size(); ++point)
+            await_value(now.steady, point);
         return;
     }
     connect_at_ = now.steady + backoff_.next();
+    if (subscription_) subscription_->on_outage();
     reporter_.failed(loss.cause);
     attachment_.set_status(now, attachment_.table().status_topic(), loss.cause);
     for (std::size_t point = 0; point < settings_.points.size(); ++point) {
@@ -144,6 +175,8 @@ void Gateway::take_findings(Now now) {
         if (!data) {
             if (!subscription_ || !subscription_->monitors(point)) doubt(now.steady, point);
         } else if (!subscription_) {
+            if (settings_.polls && data->ok() && !(*data)->status.bad() && (*data)->value.ok())
+                attachment_.readings().on_polled(now.steady, point);
             offer(point,
                   data->ok() ? sample_of(std::move(*data).value(), now.wall)
                              : bad_sample(data->error().message, now.wall),
@@ -169,6 +202,10 @@ void Gateway::offer(std::size_t point, gateway::Sample sample, bool gap) {
 
 void Gateway::doubt(Milliseconds now, std::size_t point) {
     attachment_.readings().mark_gap(point);
+    await_value(now, point);
+}
+
+void Gateway::await_value(Milliseconds now, std::size_t point) {
     if (bad_[point]) return;
     confirm_by_[point] = std::min(confirm_by_[point], now + 2 * settings_.timeout);
     first_confirm_by_ = std::min(first_confirm_by_, confirm_by_[point]);

@@ -3,8 +3,8 @@
 //
 //   Waiting ──back-off──► Fencing ──► Connecting ──► Open ──a fault──► Waiting
 //
-// A session that ends for a single value is replaced at once, and the points keep their quality
-// unless they stay unconfirmed for two time-outs.
+// A channel that breaks, or a session that ends for a single value, is replaced at once. The points
+// keep their quality unless that fails, or they stay unconfirmed for two time-outs.
 //
 // Pure. Thread: the connector's.
 #pragma once
@@ -30,7 +30,7 @@ class Gateway final : private SampleSink {
         enum class Kind : uint8_t {
             Wait,
             Connect,     // answered by on_opened() or on_lost(); call step() meanwhile too
-            Disconnect,  // the Services are not used again
+            Disconnect,  // the session is to be closed, or if keeps_session() only its channel
         };
         Kind kind = Kind::Wait;
         Milliseconds wait{0};
@@ -41,8 +41,11 @@ class Gateway final : private SampleSink {
 
     void on_event(Now now, SessionEvent event) { attachment_.on_event(now, std::move(event)); }
     [[nodiscard]] Step step(Now now);
-    // `services` lasts until on_lost() or Disconnect.
-    void on_opened(Now now, Services& services);
+    // The next Connect should take the session up again.
+    [[nodiscard]] bool keeps_session() const { return keeps_session_; }
+    [[nodiscard]] bool open() const { return phase_ == Phase::Open; }
+    // `services` lasts until on_lost() or Disconnect. If `resumed`, they are the same as before.
+    void on_opened(Now now, Services& services, bool resumed = false);
     void on_reply(Now now, Reply& reply);
     void on_lost(Now now, const Loss& loss);
 
@@ -52,8 +55,10 @@ class Gateway final : private SampleSink {
     void offer(std::size_t point, gateway::Sample sample, bool gap) override;
     [[nodiscard]] Milliseconds step_session(Now now);
     [[nodiscard]] std::optional<Loss> fault() const;
+    void leave(Now now, const Loss& loss);
     void take_findings(Now now);
     void doubt(Milliseconds now, std::size_t point);
+    void await_value(Milliseconds now, std::size_t point);
     void expire_doubts(Now now);
     void report_bad_points();
 
@@ -67,6 +72,9 @@ class Gateway final : private SampleSink {
     Milliseconds connect_at_{0};
     uint64_t fence_ = 0;
     uint32_t quick_reconnects_ = 0;
+    uint32_t failed_channels_ = 0;  // in a row, without one heartbeat
+    bool keeps_session_ = false;
+    std::string quiet_loss_;  // the cause of a loss that the points do not show
 
     Services* services_ = nullptr;
     Milliseconds opened_at_{0};

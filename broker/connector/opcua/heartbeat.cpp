@@ -34,11 +34,13 @@ Milliseconds Heartbeat::step(Milliseconds now) {
         ticket_ =
             services_.send(Read{{{standard_node(kServerState)}, {standard_node(kNamespaceArray)}}});
         answer_by_ = now + settings_.timeout;
+        pass_by_ = std::min(pass_by_, answer_by_);
         // One falls within the time-out of every other request, which ReadPlan relies on.
         due_ = now + std::min(kHeartbeatPeriodMax, settings_.timeout / 2);
     }
     if (ticket_ == 0) return due_;
-    if (now >= answer_by_)
+    silent_ = now >= answer_by_;
+    if (silent_)
         fault_ = fmt::format("the server has not answered for {} ms", settings_.timeout.count());
     return answer_by_;
 }
@@ -46,6 +48,8 @@ Milliseconds Heartbeat::step(Milliseconds now) {
 void Heartbeat::on_reply(const Reply& reply) {
     if (reply.ticket != ticket_) return;
     ticket_ = 0;
+    // The requests of a lost channel may still occupy the server.
+    if (reply.status.busy() && (passed_ || due_ < pass_by_)) return;
     if (reply.status.bad()) {
         fault_ = "cannot read the server's state: " + reply.status.name;
         return;

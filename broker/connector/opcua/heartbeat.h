@@ -30,6 +30,8 @@ class Heartbeat {
     [[nodiscard]] bool passed() const { return passed_; }
     // Why the session has to end.
     [[nodiscard]] const std::optional<std::string>& fault() const { return fault_; }
+    // That fault may be one of the channel alone.
+    [[nodiscard]] bool silent() const { return silent_; }
 
   private:
     const ServerSettings& settings_;
@@ -37,7 +39,9 @@ class Heartbeat {
     uint64_t ticket_ = 0;
     Milliseconds due_{0};
     Milliseconds answer_by_{0};
+    Milliseconds pass_by_ = Milliseconds::max();
     bool passed_ = false;
+    bool silent_ = false;
     std::optional<std::string> fault_;
 };
 

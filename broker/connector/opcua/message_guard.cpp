@@ -22,6 +22,18 @@ uint32_t word_at(std::string_view bytes, std::size_t at) {
 
 }  // namespace
 
+std::size_t announced_bytes(std::string_view acknowledge) {
+    constexpr std::size_t kChunkOverhead = 128;
+    if (acknowledge.size() < kAcknowledgeBytes) return SIZE_MAX;
+    const std::size_t chunk =
+        std::clamp<std::size_t>(word_at(acknowledge, 12), 8192, 65'536) - kChunkOverhead;
+    const std::size_t message = word_at(acknowledge, 20);
+    const std::size_t chunks = word_at(acknowledge, 24);
+    // Some servers count the overhead of each chunk too.
+    return std::min(message == 0 ? SIZE_MAX : message - message / chunk * kChunkOverhead,
+                    chunks == 0 ? SIZE_MAX : chunks * chunk);
+}
+
 bool MessageGuard::admits_bytes(std::string_view bytes) {
     while (!bytes.empty()) {
         if (skipped_ > 0) {

@@ -13,6 +13,11 @@
 
 namespace quorate::broker::connector::opcua {
 
+inline constexpr std::size_t kAcknowledgeBytes = 28;
+
+// The largest request that the Acknowledge of a connection allows. The library does not apply it.
+[[nodiscard]] std::size_t announced_bytes(std::string_view acknowledge);
+
 class MessageGuard {
   public:
     // The next bytes of a channel without security. False: the connection has to end.

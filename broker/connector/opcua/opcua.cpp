@@ -61,10 +61,13 @@ void GatewayRun::wait(int fd, short events, Milliseconds limit) const {
 }
 
 void GatewayRun::connect() {
-    const Status status = connection_.open();
+    // Also a session that is not kept is taken up, so that open() can close it.
+    const Result<bool> found = connection_.resume();
+    const bool resumed = found.ok() && *found && gateway_.keeps_session();
+    const Status status = !found.ok() ? found.error() : resumed ? Status() : connection_.open();
     if (context_.interrupt.requested()) return;
     if (status.ok()) {
-        gateway_.on_opened(gateway::system_now(), *connection_.client());
+        gateway_.on_opened(gateway::system_now(), *connection_.client(), resumed);
     } else {
         gateway_.on_lost(gateway::system_now(), {status.error().message});
     }
@@ -77,10 +80,7 @@ void GatewayRun::serve(Client& client, Milliseconds limit) {
     const Now now = gateway::system_now();
     for (Reply& reply : client.take())
         gateway_.on_reply(now, reply);
-    if (!client.loss()) return;
-    gateway_.on_lost(now, *client.loss());
-    context_.session.flush();
-    connection_.close();
+    if (client.loss()) gateway_.on_lost(now, *client.loss());
 }
 
 void GatewayRun::run() {
@@ -91,11 +91,11 @@ void GatewayRun::run() {
                 connect();
                 break;
             case Gateway::Step::Kind::Disconnect:
-                connection_.close();
+                gateway_.keeps_session() ? connection_.client()->abort() : connection_.close();
                 break;
             case Gateway::Step::Kind::Wait:
-                if (Client* client = connection_.client()) {
-                    serve(*client, next.wait);
+                if (gateway_.open()) {
+                    serve(*connection_.client(), next.wait);
                 } else {
                     wait(-1, 0, next.wait);
                 }

@@ -32,23 +32,32 @@ void ReadPlan::on_opened(Milliseconds now, Services& services) {
     }
 }
 
-void ReadPlan::on_lost(Milliseconds now, const Loss& loss) {
-    if (!flights_.empty() && !loss_explained_) {
+void ReadPlan::on_lost(Milliseconds now, const Loss& loss, bool explained) {
+    if (!loss.garbled) failed_size_ = 0;
+    if (!flights_.empty() && !loss_explained_ && !explained) {
         const Flight& oldest = flights_.begin()->second;
         // One loss may be chance.
         if (oldest.points.size() == 1 && ++states_[oldest.points[0]].losses > 1) {
             fail(now, oldest, "the session ends when this point is read: " + loss.cause);
         } else {
-            suspect(oldest);
-            failed_size_ = oldest.points.size();
+            on_lost_together(oldest, loss);
         }
-    }
-    if (!loss.garbled) {
-        together_max_ = kOperationsMax;
-        failed_size_ = 0;
     }
     flights_.clear();
     services_ = nullptr;
+}
+
+void ReadPlan::on_lost_together(const Flight& flight, const Loss& loss) {
+    const std::size_t size = flight.points.size();
+    const bool again = states_[flight.points[0]].lost_together;
+    for (const std::size_t point : flight.points)
+        states_[point].lost_together = true;
+    if (again || loss.silent || !loss.of_channel) suspect(flight);
+    if (again) failed_size_ = size;
+    // Some servers close the connection at a request that is too large. The other points would
+    // repeat that before the suspects have been read.
+    if (again && loss.of_channel && !loss.silent && !loss.garbled && size > RequestLimit::kFewItems)
+        services_->limit().lower(size / 2);
 }
 
 Milliseconds ReadPlan::step(Milliseconds now) {
@@ -67,7 +76,8 @@ Milliseconds ReadPlan::step(Milliseconds now) {
 // Points that may be silent go last, and leave some of the requests to the others.
 void ReadPlan::send_due(Milliseconds now) {
     end_inquiry();
-    const std::size_t size_max = std::min(together_max_, services_->facts().reads_max);
+    bool large_open = std::ranges::any_of(
+        flights_, [](const auto& each) { return each.second.points.size() > 1; });
     due_ = kNever;
     for (const Standing standing : {Standing::Together, Standing::Alone, Standing::Faulty}) {
         const std::size_t room = kRequestsMax - static_cast<std::size_t>(standing) * 4;
@@ -82,11 +92,15 @@ void ReadPlan::send_due(Milliseconds now) {
             }
         }
         std::ranges::stable_sort(due, {}, [this](std::size_t point) { return states_[point].due; });
-        const auto size =
-            static_cast<std::ptrdiff_t>(standing == Standing::Together ? size_max : 1);
+        const bool together = standing == Standing::Together;
         // What is left waits for a reply or a failure, which resets `due_`.
         for (auto at = due.begin(); at != due.end() && flights_.size() < room;) {
-            const auto end = at + std::min(size, due.end() - at);
+            if (together && large_open) break;
+            RequestLimit::Room left =
+                services_->limit().room(together ? services_->facts().reads_max : 1);
+            const auto end = std::find_if_not(
+                at, due.end(), [&](std::size_t point) { return left.take(*states_[point].node); });
+            large_open = large_open || end - at > 1;
             send(now, {at, end});
             at = end;
         }
@@ -113,6 +127,16 @@ void ReadPlan::on_reply(Milliseconds now, Reply& reply) {
     const auto found = flights_.extract(reply.ticket);
     if (!found) return;
     const Flight& flight = found.mapped();
+    if (reply.status.busy()) {
+        constexpr Milliseconds kBusyPause{500};
+        due_ = now;
+        for (const std::size_t point : flight.points) {
+            states_[point].in_flight = false;
+            states_[point].due = now + kBusyPause;
+            findings_.push_back({point});
+        }
+        return;
+    }
     if (reply.status.bad()) {
         if (reply.undecodable && flight.points.size() == 1) ++states_[flight.points[0]].losses;
         return fail(now, flight, reply.status.name);
@@ -124,6 +148,7 @@ void ReadPlan::on_reply(Milliseconds now, Reply& reply) {
         state.in_flight = false;
         state.answered = true;
         state.losses = 0;
+        if (flight.points.size() > 1) state.lost_together = false;
         findings_.push_back({flight.points[i], std::move(reply.values[i])});
     }
 }
@@ -158,7 +183,7 @@ void ReadPlan::end_inquiry() {
     if (failed_size_ == 0 ||
         std::ranges::count(states_, Standing::Alone, &PointState::standing) > 0)
         return;
-    if (failed_size_ > 1) together_max_ = failed_size_ / 2;
+    if (failed_size_ > 1) services_->limit().lower(failed_size_ / 2);
     failed_size_ = 0;
 }
 

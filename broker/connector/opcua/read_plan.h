@@ -8,6 +8,8 @@
 // session ends for lack of a heartbeat, and its oldest request is suspected. What the plan has
 // learnt lasts across sessions, since some points end the session that reads them.
 //
+// Only one request for several points is open at a time, since some servers limit their sum.
+//
 // Pure. Times are steady.
 #pragma once
 
@@ -44,7 +46,8 @@ class ReadPlan {
 
     // `services` lasts until on_lost().
     void on_opened(Milliseconds now, Services& services);
-    void on_lost(Milliseconds now, const Loss& loss);
+    // `explained`: another request is the likely cause.
+    void on_lost(Milliseconds now, const Loss& loss, bool explained = false);
     // When to call it again, unless a reply comes first. Requires: a session.
     [[nodiscard]] Milliseconds step(Milliseconds now);
     // It needs every reply of the session.
@@ -66,8 +69,9 @@ class ReadPlan {
         Standing standing = Standing::Together;
         Milliseconds due{0};
         bool in_flight = false;
-        bool answered = false;  // in this session
-        uint32_t losses = 0;    // sessions that have ended at its read, in a row
+        bool answered = false;       // in this session
+        bool lost_together = false;  // with the channel, in its last request with others
+        uint32_t losses = 0;         // sessions that have ended at its read, in a row
     };
     struct Flight {
         std::vector<std::size_t> points;
@@ -78,6 +82,7 @@ class ReadPlan {
     void send_due(Milliseconds now);
     void fail(Milliseconds now, const Flight& flight, const std::string& cause);
     void suspect(const Flight& flight);
+    void on_lost_together(const Flight& flight, const Loss& loss);
     void end_inquiry();
 
     const std::vector<Point>& points_;
@@ -86,8 +91,7 @@ class ReadPlan {
     std::vector<PointState> states_;
     std::map<uint64_t, Flight> flights_;  // by ticket
     uint64_t last_answered_ = 0;
-    Milliseconds due_{0};  // no point is due earlier
-    std::size_t together_max_ = kOperationsMax;
+    Milliseconds due_{0};          // no point is due earlier
     std::size_t failed_size_ = 0;  // of a request whose failure no point has explained yet
     bool loss_explained_ = false;
     std::vector<Finding> findings_;

@@ -77,7 +77,7 @@ Point read_point(Section& section, const ServerSettings& server) {
 }  // namespace
 
 gateway::PointTable ServerSettings::table() const {
-    gateway::PointTable out{.to = to, .retain = retain};
+    gateway::PointTable out{.to = to, .retain = retain, .every = every, .repeat = repeat};
     for (const Point& point : points) {
         out.points.push_back({point.name, point.deadband});
         if (point.write) out.points.back().max_age = point.write->max_age;
@@ -101,6 +101,7 @@ ServerSettings read_server_settings(Section& connector, const Settings& settings
     read_login(server, out);
     out.polls = server.choice("mode", {"subscribe", "poll"}, 0) == 1;
     out.retain = server.flag("retain", false);
+    out.repeat = gateway::read_repeat(server);
     out.every = server.duration("every", {10ms, 24h}, out.every);
     out.timeout = server.duration("timeout", {100ms, 30s}, out.timeout);
     out.verify_every = server.duration("verify_every", {100ms, 1h}, out.verify_every);
@@ -110,7 +111,7 @@ ServerSettings read_server_settings(Section& connector, const Settings& settings
         if (!names.insert(point.name).second) each.fail("name", "two points have this name");
     }
     if ((out.points.empty() && settings.needs_points) || out.points.size() > gateway::kPointsMax)
-        server.fail("points", "points must list from 1 to 2000 points");
+        server.fail("points", "points must list from 1 to 5000 points");
     return out;
 }
 

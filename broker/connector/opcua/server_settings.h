@@ -52,6 +52,7 @@ struct ServerSettings {
     Milliseconds every{1000};
     Milliseconds timeout{5000};
     Milliseconds verify_every{10'000};
+    Milliseconds repeat{0};
     std::vector<Point> points;
 
     [[nodiscard]] gateway::PointTable table() const;

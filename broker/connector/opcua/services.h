@@ -12,6 +12,7 @@
 
 #include "broker/connector/gateway/point_value.h"
 #include "broker/connector/opcua/address.h"
+#include "broker/connector/opcua/request_limit.h"
 
 namespace quorate::broker::connector::opcua {
 
@@ -21,8 +22,6 @@ using gateway::Now;
 using gateway::PointValue;
 
 inline constexpr uint32_t kNamespaceArray = 2255;
-// Of one request, unless the server takes fewer.
-inline constexpr std::size_t kOperationsMax = 500;
 
 struct StatusCode {
     uint32_t bits = 0;
@@ -30,6 +29,19 @@ struct StatusCode {
 
     [[nodiscard]] bool bad() const { return (bits >> 31U) != 0; }
     [[nodiscard]] bool uncertain() const { return (bits >> 30U) == 1; }
+    // These two are faults of a request, and say nothing about its nodes.
+    [[nodiscard]] bool too_large() const {
+        return name == "BadTooManyOperations" || name == "BadRequestTooLarge" ||
+               name == "BadTcpMessageTooLarge";
+    }
+    [[nodiscard]] bool busy() const {
+        return name == "BadTooManyOperations" || name == "BadServerTooBusy" ||
+               name == "BadTcpServerTooBusy";
+    }
+    // Of a request, or of one of its values.
+    [[nodiscard]] bool answer_too_large() const {
+        return name == "BadResponseTooLarge" || name == "BadEncodingLimitsExceeded";
+    }
     // The server's queue has dropped values before this one.
     [[nodiscard]] bool overflow() const { return (bits & 0xC80U) == 0x480U; }
 };
@@ -89,6 +101,7 @@ struct CreateSubscription {
     Milliseconds interval{0};
     uint32_t keep_alive_count = 1;
     uint32_t lifetime_count = 3;
+    uint32_t changes_max = 0;  // of one notification
 };
 struct MonitoredItem {
     NodeId node;
@@ -106,7 +119,12 @@ struct DeleteItems {
 };
 struct Publish {
     uint32_t subscription = 0;
-    std::optional<uint32_t> acknowledged;
+    std::vector<uint32_t> acknowledged;
+};
+
+struct Republish {
+    uint32_t subscription = 0;
+    uint32_t sequence = 0;
 };
 
 // Of objects and variables, along hierarchical references.
@@ -125,7 +143,7 @@ struct GetEndpoints {
 struct CloseSession {};
 
 using Request = std::variant<Read, Write, CreateSubscription, CreateItems, DeleteItems, Publish,
-                             Browse, BrowseNext, GetEndpoints, CloseSession>;
+                             Republish, Browse, BrowseNext, GetEndpoints, CloseSession>;
 
 struct Subscribed {
     uint32_t id = 0;
@@ -135,6 +153,7 @@ struct CreatedItem {
     StatusCode status;
     uint32_t id = 0;
     Milliseconds sample{0};  // as the server has revised it
+    uint32_t queue = 0;      // the same
 };
 struct Change {
     uint32_t handle = 0;
@@ -189,10 +208,12 @@ struct Reply {
     std::vector<Endpoint> endpoints{};
 };
 
-// Why a session has ended.
+// Why a session or its channel has ended.
 struct Loss {
     std::string cause;
-    bool garbled = false;  // by an answer that is undecodable or too large; the server works
+    bool garbled = false;     // by an answer that is undecodable or too large; the server works
+    bool of_channel = false;  // the server may still have the session
+    bool silent = false;      // nothing has been answered for the time-out
 };
 
 struct ServerFacts {
@@ -207,11 +228,12 @@ class Services {
   public:
     virtual ~Services() = default;
 
-    // The ticket of its reply. Tickets rise from 1. A failure ends the session.
+    // The ticket of its reply. Tickets rise from 1. A failure ends the channel.
     virtual uint64_t send(Request request) = 0;
     // A request would reach the socket at once.
     [[nodiscard]] virtual bool can_send() const = 0;
     [[nodiscard]] virtual const ServerFacts& facts() const = 0;
+    [[nodiscard]] virtual RequestLimit& limit() = 0;
 };
 
 }  // namespace quorate::broker::connector::opcua

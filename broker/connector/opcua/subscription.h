@@ -4,13 +4,14 @@
 // an item is replaced if they show a change that it does not report.
 //
 // One Publish request is outstanding at a time. Notifications then come in order, and the server's
-// queues hold what changes in between.
+// queues hold what changes in between. One that was lost with a channel is fetched with Republish.
 //
 // Pure. Spec: OPC 10000-4 §5.12, §5.13.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,13 +34,20 @@ class Subscription {
     // All outlive it.
     Subscription(const ServerSettings& settings, Services& services, SampleSink& sink);
 
-    // When to call it again, unless a reply comes first.
-    [[nodiscard]] Milliseconds step(Now now);
+    // After each reply.
+    void step(Now now);
+    // It needs every reply of the session.
     void on_reply(Now now, Reply& reply);
     void on_read(Now now, std::size_t point, const NodeId& node, DataValue data);
     // The point is bad until a read finds it again.
     void drop(Now now, std::size_t point, std::string cause);
 
+    // The open requests are lost. False: the subscription cannot go on, also on a new channel.
+    [[nodiscard]] bool suspend(const Loss& loss);
+    // The points have been published as bad meanwhile.
+    void on_outage();
+    // The number of items that are being created.
+    [[nodiscard]] std::size_t creating() const { return creation_ ? creation_->handles.size() : 0; }
     [[nodiscard]] bool created() const { return subscribed_.has_value(); }
     [[nodiscard]] bool monitors(std::size_t point) const {
         return items_[point].stage == Stage::Monitored;
@@ -56,6 +64,9 @@ class Subscription {
         uint32_t id = 0;      // the server's
         bool alone = false;   // a request that had it has failed
         bool notified = false;
+        bool queues = false;    // if not, the server overwrites a change and reports no overflow
+        bool outage = false;    // has made its point bad, and no value has followed
+        uint8_t gaps_left = 0;  // changes that may follow an overwritten one
         Milliseconds sample{0};
         std::optional<gateway::Sample> last;
         Milliseconds differs_since = kNever;  // from reads, without a notification
@@ -69,9 +80,13 @@ class Subscription {
     void create_subscription(Milliseconds now);
     void create_items(Milliseconds now);
     void on_items(Now now, const Reply& reply);
-    void fail_creation(Now now, const std::string& cause);
+    void fail_creation(Now now, const StatusCode& status);
     void on_publish(Now now, Reply& reply);
-    [[nodiscard]] bool in_sequence(const Notification& notification);
+    void ask_for_changes(Milliseconds now);
+    void on_republish(Now now, Reply& reply);
+    void take(Now now, Notification notification);
+    void expire(Now now);
+    [[nodiscard]] uint32_t expected() const;
     // Null: the handle is that of an earlier item.
     [[nodiscard]] Item* item_of(uint32_t handle);
 
@@ -80,14 +95,20 @@ class Subscription {
     SampleSink& sink_;
     std::vector<Item> items_;
     std::optional<Subscribed> subscribed_;
-    uint64_t ticket_ = 0;  // of CreateSubscription, and then of Publish
+    uint64_t ticket_ = 0;  // of CreateSubscription, and then of Publish or Republish
     Milliseconds hear_by_ = kNever;
     std::optional<uint32_t> sequence_;  // of the last notification
-    bool acknowledged_ = true;
+    std::vector<uint32_t> unacknowledged_;
+    bool republishing_ = false;
+    bool catching_up_ = false;           // no Publish has been answered on this channel
+    std::optional<Notification> ahead_;  // it waits for those before it
+    uint32_t republished_ = 0;           // of the last notifications; Publish may bring them again
+    uint32_t suspensions_ = 0;           // during one Republish
+
     bool any_wanted_ = false;
-    std::size_t together_max_;
     std::optional<Creation> creation_;
-    std::vector<uint32_t> unwanted_;  // IDs of items to delete
+    std::vector<uint32_t> unwanted_;                      // IDs of items to delete
+    std::map<uint64_t, std::vector<uint32_t>> deleting_;  // by ticket
     std::optional<Loss> fault_;
 };
 

@@ -90,6 +90,7 @@ void Transport::adopt(UniqueFd socket, MessageGuard* guard) {
     socket_ = std::move(socket);
     guard_ = guard;
     error_.clear();
+    acknowledge_.clear();
 }
 
 short Transport::events() const {
@@ -142,6 +143,7 @@ void Transport::receive() {
         if (got == 0) return fail("the server has closed the connection");
         const std::string_view bytes(reinterpret_cast<const char*>(buffer.data()),
                                      static_cast<std::size_t>(got));
+        acknowledge_ += bytes.substr(0, kAcknowledgeBytes - acknowledge_.size());
         if (guard_ != nullptr && !guard_->admits_bytes(bytes)) return fail({});
         manager_->notify(UA_CONNECTIONSTATE_ESTABLISHED, bytes.size());
         if (bytes.size() < buffer.size()) return;

@@ -37,6 +37,8 @@ class Transport {
     [[nodiscard]] int fd() const { return socket_.get(); }
     [[nodiscard]] short events() const;
     [[nodiscard]] bool flushed() const { return unsent_.empty(); }
+    // The first bytes that it has received.
+    [[nodiscard]] const std::string& acknowledge() const { return acknowledge_; }
     // serve() will close it.
     [[nodiscard]] bool closing() const { return closing_; }
     // Why it has closed. Empty: the library or the guard has closed it, or it is open.
@@ -54,6 +56,7 @@ class Transport {
     UniqueFd socket_;
     MessageGuard* guard_ = nullptr;
     std::string unsent_;
+    std::string acknowledge_;
     bool closing_ = false;
     std::string error_;
 };

@@ -7,7 +7,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "broker/connector/template/value_readers.h"
+#include "broker/connector/template/time_reader.h"
 #include "proto/base/base64.h"
 
 namespace quorate::broker::connector::opcua {
@@ -47,8 +47,9 @@ Result<Converted> convert_text(const PointValue& value, Builtin type) {
 
 gateway::Sample sample_of(DataValue data, Milliseconds wall) {
     const Milliseconds time = data.time.value_or(wall);
-    if (data.status.bad()) return bad_sample(std::move(data.status.name), time);
-    gateway::Sample sample{std::move(data.value), time};
+    gateway::Sample sample = data.status.bad() ? bad_sample(data.status.name, time)
+                                               : gateway::Sample{std::move(data.value), time};
+    if (data.time) sample.received = wall;
     if (data.status.uncertain()) sample.uncertain = std::move(data.status.name);
     return sample;
 }

@@ -1,16 +1,16 @@
 #include "broker/connector/postgres/copy_row.h"
 
 #include <algorithm>
-#include <cmath>
 
 #include <fmt/format.h>
 
 #include "broker/connector/template/json_document.h"
+#include "broker/connector/template/time_reader.h"
 #include "broker/connector/template/value_readers.h"
+#include "proto/base/ascii.h"
 #include "proto/base/hex.h"
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
-#include "proto/base/number.h"
 
 namespace quorate::broker::connector::postgres {
 namespace {
@@ -32,61 +32,79 @@ void append_escaped(std::string& out, std::string_view text) {
     out.append(text, begin);
 }
 
-// ISO 8601 stays as it is: the column's type decides what an offset, or the lack of one, means.
-Status convert_time(const Value& value, std::string& out) {
-    const std::optional<Instant> time = read_time(value.text);
-    if (!time && value.kind != Value::Kind::Text) return unfit("the value is not a time");
-    if (!time) return {};
-    const std::size_t begin = value.text.find_first_not_of(" \t\r\n");
-    const std::size_t end = value.text.find_last_not_of(" \t\r\n") + 1;
-    if (!time->zoneless &&
-        parse_number<double>(std::string_view(value.text).substr(begin, end - begin))) {
-        out = time_text(*time);
-    } else if (value.text.find(',') != std::string::npos) {
-        out = value.text;
-        std::ranges::replace(out, ',', '.');
+bool is_any_word(std::string_view text, std::initializer_list<std::string_view> words) {
+    return std::ranges::any_of(
+        words, [text](std::string_view word) { return equals_without_case(text, word); });
+}
+
+// The server gets only ISO 8601, since it guesses at other forms. The column's type decides what an
+// offset, or the lack of one, means.
+Status convert_time(std::string_view text, std::string& out) {
+    if (is_any_word(text, {"infinity", "-infinity", "epoch", "now", "today"})) {
+        out = text;
+        return {};
     }
+    // Only the server knows zones such as Europe/Berlin.
+    std::string_view zone = text.substr(std::min(text.rfind(' '), text.size()));
+    if (zone.find('/') == zone.npos || zone.find_first_of("0123456789") != zone.npos) zone = {};
+    const std::optional<Instant> time = read_time(text.substr(0, text.size() - zone.size()));
+    if (!time || (!zone.empty() && !time->zoneless)) return unfit(kNotATime);
+    out = !time->zoneless && Decimal::read(text) ? time_text(*time)
+                                                 : exact_time_text(*time).append(zone);
     return {};
 }
 
-// JSON has one kind of number, so 21.0 is an integer. The server refuses 21.5.
-void convert_whole(std::string_view text, std::string& out) {
-    constexpr double kExactMax = 9'007'199'254'740'991.0;
-    const std::optional<double> real = parse_number<double>(text);
-    if (real && std::abs(*real) <= kExactMax && std::trunc(*real) == *real)
-        out = std::to_string(static_cast<int64_t>(*real));
+// JSON has one kind of number, so 21.0 is an integer. What does not fit is left for the server to
+// refuse: the column may have the wrong type, and then the messages should wait.
+Status convert_number(std::string_view text, bool whole, std::string& out) {
+    if (text == "true" || text == "false") text = text == "true" ? "1" : "0";
+    if (const std::optional<Decimal> number = Decimal::read(text)) {
+        const std::optional<int64_t> integer = whole ? number->integer() : std::nullopt;
+        out = integer ? std::to_string(*integer) : number->json();
+        return {};
+    }
+    // Some versions would take 0x10 and 1_000.
+    if (text.find_first_of("0123456789") != text.npos && text.find_first_of("xXoObB_") != text.npos)
+        return unfit("the value is not a decimal number");
+    out = text;
+    return {};
 }
 
-Status convert_json(const Value& value, bool document, std::string& out) {
-    if (value.kind == Value::Kind::Time || (value.kind == Value::Kind::Text && !document)) {
-        append_json_string(out, value.text, JsonEscapes::LowerHex);
-    } else if (scan_json(value.text) == JsonScan::TooDeep) {
+Status convert_json(std::string_view text, bool is_string, std::string& out) {
+    if (is_string) {
+        append_json_string(out, text, JsonEscapes::LowerHex);
+    } else if (scan_json(text) == JsonScan::TooDeep) {
         return unfit(fmt::format("the JSON nests more than {} levels deep", kJsonNestingMax));
+    } else {
+        out = without_framing(text);
     }
     return {};
 }
 
-// Puts the text for the server into `out`, or leaves that empty if the value's own text is right.
+// Puts the text for the server into `out`, which is empty.
 Status convert(const Value& value, ScalarType type, bool document, std::string& out) {
     using Kind = Value::Kind;
-    const bool wants_number = type == ScalarType::Integer || type == ScalarType::Number;
+    const std::string_view text = without_final_nuls(value.text);
     if (type == ScalarType::Bytea) {
         out = "\\x";
         append_hex(out, value.text);
     } else if (value.kind == Kind::Bytes) {
         return unfit("the value is not UTF-8, which only bytea can hold");
-    } else if (value.text.find('\0') != std::string::npos) {
+    } else if (text.find('\0') != text.npos) {
         return unfit("the value contains a NUL byte, which only bytea can hold");
     } else if (type == ScalarType::Json) {
-        return convert_json(value, document, out);
+        return convert_json(
+            text, value.kind == Kind::Time || (value.kind == Kind::Text && !document), out);
     } else if (type == ScalarType::Time && value.kind != Kind::Time) {
-        return convert_time(value, out);
+        return convert_time(bare_value(text), out);
     } else if (type == ScalarType::Boolean) {
-        if (const std::optional<bool> flag = read_boolean(value.text)) out = *flag ? "t" : "f";
-    } else if (wants_number && (value.text == "true" || value.text == "false")) {
-        out = value.text == "true" ? "1" : "0";
-    } else if (type == ScalarType::Integer && value.kind != Kind::Integer) {
-        convert_whole(value.text, out);  // also text, which ${payload} is
+        const std::optional<bool> flag = read_boolean(text);
+        out = text;  // for the server to refuse, like a number
+        if (flag) out = *flag ? "t" : "f";
+    } else if (type == ScalarType::Integer || type == ScalarType::Number) {
+        return convert_number(bare_value(text), type == ScalarType::Integer, out);
+    } else {
+        out = text;
     }
     return {};
 }
@@ -118,7 +136,7 @@ Status append_element(std::string& out, std::string_view json, ScalarType type) 
     std::string converted;
     if (Status fits = convert(value, type, false, converted); !fits.ok()) return fits;
     out += '"';
-    for (const char each : converted.empty() ? value.text : converted) {
+    for (const char each : converted) {
         if (each == '"' || each == '\\') out += '\\';
         out += each;
     }
@@ -142,6 +160,22 @@ Status append_array(std::string& out, std::string_view json, ScalarType type) {
     return {};
 }
 
+// The elements of an array in PostgreSQL's syntax.
+Status convert_time_list(std::string_view text, std::string& out) {
+    while (!text.empty()) {
+        const std::size_t size = std::min(text.find_first_of("{},\""), text.size());
+        const std::string_view element = bare_value(text.substr(0, size));
+        std::string time(element);
+        if (Status fits =
+                is_any_word(element, {"", "null"}) ? Status() : convert_time(element, time);
+            !fits.ok())
+            return fits;
+        out.append(time).append(text.substr(size, 1));
+        text.remove_prefix(std::min(size + 1, text.size()));
+    }
+    return {};
+}
+
 // What is no JSON array may be one in PostgreSQL's own syntax.
 Status convert_array(const Value& value, ScalarType type, std::string& out) {
     if (const Result<JsonDocument> parsed = JsonDocument::parse(value.text); parsed.ok()) {
@@ -149,6 +183,7 @@ Status convert_array(const Value& value, ScalarType type, std::string& out) {
         if (whole.kind == Value::Kind::Json && whole.text.starts_with('['))
             return append_array(out, whole.text, type);
     }
+    if (type == ScalarType::Time) return convert_time_list(bare_value(value.text), out);
     return convert(value, ScalarType::Other, false, out);
 }
 
@@ -162,7 +197,7 @@ Status append_field(std::string& out, const Value& value, ColumnType type, bool 
     std::string converted;
     Status fits = type.array ? convert_array(value, type.scalar, converted)
                              : convert(value, type.scalar, document, converted);
-    if (fits.ok()) append_escaped(out, converted.empty() ? value.text : converted);
+    if (fits.ok()) append_escaped(out, converted);
     return fits;
 }
 

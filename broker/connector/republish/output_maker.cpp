@@ -23,6 +23,15 @@ std::string without_payload_description(std::string_view forward) {
     return out;
 }
 
+bool lacks_value(const Template& source, Fields& fields) {
+    bool lacks = false;
+    std::string text;
+    const auto note = [&lacks](std::string& /*out*/, const Value& value) {
+        lacks = lacks || value.kind == Value::Kind::Null;
+    };
+    return !source.expand(fields, text, note).ok() || lacks;
+}
+
 Error in_key(std::string_view key, const Error& error) {
     return {error.code, fmt::format("republish.{}: {}", key, error.message)};
 }
@@ -51,19 +60,14 @@ Result<mqtt::Message> OutputMaker::make_one(Fields& fields, std::size_t bytes_ma
     if (!topic.ok()) return in_key("topic", topic.error());
     mqtt::Message out;
     out.topic = std::move(topic).value();
-    bool lacks_value = false;
-    const Status expanded =
-        payload_.expand(fields, out.payload, [&](std::string& to, const Value& value) {
-            lacks_value = lacks_value || value.kind == Value::Kind::Null;
-            if (to.size() <= bytes_max) to += value.text;
-        });
+    const Status expanded = payload_.append(fields, out.payload, bytes_max);
     if (!expanded.ok()) return in_key("payload", expanded.error());
     const bool unchanged = out.payload == input.payload;
     out.forward = unchanged ? input.forward : without_payload_description(input.forward);
     out.message_expiry_s = input.message_expiry_s;
     out.qos = message.number == 0 ? mqtt::QoS::AtMostOnce : qos_;
     out.retain = retain_ == Retain::Yes || (retain_ == Retain::Keep && input.retain);
-    if (out.retain && lacks_value && out.payload.empty()) {
+    if (out.retain && out.payload.empty() && lacks_value(payload_, fields)) {
         return Error{ErrorCode::InvalidArgument,
                      "republish.payload: the value is missing, and an empty payload would delete "
                      "the retained message"};
@@ -91,6 +95,9 @@ Rendering OutputMaker::make(const Message& message, std::string_view stream,
     for (std::size_t record = 0; record < records; ++record) {
         Fields fields(message, stream, record);
         Result<mqtt::Message> output = make_one(fields, bytes_max);
+        if (!output.ok() && message.is_deletion() &&
+            (topic_.reads_payload() || payload_.reads_payload()))
+            return {Rendering::Kind::Filtered};
         if (!output.ok()) return {kRejected, output.error().message};
         bytes += records == 1 ? output->payload.size() : rule_bytes(*output);
         if (bytes > bytes_max)

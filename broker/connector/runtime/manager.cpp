@@ -116,8 +116,8 @@ bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
     if (std::exchange(records_, records) == records)
         return histories_ != nullptr && histories_->cluster.empty() && follow_histories();
     const bool queued_qos0 = queues_qos0();
-    const auto before = std::exchange(
-        followed_, std::make_shared<StoredConnectors>(Store::parse(*records, *followed_)));
+    const auto before =
+        std::exchange(followed_, std::make_shared<StoredConnectors>(store_.read(*records)));
     for (const auto& [name, stored] : *followed_) {
         const auto known = before->find(name);
         if (known == before->end() || known->second.record.text != stored.record.text)

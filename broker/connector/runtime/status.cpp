@@ -26,6 +26,9 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
     {"quorate_connector_untyped_values_total",
      "Sparkplug integers that gave no number, because their type and sign were unknown."},
     {"quorate_connector_outputs_total", "Messages that a rule has published."},
+    {"quorate_connector_unreadable_total",
+     "Messages in which an unreadable payload or value counted as null."},
+    {"quorate_connector_late_cycles_total", "Polling cycles of a gateway that came late."},
 }};
 
 constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 10> kQueueFamilies{{
@@ -73,6 +76,19 @@ void add_runs(Families& out, const std::vector<RunStatus>& runs) {
         out.begin(kCounterFamilies[i].name, kCounterFamilies[i].help);
         for (const RunStatus& run : runs)
             add(out, run, run.counters[i]);
+    }
+}
+
+void add_points(Families& out, const std::vector<RunStatus>& runs) {
+    bool begun = false;
+    for (const RunStatus& run : runs) {
+        const PointCounts& points = run.points;
+        if (points.good + points.uncertain + points.bad == 0) continue;
+        if (!std::exchange(begun, true))
+            out.begin("quorate_connector_points", "Points of a gateway, by their last reading.");
+        out.add({{"connector", run.name}, {"quality", "good"}}, points.good);
+        out.add({{"connector", run.name}, {"quality", "uncertain"}}, points.uncertain);
+        out.add({{"connector", run.name}, {"quality", "bad"}}, points.bad);
     }
 }
 
@@ -143,6 +159,7 @@ std::string metrics_text(const LocalStatus& status) {
         out.add({}, static_cast<double>(status.memory_bytes_max));
     }
     if (!status.runs.empty()) add_runs(out, status.runs);
+    add_points(out, status.runs);
     if (!status.queues.empty()) add_queues(out, status.queues);
     add_histories(out, status.queues);
     return out.take();

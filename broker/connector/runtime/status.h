@@ -36,6 +36,7 @@ struct RunStatus {
     std::string last_error;                      // printable ASCII; empty: none so far
     int64_t last_error_ms = 0;                   // since the Unix epoch
     std::array<uint64_t, kCounters> counters{};  // by Counter, since this node started
+    PointCounts points{};
 };
 
 // Of the node that leads the shard of the partition's session.

@@ -18,6 +18,11 @@ void StatusReporter::count(Counter counter, uint64_t amount) {
     status_.counters[static_cast<std::size_t>(counter)] += amount;
 }
 
+void StatusReporter::set_points(const PointCounts& points) {
+    const std::lock_guard lock(mutex_);
+    status_.points = points;
+}
+
 void StatusReporter::connected() {
     const std::lock_guard lock(mutex_);
     if (std::exchange(status_.state, RunState::Running) == RunState::Running) return;
@@ -85,7 +90,9 @@ void StatusReporter::set_state(RunState state) {
 
 RunStatus StatusReporter::status() const {
     const std::lock_guard lock(mutex_);
-    return status_;
+    RunStatus out = status_;
+    if (out.state != RunState::Running && out.state != RunState::Retrying) out.points = {};
+    return out;
 }
 
 }  // namespace quorate::broker::connector

@@ -20,6 +20,7 @@ class StatusReporter final : public Reporter {
     void connected() override;
     void failed(std::string_view cause) override;
     void warn(std::string_view cause) override;
+    void set_points(const PointCounts& points) override;
 
     void set_state(RunState state);
     // The broker, not the far side, has ended an attachment or refused one.

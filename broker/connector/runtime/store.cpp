@@ -112,6 +112,8 @@ NewerKey newest_feature_of(const Definition& definition) {
         needs(Feature::RouteSelectors,
               fmt::format("partitions above {}", kPartitionsMaxBelowLevel12));
     }
+    if (definition.text.size() > kDefinitionBytesMaxBelowLevel16)
+        needs(Feature::Pipelines, "a definition above 128 KiB");
     if (definition.driver->plan().decodes_sparkplug) needs(Feature::BirthCertificates, "decode");
     return newest;
 }
@@ -144,6 +146,21 @@ LoopGraph graph_of(const StoredConnectors& all, const std::vector<Definition>& c
     for (const Definition& each : changed)
         after.push_back(has_rules ? each.flow() : Flow{each.settings.name});
     return {std::move(before), std::move(after)};
+}
+
+Status check_total_size(const StoredConnectors& stored, const std::vector<Definition>& changed) {
+    std::size_t bytes = 0;
+    for (const auto& [name, each] : stored)
+        bytes += each.record.text.size();
+    for (const Definition& each : changed) {
+        bytes += each.text.size();
+        if (const auto old = stored.find(each.settings.name); old != stored.end())
+            bytes -= old->second.record.text.size();
+    }
+    if (bytes <= kAllDefinitionsBytesMax) return {};
+    return Error{ErrorCode::LimitExceeded,
+                 fmt::format("the definitions of all connectors would exceed the limit of {} MiB",
+                             kAllDefinitionsBytesMax >> 20U)};
 }
 
 Status refuse_loops(const LoopGraph& graph, const std::vector<Definition>& changed) {
@@ -187,16 +204,12 @@ Error refusal(const std::string& name, cluster::MetaCode code) {
 
 }  // namespace
 
-StoredConnectors Store::read() const {
-    const std::lock_guard lock(mutex_);
-    return last_read_ = parse(*cluster_.connectors(), last_read_);
-}
-
 std::map<std::string, std::string> looping_rules(const StoredConnectors& all) {
     return graph_of(all, {}, {}).looping_rules();
 }
 
-StoredConnectors Store::parse(const cluster::MetaTexts& records, const StoredConnectors& known) {
+StoredConnectors Store::read(const cluster::MetaTexts& records) const {
+    const std::lock_guard lock(mutex_);
     StoredConnectors out;
     for (const auto& [name, bytes] : records) {
         StoredConnector& stored = out[name];
@@ -207,8 +220,8 @@ StoredConnectors Store::parse(const cluster::MetaTexts& records, const StoredCon
         }
         stored.record = std::move(*record);
         stored.record.held_until_ms = 0;
-        const auto same = known.find(name);
-        if (same != known.end() && same->second.definition &&
+        const auto same = last_read_.find(name);
+        if (same != last_read_.end() && same->second.definition &&
             same->second.record.text == stored.record.text) {
             stored.definition = same->second.definition;
         } else if (Result<Definition> read = definition_of(stored.record); read.ok()) {
@@ -217,7 +230,7 @@ StoredConnectors Store::parse(const cluster::MetaTexts& records, const StoredCon
             stored.error = read.error().message;
         }
     }
-    return out;
+    return last_read_ = std::move(out);
 }
 
 Result<PutResult::Entry> Store::update(const std::string& name, const Edit& edit, bool dry_run) {
@@ -286,6 +299,7 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
     if (const Status known = check_levels(definitions, !source.empty()); !known.ok())
         return known.error();
     const StoredConnectors stored = read();
+    if (const Status fits = check_total_size(stored, definitions); !fits.ok()) return fits.error();
     const LoopGraph graph = graph_of(stored, definitions, source);
     if (const Status free = refuse_loops(graph, definitions); !free.ok()) return free.error();
     const std::vector<std::size_t> order = graph.safe_order();
@@ -399,8 +413,8 @@ Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
             return invalid(name,
                            "the configuration file that defined it has dropped it; define "
                            "it again, or remove it");
-        if (const Result<Definition> defined = definition_of(*record);
-            paused && defined.ok() && defined->is_history())
+        if (const std::optional<Definition> defined = read()[name].definition;
+            paused && defined && defined->is_history())
             return invalid(name, "a history cannot be paused; change its `from`, or remove it");
         record->state = paused ? Record::State::Paused : Record::State::Active;
         if (!paused) {

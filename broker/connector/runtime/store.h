@@ -49,11 +49,9 @@ class Store {
 
     void stop_waiting() { barrier_.stop(); }
 
-    [[nodiscard]] StoredConnectors read() const;
-    // Reading a definition may compile a statement, so those of `known` that are unchanged are
-    // kept.
-    [[nodiscard]] static StoredConnectors parse(const cluster::MetaTexts& records,
-                                                const StoredConnectors& known = {});
+    // A large definition takes a second to parse, so those that are unchanged are kept.
+    [[nodiscard]] StoredConnectors read() const { return read(*cluster_.connectors()); }
+    [[nodiscard]] StoredConnectors read(const cluster::MetaTexts& records) const;
 
     // Checks all definitions before it stores the first. It waits for their subscriptions only
     // if one may publish to another.

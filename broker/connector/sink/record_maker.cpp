@@ -21,7 +21,7 @@ RecordMaker::~RecordMaker() = default;
 
 RecordMaker::Result RecordMaker::make(Message& message, Reporter* reporter) {
     using enum Result::Kind;
-    if (!reshapes()) return {wanted(message, 0) ? Records : Filtered};
+    if (!reshapes()) return select(message, 0, reporter);
     auto documents = documents_of(message, reporter);
     if (!documents.ok()) {
         const Error& error = documents.error();
@@ -30,7 +30,11 @@ RecordMaker::Result RecordMaker::make(Message& message, Reporter* reporter) {
     message.documents = std::move(documents).value();
     std::vector<std::string> kept;
     for (std::size_t record = 0; record < message.documents.size(); ++record) {
-        if (wanted(message, record)) kept.push_back(std::move(message.documents[record]));
+        Result selected = select(message, record, reporter);
+        if (selected.kind == Records) kept.push_back(std::move(message.documents[record]));
+        if (selected.kind != Rejected) continue;
+        message.documents.clear();
+        return selected;
     }
     if (one_record_ && kept.size() > 1) {
         message.documents.clear();
@@ -43,16 +47,18 @@ RecordMaker::Result RecordMaker::make(Message& message, Reporter* reporter) {
 
 Result<std::vector<std::string>> RecordMaker::documents_of(const Message& message,
                                                            Reporter* reporter) {
-    if (decode_ == Decode::None) return sql_->run(message, {&message.content.payload, 1});
+    if (decode_ == Decode::None) return sql_->run(message, {&message.content.payload, 1}, reporter);
     auto decoded = decode_sparkplug(message, decode_, reporter);
     if (!decoded.ok() || !sql_) return decoded;
-    return sql_->run(message, *decoded);
+    return sql_->run(message, *decoded, reporter);
 }
 
-bool RecordMaker::wanted(const Message& message, std::size_t record) const {
-    if (where_.empty()) return true;
+RecordMaker::Result RecordMaker::select(const Message& message, std::size_t record,
+                                        Reporter* reporter) const {
     Fields fields(message, stream_, record);
-    return where_.holds(fields);
+    const quorate::Result<bool> wanted = where_.holds(fields, reporter);
+    if (!wanted.ok()) return {Result::Kind::Rejected, wanted.error().message};
+    return {*wanted ? Result::Kind::Records : Result::Kind::Filtered};
 }
 
 }  // namespace quorate::broker::connector

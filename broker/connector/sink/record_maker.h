@@ -48,7 +48,7 @@ class RecordMaker {
     // For a copy whose original make() will see: it counts nothing.
     [[nodiscard]] Result preview(Message& message) { return make(message, nullptr); }
 
-    // False: the only record is the message itself, and make() neither rejects nor takes long.
+    // False: the only record is the message itself, and make() does not take long.
     [[nodiscard]] bool reshapes() const { return decode_ != Decode::None || sql_.has_value(); }
     // How long `sql` has run in all. With it a caller without a clock can bound its steps.
     [[nodiscard]] std::chrono::nanoseconds sql_time() const {
@@ -59,7 +59,8 @@ class RecordMaker {
     [[nodiscard]] Result make(Message& message, Reporter* reporter);
     [[nodiscard]] quorate::Result<std::vector<std::string>> documents_of(const Message& message,
                                                                          Reporter* reporter);
-    [[nodiscard]] bool wanted(const Message& message, std::size_t record) const;
+    [[nodiscard]] Result select(const Message& message, std::size_t record,
+                                Reporter* reporter) const;
 
     Decode decode_;
     std::optional<SqlRunner> sql_;

@@ -32,6 +32,8 @@ SinkSettings read_sink_settings(Section& connector) {
     if (connector.has("sql")) {
         Result<SqlStatement> statement = SqlStatement::compile(connector.text("sql"));
         if (statement.ok()) {
+            for (const std::string& warning : statement->warnings())
+                connector.warn("sql", warning);
             out.sql = std::move(statement).value();
         } else {
             connector.fail("sql", "sql: " + statement.error().message);

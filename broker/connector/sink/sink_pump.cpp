@@ -83,7 +83,9 @@ void SinkPump::on_event(Time now, SessionEvent event) {
 }
 
 void SinkPump::take(Time now, Message message) {
-    if (!maker_.reshapes() && maker_.make(message).kind == RecordMaker::Result::Kind::Filtered) {
+    RecordMaker::Result made = maker_.reshapes() ? RecordMaker::Result{} : maker_.make(message);
+    message.decode_error = std::move(made.cause);
+    if (made.kind == RecordMaker::Result::Kind::Filtered) {
         reporter_.count(Counter::Filtered, 1);
         if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
         return;

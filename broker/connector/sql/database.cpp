@@ -76,12 +76,23 @@ Status Database::compile(const std::string& text) {
     environment_.budget.start(kCompileTimeMax);
     Status status = open(vfs);
     if (status.ok()) status = prepare(text);
-    if (status.ok()) status = limit_values(text);
+    if (status.ok()) {
+        Result<Outline> outline = outline_of(text);
+        if (!outline.ok()) return outline.error();
+        outline_ = std::move(outline).value();
+        if (outline_.text != text && !prepare(outline_.text).ok()) {
+            // The readers can exceed the depth that SQLite's parser allows.
+            outline_.warnings.emplace_back(
+                "the statement nests too deeply to check its numbers and times, so a text that is "
+                "none counts as 0 or NULL; simplify it");
+            outline_.text = text;
+            status = prepare(text);
+        }
+    }
+    if (status.ok()) status = limit_values(outline_.text);
     if (hit_a_limit()) return limit_error(true);
     if (!status.ok()) return status;
-    const Result<Outline> outline = outline_of(text);
-    if (!outline.ok()) return outline.error();
-    for (const std::string& pattern : outline->patterns) {
+    for (const std::string& pattern : outline_.patterns) {
         if (Status added = environment_.patterns.add(pattern); !added.ok()) return added;
         if (!environment_.budget.has_time()) return limit_error(true);
     }
@@ -91,7 +102,7 @@ Status Database::compile(const std::string& text) {
             return static_cast<Budget*>(budget)->take_steps(kStepsPerCheck) ? 0 : 1;
         },
         &environment_.budget);
-    return describe_columns(*outline);
+    return describe_columns(outline_);
 }
 
 Status Database::open(const char* vfs) {
@@ -131,7 +142,10 @@ int Database::authorize(int action, const char* first, const char* second) {
         // The other names are those of WITH.
         if (!table.starts_with("sqlite_") && !table.starts_with("pragma_")) return SQLITE_OK;
     } else if (action == SQLITE_FUNCTION) {
-        if (name == "strftime" || name == "unixepoch") needs_origin_ = true;
+        constexpr auto kKnowNow =
+            std::to_array<std::string_view>({"date", "datetime", "received_ms", "strftime",
+                                             "to_time", "unixepoch", "unixepoch_ms"});
+        if (std::ranges::count(kKnowNow, name) != 0) needs_origin_ = true;
         if (is_allowed_function(name)) return SQLITE_OK;
         refusal = "not authorized to use function: " + name;
     } else if (action == SQLITE_RECURSIVE) {
@@ -142,6 +156,7 @@ int Database::authorize(int action, const char* first, const char* second) {
 }
 
 Status Database::prepare(const std::string& text) {
+    sqlite3_finalize(std::exchange(statement_, nullptr));
     const char* rest = nullptr;
     const int prepared = sqlite3_prepare_v3(connection_, text.c_str(), -1,
                                             SQLITE_PREPARE_PERSISTENT, &statement_, &rest);
@@ -207,20 +222,40 @@ Result<std::vector<std::string>> Database::run(const Message& message,
     // The progress handler goes by this counter, so earlier messages would shift it.
     sqlite3_stmt_status(statement_, SQLITE_STMTSTATUS_VM_STEP, 1);
     environment_.message = &message;
+    took_null_ = false;
     Rows rows;
     for (const std::string& payload : payloads) {
         if (payload.size() > kInputBytesMax)
             return invalid("the payload is larger than the limit of 256 KiB");
         environment_.payload = &payload;
         environment_.json.reset(payload);
+        const std::size_t before = rows.texts.size();
         const Status added = add_rows(rows);
         sqlite3_reset(statement_);
+        const bool meant_null = environment_.took_null;
+        const Status readable = judge_nulls(rows.texts.size() > before);
         environment_.json.reset();
         // Also after a success: a function that was stopped may have given any value.
         if (hit_a_limit()) return limit_error(false);
+        const bool lacks_number = meant_null && outline_.null_tests.calls.empty();
+        if (message.is_deletion() && (!readable.ok() || !added.ok() || lacks_number))
+            return std::vector<std::string>();
+        if (!readable.ok()) return readable.error();
         if (!added.ok()) return added.error();
     }
     return std::move(rows.texts);
+}
+
+Status Database::judge_nulls(bool gave_rows) {
+    const NullTests& tests = outline_.null_tests;
+    const std::string& payload = environment_.json.data_error();
+    const std::string value = std::exchange(environment_.unreadable_value, {});
+    const bool meant = std::exchange(environment_.took_null, false);
+    if (!payload.empty() && !tests.of_payload && (!tests.of_member || gave_rows))
+        return invalid(payload);
+    if (!value.empty()) return invalid(value);
+    took_null_ = took_null_ || meant || !payload.empty();
+    return {};
 }
 
 Status Database::add_rows(Rows& rows) {

@@ -25,6 +25,9 @@ class Database {
     // Once.
     [[nodiscard]] Status compile(const std::string& text);
     [[nodiscard]] bool needs_origin() const { return needs_origin_; }
+    [[nodiscard]] const Outline& outline() const { return outline_; }
+    // In the last run, something unreadable has counted as NULL.
+    [[nodiscard]] bool took_null() const { return took_null_; }
 
     // Requires: compile() has succeeded, and not hit_a_limit().
     [[nodiscard]] Result<std::vector<std::string>> run(const Message& message,
@@ -51,6 +54,8 @@ class Database {
     [[nodiscard]] Status limit_values(const std::string& text);
     [[nodiscard]] Status describe_columns(const Outline& outline);
     [[nodiscard]] Status add_rows(Rows& rows);
+    // Fails if the payload was unreadable in a way that the statement does not test for.
+    [[nodiscard]] Status judge_nulls(bool gave_rows);
     [[nodiscard]] Result<std::string> print_row();
     [[nodiscard]] Error last_error() const;
     // Requires: hit_a_limit().
@@ -62,6 +67,8 @@ class Database {
     std::vector<Column> columns_;
     std::string refusal_;  // the authorizer's first
     bool needs_origin_ = false;
+    Outline outline_;
+    bool took_null_ = false;
 };
 
 }  // namespace quorate::broker::connector::sqlite

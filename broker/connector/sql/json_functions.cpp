@@ -55,6 +55,23 @@ Status at_path(const Call& call) {
     return return_at(call, *path, kResult);
 }
 
+// a.b is that key if the object has it, and otherwise the path $.a.b.
+Status at_key_or_path(const Call& call, const PathStep& key, NodeResult result) {
+    const Result<SharedJson> json = document_of(call);
+    if (!json.ok()) return json.error();
+    const std::string text = std::string(key.key.starts_with('[') ? "$" : "$.").append(key.key);
+    const auto path = parse_path(text);
+    const bool as_key = !path.ok() || find_node((*json)->document, {&key, 1});
+    return return_at(call, as_key ? JsonPath(&key, 1) : JsonPath(*path), result);
+}
+
+Status is_valid_json(const Call& call) {
+    const bool valid = document_of(call).ok();
+    if (!valid) call.environment.took_null = true;
+    sqlite3_result_int(call.context, valid ? 1 : 0);
+    return {};
+}
+
 // The right side of an arrow may also be a key, or a position that counts from the end if negative.
 template <NodeResult kResult>
 Status at_arrow(const Call& call) {
@@ -67,6 +84,8 @@ Status at_arrow(const Call& call) {
         step.key = call.bytes(1);
         if (step.key == "$" || step.key.starts_with("$.") || step.key.starts_with("$["))
             return at_path<kResult>(call);
+        if (step.key.find_first_of(".[") != step.key.npos)
+            return at_key_or_path(call, step, kResult);
     }
     return return_at(call, {&step, 1}, kResult);
 }
@@ -126,31 +145,53 @@ struct JsonGroup {
     sqlite3_str* children;
 };
 
-template <bool kObject>
-Status add_to_group(const Call& call) {
+Status extend_group(const Call& call, std::string_view separator, std::string part) {
     auto* const group =
         static_cast<JsonGroup*>(sqlite3_aggregate_context(call.context, sizeof(JsonGroup)));
     if (group == nullptr) return invalid("out of memory");
-    std::string child = group->children == nullptr ? "" : ",";
-    if (Status appended = append_children(child, call, kObject); !appended.ok()) return appended;
-    if (group->children == nullptr)
+    if (group->children != nullptr) {
+        part.insert(0, separator);
+    } else {
         group->children = sqlite3_str_new(sqlite3_context_db_handle(call.context));
-    sqlite3_str_append(group->children, child.data(), static_cast<int>(child.size()));
+    }
+    sqlite3_str_append(group->children, part.data(), static_cast<int>(part.size()));
     if (sqlite3_str_errcode(group->children) != SQLITE_OK)
         sqlite3_result_error_toobig(call.context);
     return {};
 }
 
+// None: it had no rows.
+std::optional<std::string> take_group(const Call& call) {
+    auto* const group = static_cast<JsonGroup*>(sqlite3_aggregate_context(call.context, 0));
+    if (group == nullptr || group->children == nullptr) return std::nullopt;
+    const auto size = static_cast<std::size_t>(sqlite3_str_length(group->children));
+    char* const children = sqlite3_str_finish(std::exchange(group->children, nullptr));
+    std::string out = children != nullptr ? std::string(children, size) : std::string();
+    sqlite3_free(children);
+    return out;
+}
+
+template <bool kObject>
+Status add_to_group(const Call& call) {
+    std::string child;
+    if (Status appended = append_children(child, call, kObject); !appended.ok()) return appended;
+    return extend_group(call, ",", std::move(child));
+}
+
 template <bool kObject>
 Status finish_group(const Call& call) {
     std::string json = kObject ? "{" : "[";
-    auto* const group = static_cast<JsonGroup*>(sqlite3_aggregate_context(call.context, 0));
-    if (group != nullptr && group->children != nullptr) {
-        char* const children = sqlite3_str_finish(std::exchange(group->children, nullptr));
-        if (children != nullptr) json += children;
-        sqlite3_free(children);
-    }
-    return_json(call.context, json + (kObject ? '}' : ']'));
+    return_json(call.context,
+                json.append(take_group(call).value_or("")).append(kObject ? "}" : "]"));
+    return {};
+}
+
+Status add_to_concat(const Call& call) {
+    return extend_group(call, call.arguments.size() > 1 ? call.bytes(1) : ",", call.text(0));
+}
+
+Status finish_concat(const Call& call) {
+    if (const std::optional<std::string> text = take_group(call)) return_text(call.context, *text);
     return {};
 }
 
@@ -161,6 +202,8 @@ std::span<const Function> json_functions() {
     static constexpr auto kFunctions = std::to_array<Function>({
         {"->", 2, at_arrow<return_node_as_json>},
         {"->>", 2, at_arrow<return_node>},
+        {"group_concat", 1, add_to_concat, GiveNull, finish_concat},
+        {"group_concat", 2, add_to_concat, GiveNull, finish_concat},
         {"json", 1, at_path<return_node_as_json>},
         {"json_array", -1, make_container<false>, AreValues},
         {"json_array_length", 1, at_path<return_array_length>},
@@ -173,6 +216,7 @@ std::span<const Function> json_functions() {
         {"json_set", -1, edit_json<true>, AreValues},
         {"json_type", 1, at_path<return_node_type>},
         {"json_type", 2, at_path<return_node_type>},
+        {"json_valid", 1, is_valid_json},
     });
     return kFunctions;
 }

@@ -19,6 +19,7 @@ void JsonInput::reset(std::string_view payload) {
     payload_ = payload;
     data_is_known_ = false;
     data_.reset();
+    data_error_.clear();
     latest_ = {};
 }
 
@@ -34,6 +35,8 @@ Result<SharedJson> JsonInput::data() {
         data_ = std::move(kept).value();
     } else if (scan_json(payload_) == JsonScan::TooDeep && mqtt::valid_utf8_payload(payload_)) {
         return invalid(kJsonTooDeep);
+    } else {
+        data_error_ = document.error().message;
     }
     data_is_known_ = true;
     return data_;

@@ -46,6 +46,8 @@ class JsonInput {
 
     // The column `data`, whose text is written from the document. Null: the payload is not JSON.
     [[nodiscard]] Result<SharedJson> data();
+    // Why, if data() has given null.
+    [[nodiscard]] const std::string& data_error() const { return data_error_; }
     [[nodiscard]] Result<SharedJson> parse(std::string_view text);
 
   private:
@@ -55,6 +57,7 @@ class JsonInput {
     std::string_view payload_;
     bool data_is_known_ = false;
     SharedJson data_;
+    std::string data_error_;
     std::array<SharedJson, 2> latest_;  // the first is the newest
 };
 

@@ -18,13 +18,8 @@ Status to_number(const Call& call) {
         sqlite3_result_value(call.context, call.arguments[0]);
         return {};
     }
-    const std::string_view text = call.bytes(0);
-    if (call.type(0) != SQLITE_TEXT || text.find_first_of("[{\"") != text.npos) return {};
-    const Result<JsonDocument> parsed = JsonDocument::parse(text);
-    if (!parsed.ok()) return {};
-    const Value::Kind kind = parsed->kind(JsonDocument::kRoot);
-    if (kind == Value::Kind::Integer || kind == Value::Kind::Real)
-        return_node(call.context, *parsed, JsonDocument::kRoot);
+    if (const auto number = call.number(0, call.arguments.size() > 1 ? ',' : '.'))
+        return_number(call.context, number->json());
     return {};
 }
 
@@ -42,31 +37,26 @@ double with_point_moved(double number, int64_t places) {
         .value_or(number);
 }
 
+std::optional<double> real_argument(const Call& call, std::size_t at) {
+    if (call.type(at) == SQLITE_INTEGER || call.type(at) == SQLITE_FLOAT)
+        return sqlite3_value_double(call.arguments[at]);
+    const std::optional<Decimal> number = call.number(at);
+    return number ? std::optional(number->real()) : std::nullopt;
+}
+
 Status round_number(const Call& call) {
-    constexpr int64_t kPlacesMax = 30;
-    constexpr double kAllWhole = 0x1p52;
-    const int64_t asked = call.arguments.size() > 1 ? sqlite3_value_int64(call.arguments[1]) : 0;
-    const int64_t places = std::clamp<int64_t>(asked, 0, kPlacesMax);
-    double number = sqlite3_value_double(call.arguments[0]);
-    if (std::abs(number) < kAllWhole) {
-        const double moved = with_point_moved(number, places);
-        if (std::abs(moved) < kAllWhole) number = with_point_moved(std::round(moved), -places);
-    }
-    sqlite3_result_double(call.context, number + 0.0);  // the sum has no negative zero
+    const int64_t places = call.arguments.size() > 1 ? sqlite3_value_int64(call.arguments[1]) : 0;
+    if (const auto number = real_argument(call, 0))
+        sqlite3_result_double(call.context, rounded(*number, places));
     return {};
 }
 
 // log(X) has the base 10, and log(B, X) the base B.
 template <int kBase>
 Status logarithm(const Call& call) {
-    for (sqlite3_value* const each : call.arguments) {
-        const int type = sqlite3_value_numeric_type(each);
-        if ((type != SQLITE_INTEGER && type != SQLITE_FLOAT) || sqlite3_value_double(each) <= 0)
-            return {};
-    }
-    const double number = sqlite3_value_double(call.arguments.back());
-    const double base = call.arguments.size() > 1 ? sqlite3_value_double(call.arguments[0]) : kBase;
-    if (base == 1) return {};
+    const double number = real_argument(call, call.arguments.size() - 1).value_or(0);
+    const double base = call.arguments.size() > 1 ? real_argument(call, 0).value_or(0) : kBase;
+    if (number <= 0 || base <= 0 || base == 1) return {};
     sqlite3_result_double(call.context,
                           base == 10 ? std::log10(number) : std::log2(number) / std::log2(base));
     return {};
@@ -82,16 +72,18 @@ struct RunningSum {
 };
 
 Status add_to_sum(const Call& call) {
+    const std::optional<Decimal> number = call.number(0);
+    if (!number) return {};
     auto* const sum =
         static_cast<RunningSum*>(sqlite3_aggregate_context(call.context, sizeof(RunningSum)));
     if (sum == nullptr) return invalid("out of memory");
-    sqlite3_value* const value = call.arguments[0];
-    if (sqlite3_value_numeric_type(value) != SQLITE_INTEGER) {
+    const std::optional<int64_t> whole = number->integer();
+    if (!whole || !number->written_whole()) {
         sum->has_real = true;
-    } else if (__builtin_add_overflow(sum->whole, sqlite3_value_int64(value), &sum->whole)) {
+    } else if (__builtin_add_overflow(sum->whole, *whole, &sum->whole)) {
         sum->overflowed = true;
     }
-    sum->real += sqlite3_value_double(value);
+    sum->real += number->real();
     ++sum->count;
     return {};
 }
@@ -156,7 +148,7 @@ Status unpack_number(const Call& call) {
         const std::size_t unused = 64 - 8 * type->bytes;
         sqlite3_result_int64(call.context, static_cast<int64_t>(bits << unused) >> unused);
     } else if (static_cast<int64_t>(bits) < 0) {
-        sqlite3_result_double(call.context, static_cast<double>(bits));
+        return_number(call.context, std::to_string(bits));
     } else {
         sqlite3_result_int64(call.context, static_cast<int64_t>(bits));
     }
@@ -164,6 +156,17 @@ Status unpack_number(const Call& call) {
 }
 
 }  // namespace
+
+double rounded(double number, int64_t places) {
+    constexpr int64_t kPlacesMax = 30;
+    constexpr double kAllWhole = 0x1p52;
+    places = std::clamp<int64_t>(places, 0, kPlacesMax);
+    if (std::abs(number) < kAllWhole) {
+        const double moved = with_point_moved(number, places);
+        if (std::abs(moved) < kAllWhole) number = with_point_moved(std::round(moved), -places);
+    }
+    return number + 0.0;  // the sum has no negative zero
+}
 
 Status check_packed_type(std::string_view name) {
     if (packed_type(name)) return {};
@@ -179,9 +182,11 @@ std::span<const Function> number_functions() {
         {"log10", 1, logarithm<10>},
         {"log2", 1, logarithm<2>},
         {"number", 1, to_number},
+        {"number", 2, to_number},
         {"round", 1, round_number},
         {"round", 2, round_number},
         {"sum", 1, add_to_sum, GiveNull, finish_sum<false>},
+        {"tested_number", -1, to_number},
         {"unpack", 3, unpack_number},
     });
     return kFunctions;

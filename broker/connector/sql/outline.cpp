@@ -8,100 +8,14 @@
 
 #include "broker/connector/sql/call.h"
 #include "broker/connector/sql/json_path.h"
+#include "broker/connector/sql/readers.h"
+#include "broker/connector/sql/tokens.h"
+#include "broker/connector/sql/traps.h"
+#include "broker/connector/template/time_reader.h"
 #include "proto/base/ascii.h"
 
 namespace quorate::broker::connector::sqlite {
 namespace {
-
-// A part in parentheses is one token, which holds its own.
-struct Token {
-    enum class Kind : uint8_t { Word, QuotedName, String, Symbol, Group };
-    Kind kind = Kind::Symbol;
-    std::string text{};  // without quotes; in lower case unless it is a string
-    std::vector<Token> inner{};
-
-    [[nodiscard]] bool is_name() const { return kind == Kind::Word || kind == Kind::QuotedName; }
-    // As a keyword or symbol.
-    [[nodiscard]] bool is(std::initializer_list<std::string_view> texts) const {
-        return (kind == Kind::Word || kind == Kind::Symbol) && std::ranges::count(texts, text) != 0;
-    }
-    [[nodiscard]] bool names(std::initializer_list<std::string_view> texts) const {
-        return is_name() && std::ranges::count(texts, text) != 0;
-    }
-};
-using Tokens = std::span<const Token>;
-
-bool is_word_byte(char c) {
-    return (to_lower(c) >= 'a' && to_lower(c) <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '$' || static_cast<unsigned char>(c) >= 0x80;
-}
-
-void skip_past(std::string_view& text, std::size_t from, std::string_view end) {
-    const std::size_t at = text.find(end, from);
-    text.remove_prefix(at == text.npos ? text.size() : at + end.size());
-}
-
-Token take_quoted(std::string_view& text) {
-    const char close = text.front() == '[' ? ']' : text.front();
-    std::string inner;
-    for (text.remove_prefix(1); !text.empty(); text.remove_prefix(1)) {
-        if (text.front() == close) {
-            text.remove_prefix(1);
-            if (close == ']' || !text.starts_with(close)) break;  // doubled, it stands for itself
-        }
-        inner += text.front();
-    }
-    if (close == '\'') return {Token::Kind::String, std::move(inner)};
-    return {Token::Kind::QuotedName, lower_case(inner)};
-}
-
-Token take_unquoted(std::string_view& text) {
-    const bool word = is_word_byte(text.front());
-    std::size_t size = 1;
-    while (word && size < text.size() && is_word_byte(text[size]))
-        ++size;
-    if (text.starts_with("->") || text.starts_with("||")) size = text.starts_with("->>") ? 3 : 2;
-    Token token{word ? Token::Kind::Word : Token::Kind::Symbol, lower_case(text.substr(0, size))};
-    text.remove_prefix(size);
-    return token;
-}
-
-// Up to the end, or to a parenthesis that closes.
-std::vector<Token> take_tokens(std::string_view& text) {
-    std::vector<Token> tokens;
-    while (!text.empty()) {
-        const char first = text.front();
-        if (text.starts_with("--")) {
-            skip_past(text, 2, "\n");
-        } else if (text.starts_with("/*")) {
-            skip_past(text, 2, "*/");
-        } else if (first == '\'' || first == '"' || first == '`' || first == '[') {
-            tokens.push_back(take_quoted(text));
-        } else if (first == '(' || first == ')' || static_cast<unsigned char>(first) <= ' ') {
-            text.remove_prefix(1);
-            if (first == ')') break;
-            if (first == '(') tokens.push_back({Token::Kind::Group, {}, take_tokens(text)});
-        } else {
-            tokens.push_back(take_unquoted(text));
-        }
-    }
-    return tokens;
-}
-
-std::vector<Tokens> split_at_commas(Tokens tokens) {
-    std::vector<Tokens> parts;
-    std::size_t begin = 0;
-    for (std::size_t at = 0; at <= tokens.size() && !tokens.empty(); ++at) {
-        if (at < tokens.size() && !tokens[at].is({","})) continue;
-        parts.push_back(tokens.subspan(begin, at - begin));
-        begin = at + 1;
-    }
-    return parts;
-}
-
-const std::string* literal_of(Tokens tokens) {
-    return tokens.size() == 1 && tokens[0].kind == Token::Kind::String ? &tokens[0].text : nullptr;
-}
 
 // Refuses what depends on the node: its time zone, or a version of SQLite after 3.40.
 Status check_time_call(const Token& function, std::span<const Tokens> arguments) {
@@ -146,6 +60,8 @@ Status note_pattern(Tokens argument, Outline& outline) {
 }
 
 Status check_call(const Token& function, std::span<const Tokens> arguments, Outline& outline) {
+    if (function.names({"time_value"}) || function.text.starts_with(kTestedPrefix))
+        return invalid("no such function");
     const std::size_t count = arguments.size();
     if (function.names({"trim"}) && count > 1) return invalid("expected one argument");
     if (function.names({"regexp"}) && count > 0) return note_pattern(arguments[0], outline);
@@ -153,7 +69,19 @@ Status check_call(const Token& function, std::span<const Tokens> arguments, Outl
         return note_pattern(arguments[1], outline);
     if (function.names({"unpack"}) && count == 3 && literal_of(arguments[2]) != nullptr)
         return check_packed_type(*literal_of(arguments[2]));
-    if (function.names({"strftime", "unixepoch"})) return check_time_call(function, arguments);
+    if (is_time_function(function)) return check_time_call(function, arguments);
+    if (function.names({"to_time"}) && count == 2 && literal_of(arguments[1]) != nullptr)
+        return check_time_format(*literal_of(arguments[1]));
+    if (function.names({"number"}) && count == 2 &&
+        (literal_of(arguments[1]) == nullptr || *literal_of(arguments[1]) != "comma"))
+        return invalid("the only format is 'comma'");
+    if (function.names({"printf"})) {
+        if (count == 0 || literal_of(arguments[0]) == nullptr)
+            return invalid("the format must be a literal");
+        return check_printf_format(*literal_of(arguments[0]), count - 1);
+    }
+    // With more, the call would reach SQLite's own function.
+    if (function.names({"json_valid"}) && count != 1) return invalid("expected one argument");
     if (function.names({"json_array_length", "json_each", "json_extract", "json_object",
                         "json_remove", "json_set", "json_type"}))
         return check_json_call(function, arguments);
@@ -169,13 +97,17 @@ Status visit_tokens(Tokens tokens, Outline& outline) {
             continue;
         }
         if (token.kind == Token::Kind::Symbol) continue;
-        const bool number =
-            token.kind == Token::Kind::Word && token.text[0] >= '0' && token.text[0] <= '9';
-        if (!number) outline.names.insert(lower_case(token.text));
+        if (!token.is_number()) outline.names.insert(lower_case(token.text));
         if (rest.empty()) continue;
         Status checked;
         if (rest[0].kind == Token::Kind::Group) {
-            checked = check_call(token, split_at_commas(rest[0].inner), outline);
+            if (defines_table(rest)) continue;
+            const std::vector<Tokens> arguments = split_at_commas(rest[0].inner);
+            if (token.names({"date", "datetime", "group_concat", "json_valid", "printf",
+                             "received_ms", "to_time", "unixepoch_ms"}) ||
+                (token.names({"number"}) && arguments.size() > 1))
+                outline.needs_level16 = true;
+            checked = check_call(token, arguments, outline);
         } else if (token.is({"regexp"}) && at > 0 && !tokens[at - 1].is({"as", "."})) {
             const bool continues = rest.size() > 1 && rest[1].is({"||", "->", "->>"});
             checked = note_pattern(rest.first(continues ? 2 : 1), outline);
@@ -218,16 +150,7 @@ std::vector<bool> json_columns_of(Tokens tokens) {
     for (std::size_t at = 0; at < tokens.size(); ++at) {
         if (tokens[at].is({"values"})) return {};
         if (!tokens[at].is({"select"})) continue;
-        Tokens list = tokens.subspan(at + 1);
-        if (!list.empty() && list[0].is({"distinct", "all"})) list = list.subspan(1);
-        std::size_t size = 0;
-        for (; size < list.size(); ++size) {
-            if (size > 0 && list[size - 1].is({"distinct"})) continue;  // IS DISTINCT FROM
-            if (list[size].is({"from", "where", "group", "order", "limit", "union", "intersect",
-                               "except", ";"}))
-                break;
-        }
-        const std::vector<Tokens> columns = split_at_commas(list.first(size));
+        const std::vector<Tokens> columns = split_at_commas(select_list(tokens.subspan(at + 1)));
         if (!flags) flags.emplace(columns.size(), true);
         if (flags->size() != columns.size()) return {};
         for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -241,10 +164,14 @@ std::vector<bool> json_columns_of(Tokens tokens) {
 }  // namespace
 
 Result<Outline> outline_of(std::string_view text) {
-    const std::vector<Token> tokens = take_tokens(text);
+    const Tokenized statement = tokenize(text);
+    const Tokens tokens = statement.tokens;
     Outline outline;
     if (const Status checked = visit_tokens(tokens, outline); !checked.ok()) return checked.error();
     outline.json_columns = json_columns_of(tokens);
+    outline.null_tests = null_tests_of(tokens);
+    outline.warnings = traps_of(text, statement);
+    outline.text = with_readers(text, tokens, outline.null_tests);
     return outline;
 }
 

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/connector/sql/traps.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker::connector::sqlite {
@@ -20,6 +21,10 @@ struct Outline {
     // For each column of the result, whether its expression always gives JSON; sorting drops the
     // mark that says so on a value. Empty if there is a `*`.
     std::vector<bool> json_columns;
+    std::string text;  // to run in its place
+    NullTests null_tests;
+    std::vector<std::string> warnings;
+    bool needs_level16 = false;
 };
 
 // Requires: SQLite has compiled `text`. Fails for a call that could only fail or mislead.

@@ -21,7 +21,8 @@ SqlRunner::SqlRunner(SqlStatement statement) : statement_(std::move(statement)) 
 SqlRunner::~SqlRunner() = default;
 
 Result<std::vector<std::string>> SqlRunner::run(const Message& /*message*/,
-                                                std::span<const std::string> /*payloads*/) {
+                                                std::span<const std::string> /*payloads*/,
+                                                Reporter* /*reporter*/) {
     return Error{ErrorCode::Unavailable, kSqlAbsent};
 }
 

@@ -8,7 +8,10 @@ Result<SqlStatement> SqlStatement::compile(std::string text) {
     sqlite::Database database(sqlite::Budget::NodeLimit::Ignored);
     if (const Status compiled = database.compile(text); !compiled.ok())
         return Error{ErrorCode::InvalidArgument, compiled.error().message};
-    return SqlStatement(std::move(text), database.needs_origin());
+    SqlStatement out(std::move(text), database.needs_origin());
+    out.needs_level16_ = database.outline().needs_level16;
+    out.warnings_ = database.outline().warnings;
+    return out;
 }
 
 struct SqlRunner::Compiled {
@@ -20,7 +23,8 @@ SqlRunner::SqlRunner(SqlStatement statement) : statement_(std::move(statement)) 
 SqlRunner::~SqlRunner() = default;
 
 Result<std::vector<std::string>> SqlRunner::run(const Message& message,
-                                                std::span<const std::string> payloads) {
+                                                std::span<const std::string> payloads,
+                                                Reporter* reporter) {
     const auto began = std::chrono::steady_clock::now();
     if (compiled_ == nullptr) {
         compiled_ = std::make_unique<Compiled>();
@@ -30,6 +34,8 @@ Result<std::vector<std::string>> SqlRunner::run(const Message& message,
         }
     }
     Result<std::vector<std::string>> rows = compiled_->database.run(message, payloads);
+    if (rows.ok() && compiled_->database.took_null() && reporter != nullptr)
+        reporter->count(Counter::Unreadable, 1);
     if (compiled_->database.hit_a_limit()) compiled_.reset();
     time_spent_ += std::chrono::steady_clock::now() - began;
     if (!rows.ok()) return Error{rows.error().code, "sql: " + rows.error().message};

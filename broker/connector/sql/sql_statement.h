@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/connector/api/message.h"
+#include "broker/connector/api/reporter.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker::connector {
@@ -24,6 +25,9 @@ class SqlStatement {
     [[nodiscard]] const std::string& text() const { return text_; }
     // It uses the client ID, the user or the receive time.
     [[nodiscard]] bool needs_origin() const { return needs_origin_; }
+    // Releases before feature level 16 lack one of its functions.
+    [[nodiscard]] bool needs_level16() const { return needs_level16_; }
+    [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
   private:
     SqlStatement(std::string text, bool needs_origin)
@@ -31,6 +35,8 @@ class SqlStatement {
 
     std::string text_;
     bool needs_origin_;
+    bool needs_level16_ = false;
+    std::vector<std::string> warnings_;
 };
 
 // Runs a statement for one partition. Nothing of a message is kept for the next. Thread: one.
@@ -44,7 +50,8 @@ class SqlRunner {
     // The rows of each of `payloads` in turn, which share the limits of one message.
     // InvalidArgument: the message is at fault. Unavailable: it is not, and may be run again.
     [[nodiscard]] Result<std::vector<std::string>> run(const Message& message,
-                                                       std::span<const std::string> payloads);
+                                                       std::span<const std::string> payloads,
+                                                       Reporter* reporter = nullptr);
     // By the wall clock, in all runs.
     [[nodiscard]] std::chrono::nanoseconds time_spent() const { return time_spent_; }
 

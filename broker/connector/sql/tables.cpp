@@ -16,7 +16,8 @@ namespace {
 class MessageRows {
   public:
     static constexpr const char* kSchema =
-        "CREATE TABLE x(topic, payload, data, client_id, user, qos, retain, received_at)";
+        "CREATE TABLE x(topic, payload COLLATE device, data, client_id, user, qos, retain, "
+        "received_at)";
 
     explicit MessageRows(Environment& environment) : environment_(environment) {}
 
@@ -253,7 +254,15 @@ class TableModule {
 }  // namespace
 
 bool add_tables(sqlite3* connection, Environment& environment) {
+    // So that payload = 'ON' holds with a final NUL, and the column still has all its bytes.
+    const auto compare = [](void* /*data*/, int a_size, const void* a, int b_size, const void* b) {
+        return without_framing({static_cast<const char*>(a), static_cast<std::size_t>(a_size)})
+            .compare(
+                without_framing({static_cast<const char*>(b), static_cast<std::size_t>(b_size)}));
+    };
     return sqlite3_drop_modules(connection, nullptr) == SQLITE_OK &&
+           sqlite3_create_collation(connection, "device", SQLITE_UTF8, nullptr, compare) ==
+               SQLITE_OK &&
            TableModule<MessageRows>::add(connection, "message", environment) &&
            TableModule<JsonEachRows>::add(connection, "json_each", environment);
 }

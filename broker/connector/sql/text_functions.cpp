@@ -37,6 +37,27 @@ Status user_property_of(const Call& call) {
     return {};
 }
 
+std::string_view device_text(const Call& call, std::size_t at) {
+    return call.type(at) == SQLITE_BLOB ? call.bytes(at) : without_framing(call.bytes(at));
+}
+
+template <char kFrom, char kTo>
+Status change_case(const Call& call) {
+    std::string text(device_text(call, 0));
+    for (char& c : text) {
+        if (c >= kFrom && c < kFrom + 26) c = static_cast<char>(c - kFrom + kTo);
+    }
+    return_text(call.context, text);
+    return {};
+}
+
+Status trim_spaces(const Call& call) {
+    std::string_view text = device_text(call, 0);
+    text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
+    return_text(call.context, text.substr(0, text.find_last_not_of(' ') + 1));
+    return {};
+}
+
 bool begins_character(char byte) {
     return (static_cast<unsigned char>(byte) & 0xC0U) != 0x80U;
 }
@@ -140,21 +161,22 @@ Status match_like(const Call& call) {
         if (call.bytes(2).size() != 1) return invalid("ESCAPE takes one ASCII character");
         escape = call.bytes(2).front();
     }
-    const bool like = is_like(call.bytes(1), call.bytes(0), escape, call.environment.budget);
+    const bool like = is_like(device_text(call, 1), call.bytes(0), escape, call.environment.budget);
     sqlite3_result_int(call.context, like ? 1 : 0);
     return {};
 }
 
 // X REGEXP P calls regexp(P, X).
 Status match_regexp(const Call& call) {
-    const Result<bool> matches = call.environment.patterns.matches(call.bytes(0), call.bytes(1));
+    const Result<bool> matches =
+        call.environment.patterns.matches(call.bytes(0), device_text(call, 1));
     if (!matches.ok()) return matches.error();
     sqlite3_result_int(call.context, *matches ? 1 : 0);
     return {};
 }
 
 Status extract_regexp(const Call& call) {
-    const auto found = call.environment.patterns.extract(call.bytes(1), call.bytes(0));
+    const auto found = call.environment.patterns.extract(call.bytes(1), device_text(call, 0));
     if (!found.ok()) return found.error();
     if (found->has_value()) return_bytes(call.context, **found);
     return {};
@@ -162,7 +184,7 @@ Status extract_regexp(const Call& call) {
 
 Status from_base64(const Call& call) {
     for (const Base64 form : {Base64::Padded, Base64::Unpadded, Base64::Url}) {
-        const std::optional<std::string> bytes = decode_base64(call.bytes(0), form);
+        const std::optional<std::string> bytes = decode_base64(device_text(call, 0), form);
         if (!bytes) continue;
         return_blob(call.context, *bytes);
         return {};
@@ -176,7 +198,7 @@ Status to_base64(const Call& call) {
 }
 
 Status from_hex(const Call& call) {
-    const std::optional<std::string> bytes = decode_hex(call.bytes(0));
+    const std::optional<std::string> bytes = decode_hex(device_text(call, 0));
     if (!bytes) return invalid("the text is not pairs of hexadecimal digits");
     return_blob(call.context, *bytes);
     return {};
@@ -193,11 +215,15 @@ std::span<const Function> text_functions() {
         {"level", 1, topic_level_of},
         {"like", 2, match_like},
         {"like", 3, match_like},
+        {"lower", 1, change_case<'A', 'a'>},
+        {"printf", -1, print_formatted},
         {"property", 1, user_property_of},
         {"regexp", 2, match_regexp},
         {"regexp_extract", 2, extract_regexp},
         {"replace", 3, replace_parts},
         {"to_base64", 1, to_base64},
+        {"trim", 1, trim_spaces},
+        {"upper", 1, change_case<'a', 'A'>},
     });
     return kFunctions;
 }

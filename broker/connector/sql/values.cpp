@@ -141,9 +141,17 @@ void return_node(sqlite3_context* context, const JsonDocument& document, uint32_
         append_node(json, document, node);
         return return_json(context, json);
     }
+    return_number(context, text);
+}
+
+void return_number(sqlite3_context* context, std::string_view text) {
+    constexpr std::size_t kUint64Digits = 20;
     if (const auto integer = parse_number<int64_t>(text))
         return sqlite3_result_int64(context, *integer);
-    // The parser has refused what is too large, so only what is too small is out of range.
+    // SQLite has no unsigned integers. A text too is greater than all that it has.
+    if (text.size() <= kUint64Digits && text.find_first_of("-.eE") == text.npos)
+        return return_json(context, text);
+    // The reader has refused what is too large, so only what is too small is out of range.
     sqlite3_result_double(context, parse_number<double>(text).value_or(0));
 }
 

@@ -42,6 +42,8 @@ void return_blob(sqlite3_context* context, std::string_view bytes);
 void return_bytes(sqlite3_context* context, std::string_view bytes);
 void return_json(sqlite3_context* context, std::string_view json);
 void mark_result_as_json(sqlite3_context* context);
+// `text` is a JSON number.
+void return_number(sqlite3_context* context, std::string_view text);
 // As ->> does: true and false are 1 and 0, and only an array or object stays JSON.
 void return_node(sqlite3_context* context, const JsonDocument& document, uint32_t node);
 

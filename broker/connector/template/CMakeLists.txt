@@ -1,2 +1,3 @@
 target_sources(connector_core PRIVATE
-    condition.cpp json_document.cpp sparkplug_decoder.cpp template.cpp value_readers.cpp)
+    condition.cpp json_document.cpp json_template.cpp sparkplug_decoder.cpp template.cpp
+    time_reader.cpp value_readers.cpp)

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <compare>
 #include <optional>
 #include <utility>
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "broker/connector/template/json_document.h"
+#include "broker/connector/template/value_readers.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -29,7 +29,7 @@ Value json_value(std::string_view text) {
     return document.ok() ? document->find("") : Value{};
 }
 
-// JSON has no leading zeros, and JsonDocument reads -0 as 0.
+// JSON has no leading zeros, and Decimal reads -0 as 0.
 std::strong_ordering compare_integers(std::string_view left, std::string_view right) {
     const bool negative = left.starts_with('-');
     if (negative != right.starts_with('-'))
@@ -38,36 +38,57 @@ std::strong_ordering compare_integers(std::string_view left, std::string_view ri
     return left.size() != right.size() ? left.size() <=> right.size() : left <=> right;
 }
 
-// A number that is too small for a double stays 0; JsonDocument refuses one that is too large.
-double real_of(const std::string& digits) {
-    double number = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), number);
-    return number;
-}
-
 // Values of different types are unordered, so only != holds for them.
-std::partial_ordering compare_values(Value value, const Value& literal) {
+std::partial_ordering compare_values(const Value& value, const Value& literal,
+                                     bool of_payload = false) {
     using enum Value::Kind;
+    constexpr auto kUnordered = std::partial_ordering::unordered;
     if (literal.kind == Text) {
-        if (value.kind != Text && value.kind != Time) return std::partial_ordering::unordered;
-        return value.text <=> literal.text;
+        if (value.kind != Text && value.kind != Time) return kUnordered;
+        const bool bare = of_payload && without_framing(literal.text) == literal.text;
+        return (bare ? without_framing(value.text) : value.text) <=> literal.text;
     }
     // A topic level, a property or a payload is text even if it spells a number or a boolean.
-    if (value.kind == Text && literal.kind != Null) value = json_value(value.text);
-    if (value.kind == Integer && literal.kind == Integer)
-        return compare_integers(value.text, literal.text);
-    if (is_number(value) && is_number(literal))
-        return real_of(value.text) <=> real_of(literal.text);
-    return value.kind == literal.kind && value.text == literal.text
-               ? std::partial_ordering::equivalent
-               : std::partial_ordering::unordered;
+    if (const std::optional<Decimal> right = Decimal::read(literal.text)) {
+        const std::optional<Decimal> left = Decimal::read(value.text);
+        if (!left) return kUnordered;
+        if (left->written_whole() && right->written_whole())
+            return compare_integers(left->json(), right->json());
+        return left->real() <=> right->real();
+    }
+    const bool same =
+        literal.kind == Null ? value.kind == Null : bare_value(value.text) == literal.text;
+    return same ? std::partial_ordering::equivalent : kUnordered;
 }
 
-bool comparison_holds(const Condition::Comparison& comparison, Fields& fields) {
-    Result<Value> left = comparison.left.evaluate(fields);
-    const std::partial_ordering order =
-        compare_values(left.ok() ? std::move(left).value() : Value{}, comparison.right);
-    switch (comparison.op) {
+// `took_null` is set when something unreadable has counted as null.
+Result<std::partial_ordering> order_of(const Condition::Comparison& comparison, Fields& fields,
+                                       bool& took_null) {
+    const Result<Value> left = comparison.left.evaluate(fields);
+    if (!left.ok()) {
+        if (!fields.message().is_deletion()) {
+            if (comparison.right.kind != Value::Kind::Null) return left.error();
+            took_null = true;
+        }
+        return compare_values({}, comparison.right);
+    }
+    const bool of_payload = comparison.left.reads_payload();
+    const std::partial_ordering order = compare_values(*left, comparison.right, of_payload);
+    const bool text = left->kind == Value::Kind::Text || left->kind == Value::Kind::Bytes;
+    if (order != std::partial_ordering::unordered || !text || !is_number(comparison.right))
+        return order;
+    // E17 is plainly not 0, but 0,0 may be. Topic levels and properties are often names.
+    const bool equality = comparison.op == Operator::Equal || comparison.op == Operator::NotEqual;
+    const bool numeric = bare_value(left->text).find_first_of("+-.0123456789") == 0;
+    if (of_payload ? equality && !numeric : equality || !numeric) return order;
+    if (!is_placeholder_word(left->text))
+        return Error{ErrorCode::InvalidArgument, "the value is not a number"};
+    took_null = true;
+    return order;
+}
+
+bool satisfies(std::partial_ordering order, Operator op) {
+    switch (op) {
         case Operator::Equal:
             return std::is_eq(order);
         case Operator::NotEqual:
@@ -189,11 +210,24 @@ Result<Condition> Condition::parse(std::string_view text) {
                  fmt::format("a condition has at most {} comparisons", kComparisonsMax)};
 }
 
-bool Condition::holds(Fields& fields) const {
-    const auto one = [&fields](const Comparison& each) { return comparison_holds(each, fields); };
-    return empty() || std::ranges::any_of(alternatives_, [&one](const auto& comparisons) {
-               return std::ranges::all_of(comparisons, one);
-           });
+Result<bool> Condition::holds(Fields& fields, Reporter* reporter) const {
+    bool took_null = false;
+    const auto all_hold = [&](const std::vector<Comparison>& comparisons) {
+        Result<bool> all = true;
+        for (const Comparison& each : comparisons) {
+            const Result<std::partial_ordering> order = order_of(each, fields, took_null);
+            if (order.ok() && !satisfies(*order, each.op)) return Result<bool>(false);
+            if (!order.ok()) all = Error{order.error().code, "where: " + order.error().message};
+        }
+        return all;
+    };
+    Result<bool> any = empty();
+    for (const std::vector<Comparison>& comparisons : alternatives_) {
+        if (Result<bool> all = all_hold(comparisons); !all.ok() || *all) any = std::move(all);
+        if (any.ok() && *any) break;
+    }
+    if (any.ok() && took_null && reporter != nullptr) reporter->count(Counter::Unreadable, 1);
+    return any;
 }
 
 bool Condition::needs_origin() const {

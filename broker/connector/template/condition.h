@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/connector/api/reporter.h"
 #include "broker/connector/template/template.h"
 
 namespace quorate::broker::connector {
@@ -16,8 +17,10 @@ class Condition {
   public:
     [[nodiscard]] static Result<Condition> parse(std::string_view text);
 
-    // An empty condition holds for every message. What a message lacks counts as null.
-    [[nodiscard]] bool holds(Fields& fields) const;
+    // An empty condition holds for every message. What a message lacks counts as null. It fails
+    // if the answer depends on something unreadable, unless a comparison with null asks for that or
+    // it is a word such as n/a. `reporter` counts those two cases.
+    [[nodiscard]] Result<bool> holds(Fields& fields, Reporter* reporter = nullptr) const;
     [[nodiscard]] bool empty() const { return alternatives_.empty(); }
     [[nodiscard]] bool needs_origin() const;
 

@@ -8,9 +8,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "broker/connector/template/value_readers.h"
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
 #include "proto/base/number.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -66,8 +68,10 @@ class JsonDocument::Builder {
     bool start_array(std::size_t /*size*/) { return begin(false); }
     bool end_object() { return end(); }
     bool end_array() { return end(); }
-    static bool parse_error(std::size_t /*position*/, const std::string& /*token*/,
-                            const nlohmann::json::exception& /*failure*/) {
+    [[nodiscard]] std::size_t error_at() const { return error_at_; }
+    bool parse_error(std::size_t position, const std::string& /*token*/,
+                     const nlohmann::json::exception& /*failure*/) {
+        error_at_ = position;
         return false;
     }
 
@@ -102,20 +106,28 @@ class JsonDocument::Builder {
     Span key_;
     std::array<uint32_t, kJsonNestingMax> open_{};
     std::size_t depth_ = 0;
+    std::size_t error_at_ = 0;  // from 1
 };
 
 Result<JsonDocument> JsonDocument::parse(std::string_view text) {
     constexpr std::size_t kTypicalNodes = 32;
+    text = without_final_nuls(text);  // the parser skips a byte order mark
     JsonDocument document;
     // The parser would take a NUL for the end of the text.
-    if (text.size() < std::numeric_limits<uint32_t>::max() && text.find('\0') == text.npos) {
+    std::size_t error_at = text.find('\0') + 1;
+    if (text.size() < std::numeric_limits<uint32_t>::max() && error_at == 0) {
         document.nodes_.reserve(kTypicalNodes);
         document.strings_.reserve(text.size());
         Builder builder(document);
         if (nlohmann::json::sax_parse(text, &builder)) return document;
+        error_at = builder.error_at();
     }
-    if (scan_json(text) != JsonScan::TooDeep)
-        return Error{ErrorCode::InvalidArgument, "the payload is not JSON"};
+    if (scan_json(text) != JsonScan::TooDeep) {
+        std::string cause = fmt::format("it has an error at byte {}", error_at);
+        if (error_at > text.size()) cause = text.empty() ? "it is empty" : "it ends early";
+        if (!mqtt::valid_utf8_payload(text)) cause = "it is not UTF-8";
+        return Error{ErrorCode::InvalidArgument, "the payload is not JSON: " + cause};
+    }
     return Error{
         ErrorCode::InvalidArgument,
         fmt::format("the payload is not JSON of at most {} nested levels", kJsonNestingMax)};

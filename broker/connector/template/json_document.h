@@ -19,6 +19,7 @@ namespace quorate::broker::connector {
 
 class JsonDocument {
   public:
+    // It may begin with a byte order mark, and end with NULs.
     [[nodiscard]] static Result<JsonDocument> parse(std::string_view text);
 
     // Null if there is no such value. Of equal keys, the last one counts.

@@ -10,6 +10,9 @@
 
 #include "broker/connector/api/dead_letter.h"
 #include "broker/connector/template/json_document.h"
+#include "broker/connector/template/json_template.h"
+#include "broker/connector/template/time_reader.h"
+#include "broker/connector/template/value_readers.h"
 #include "proto/mqtt/properties.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
@@ -62,6 +65,30 @@ const char* level_fault(const Value& value) {
     if (mqtt::has_control_character(value.text))
         return "the value has a control character, so it cannot be a topic level";
     return nullptr;
+}
+
+bool is_json_or_lines(std::string_view text) {
+    return is_json_text(text, false) || is_json_text(text, true);
+}
+
+// In place of a JSON value, a text that spells one stands for it. A string of the device's JSON
+// does not become an array or object. `is_list`: it fills the brackets of an array.
+Value as_json_value(Value value, bool is_string, bool is_list) {
+    if (value.kind != Value::Kind::Text) return value;
+    const std::string_view text = without_framing(value.text);
+    if (is_string && text.find_first_of("[{\"") != text.npos) return value;
+    const Result<JsonDocument> list = JsonDocument::parse(fmt::format("[{}]", text));
+    if (!list.ok() || (!is_list && list->children(JsonDocument::kRoot).size() != 1)) return value;
+    return {Value::Kind::Json, std::string(text)};
+}
+
+// As a string, a document that is cut or empty would pass for a value.
+Status check_whole_payload(const Value& value) {
+    const std::string_view text = bare_value(value.text);
+    if (value.kind != Value::Kind::Text || (!text.empty() && text.find_first_of("[{") != 0))
+        return {};
+    const Result<JsonDocument> document = JsonDocument::parse(text);
+    return document.ok() ? Status() : document.error();
 }
 
 Value user_property(std::string_view properties, std::string_view name) {
@@ -118,12 +145,13 @@ Result<Template::Part> Template::parse_placeholder(std::string_view name) {
     constexpr std::string_view kJson = "json:";
     constexpr std::string_view kProperty = "property:";
     constexpr std::string_view kLevel = "topic[";
-    constexpr std::array<std::pair<std::string_view, Source>, 8> kPlain{{
+    constexpr std::array<std::pair<std::string_view, Source>, 9> kPlain{{
         {"topic", Source::Topic},
         {"payload", Source::Payload},
         {"client_id", Source::ClientId},
         {"user", Source::User},
         {"received_at", Source::ReceivedAt},
+        {"received_ms", Source::ReceivedMs},
         {"qos", Source::Qos},
         {"retain", Source::Retain},
         {"id", Source::Id},
@@ -149,10 +177,45 @@ Result<Template::Part> Template::parse_placeholder(std::string_view name) {
             return Part{tail ? Source::TopicTail : Source::TopicLevel, {}, level};
         return bad_placeholder(name, "expected the number of a topic level; the first is 1");
     }
-    return bad_placeholder(
-        name,
-        "unknown placeholder; expected topic, topic[N], topic[N..], payload, "
-        "json:/POINTER, client_id, user, received_at, qos, retain, id or property:NAME");
+    return bad_placeholder(name,
+                           "unknown placeholder; expected topic, topic[N], topic[N..], payload, "
+                           "json:/POINTER, client_id, user, received_at, received_ms, qos, retain, "
+                           "id, property:NAME, number(...) or time(...)");
+}
+
+Result<Template::Part> Template::parse_conversion(std::string_view name) {
+    const bool time = name.starts_with("time(");
+    if ((!time && !name.starts_with("number(")) || !name.ends_with(')'))
+        return parse_placeholder(name);
+    const std::string_view inner = name.substr(0, name.size() - 1).substr(name.find('(') + 1);
+    const std::size_t comma = inner.find(',');
+    Result<Part> part = parse_placeholder(bare_value(inner.substr(0, comma)));
+    if (!part.ok()) return part;
+    part->conversion = time ? Conversion::Time : Conversion::Number;
+    if (comma == inner.npos) return part;
+    std::string_view format = bare_value(inner.substr(comma + 1));
+    if (format.size() > 1 && format.starts_with('\'') && format.ends_with('\''))
+        format = format.substr(1, format.size() - 2);  // as in SQL
+    part->format = format;
+    if (!time && format != "comma")
+        return bad_placeholder(name, "the only format of a number is comma");
+    if (const Status known = time ? check_time_format(format) : Status(); !known.ok())
+        return bad_placeholder(name, known.error().message);
+    return part;
+}
+
+Template::Builds Template::what_it_builds() const {
+    const std::string text = json_shape(*this);
+    // [${topic}] is a label.
+    const bool has_syntax = text.find_first_of(reads_payload() ? "\",[" : "\",") != text.npos;
+    if (!has_syntax || constant()) return Builds::Text;
+    if (is_json_text(text, false)) return Builds::Json;
+    if (is_json_text(text, true)) return Builds::JsonLines;
+    if (is_json_or_lines(json_shape(*this, "1"))) return Builds::JsonOfNumbers;
+    const std::string_view start = bare_value(text);
+    return (start.starts_with('{') || start.starts_with("[{")) && text.find("\":") != text.npos
+               ? Builds::BrokenJson
+               : Builds::Text;
 }
 
 Result<Template> Template::parse(std::string_view text) {
@@ -173,16 +236,34 @@ Result<Template> Template::parse(std::string_view text) {
             return Error{ErrorCode::InvalidArgument,
                          fmt::format("a template has at most {} placeholders", kPlaceholdersMax)};
         }
-        Result<Part> part = parse_placeholder(text.substr(2, end - 2));
+        Result<Part> part = parse_conversion(text.substr(2, end - 2));
         if (!part.ok()) return part.error();
         part->name = text.substr(2, end - 2);
         out.parts_.push_back(std::move(part).value());
         text.remove_prefix(end + 1);
     }
+    out.builds_ = out.what_it_builds();
     return out;
 }
 
 Result<Value> Template::value_of(const Part& part, Fields& fields) {
+    Result<Value> value = source_value(part, fields);
+    if (part.conversion == Conversion::None || !value.ok() || value->kind == Value::Kind::Null)
+        return value;
+    if (part.conversion == Conversion::Time) {
+        Result<Instant> time = read_time_as(value->text, part.format);
+        if (!time.ok()) return time.error();
+        time->offset_s = 0;
+        return Value{Value::Kind::Text, exact_time_text(*time)};
+    }
+    const auto number = Decimal::read(
+        value->text, part.format.empty() || value->kind != Value::Kind::Text ? '.' : ',');
+    if (!number) return Error{ErrorCode::InvalidArgument, "the value is not a number"};
+    return Value{number->written_whole() ? Value::Kind::Integer : Value::Kind::Real,
+                 number->json()};
+}
+
+Result<Value> Template::source_value(const Part& part, Fields& fields) {
     const Message& message = fields.message();
     const mqtt::Message& content = message.content;
     switch (part.source) {
@@ -204,6 +285,8 @@ Result<Value> Template::value_of(const Part& part, Fields& fields) {
             return text_or_null(message.user);
         case Source::ReceivedAt:
             return time_value(message.received_us);
+        case Source::ReceivedMs:
+            return Value{Value::Kind::Integer, std::to_string(message.received_us / 1000)};
         case Source::Qos:
             return Value{Value::Kind::Integer, std::to_string(static_cast<int>(content.qos))};
         case Source::Retain:
@@ -219,10 +302,60 @@ Result<Value> Template::value_of(const Part& part, Fields& fields) {
 Result<Value> Template::evaluate(Fields& fields) const {
     if (parts_.size() == 1) return value_of(parts_.front(), fields);
     Value out;
-    const Status expanded =
-        expand(fields, out.text, [](std::string& to, const Value& value) { to += value.text; });
+    const Status expanded = append(fields, out.text);
     if (!expanded.ok()) return expanded.error();
     out.kind = kind_of_bytes(out.text);
+    return out;
+}
+
+Status Template::append(Fields& fields, std::string& out, std::size_t bytes_max) const {
+    const std::size_t begin = out.size();
+    QuoteTracker quotes(begin, true);
+    for (const Part& part : parts_) {
+        if (out.size() > bytes_max) return {};
+        Result<Value> value = value_of(part, fields);
+        if (!value.ok()) return value.error();
+        if (part.source == Source::Literal || builds_ == Builds::Text ||
+            (builds_ == Builds::BrokenJson && !quotes.inside(out))) {
+            out += value->text;
+        } else if (value->kind == Value::Kind::Bytes) {
+            return Error{ErrorCode::InvalidArgument, "the value is not UTF-8, which JSON needs"};
+        } else if (quotes.inside(out)) {
+            append_to_json(out, quotes, *value);
+        } else if (Status put = append_bare(part, std::move(value).value(), out); !put.ok()) {
+            return put;
+        }
+    }
+    if (builds_ == Builds::JsonOfNumbers && !is_json_or_lines(std::string_view(out).substr(begin)))
+        return Error{ErrorCode::InvalidArgument, "the values do not make JSON of the template"};
+    return {};
+}
+
+Status Template::append_bare(const Part& part, Value value, std::string& out) const {
+    const std::string_view next =
+        &part != &parts_.back() ? std::string_view(std::next(&part)->argument) : "";
+    const bool is_list = out.ends_with('[') && next.starts_with(']');
+    value = as_json_value(std::move(value), part.source == Source::Json, is_list);
+    if (Status whole = part.source == Source::Payload ? check_whole_payload(value) : Status();
+        !whole.ok())
+        return whole;
+    if (next.find_first_of("0123456789") == 0 && value.text.find_first_of(".eE") != value.text.npos)
+        return Error{ErrorCode::InvalidArgument, "the value is not an integer, and digits follow"};
+    const std::ptrdiff_t begin = std::ssize(out);
+    append_json_value(out, value);
+    if (builds_ == Builds::JsonLines) join_json_lines(out, begin);
+    return {};
+}
+
+std::string Template::shape(const StandIn& stand_in) const {
+    std::string out;
+    for (const Part& part : parts_) {
+        if (part.source == Source::Literal) {
+            out += part.argument;
+        } else {
+            out += stand_in ? stand_in(out) : "x";
+        }
+    }
     return out;
 }
 
@@ -320,10 +453,28 @@ bool Template::constant() const {
                                [](const Part& part) { return part.source == Source::Literal; });
 }
 
+bool Template::reads_payload() const {
+    return std::ranges::any_of(parts_, [](const Part& part) {
+        return part.source == Source::Payload || part.source == Source::Json;
+    });
+}
+
+bool Template::is_broken_json() const {
+    const std::string text = shape();
+    return (builds_ == Builds::Text || builds_ == Builds::BrokenJson) && !constant() &&
+           text.find(text.starts_with('{') ? ":" : "\":", text.find('{')) != text.npos;
+}
+
+bool Template::needs_level16() const {
+    return std::ranges::any_of(parts_, [](const Part& part) {
+        return part.conversion != Conversion::None || part.source == Source::ReceivedMs;
+    });
+}
+
 bool Template::needs_origin() const {
     return std::ranges::any_of(parts_, [](const Part& part) {
         return part.source == Source::ClientId || part.source == Source::User ||
-               part.source == Source::ReceivedAt;
+               part.source == Source::ReceivedAt || part.source == Source::ReceivedMs;
     });
 }
 

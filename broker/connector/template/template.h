@@ -1,6 +1,7 @@
 // Text with values of a message: ${topic}, ${topic[2]}, ${topic[2..]}, ${payload},
-// ${json:/pointer}, ${client_id}, ${user}, ${received_at}, ${qos}, ${retain}, ${id} and
-// ${property:NAME}. Topic levels count from 1, and $$ stands for $.
+// ${json:/pointer}, ${client_id}, ${user}, ${received_at}, ${received_ms}, ${qos}, ${retain}, ${id}
+// and ${property:NAME}. Topic levels count from 1, and $$ stands for $. ${number(X)} and
+// ${time(X, FORMAT)} convert one of these.
 //
 // A template yields values and never syntax: the caller binds or escapes them for its target.
 //
@@ -69,9 +70,16 @@ class Template {
 
     [[nodiscard]] static Result<Template> parse(std::string_view text);
 
-    // A template that is exactly one placeholder keeps that value's kind. Any other is Text, or
-    // Bytes if it is not UTF-8, and a Null adds nothing to it.
+    // A template that is exactly one placeholder keeps that value's kind. Any other is what
+    // append() gives: Text, or Bytes if it is not UTF-8.
     [[nodiscard]] Result<Value> evaluate(Fields& fields) const;
+    // Values are escaped if the template builds JSON; in plain text a Null adds nothing. It stops
+    // early when `out` is larger than `bytes_max`.
+    [[nodiscard]] Status append(Fields& fields, std::string& out,
+                                std::size_t bytes_max = SIZE_MAX) const;
+    // For checks of its literal parts: its text with x, or a stand-in, for each placeholder.
+    using StandIn = std::function<std::string_view(std::string_view before)>;
+    [[nodiscard]] std::string shape(const StandIn& stand_in = {}) const;
     // Appends literal parts as they are, and each value through `escape`.
     [[nodiscard]] Status expand(Fields& fields, std::string& out, const Escape& escape) const;
 
@@ -88,6 +96,11 @@ class Template {
 
     [[nodiscard]] bool empty() const { return parts_.empty(); }
     [[nodiscard]] bool constant() const;
+    [[nodiscard]] bool reads_payload() const;
+    // It has placeholders and looks like JSON, but is none, so values can change its structure.
+    [[nodiscard]] bool is_broken_json() const;
+    // Releases before feature level 16 cannot read one of its placeholders.
+    [[nodiscard]] bool needs_level16() const;
     // It uses the client ID, the user or the receive time.
     [[nodiscard]] bool needs_origin() const;
 
@@ -102,28 +115,46 @@ class Template {
         ClientId,
         User,
         ReceivedAt,
+        ReceivedMs,
         Qos,
         Retain,
         Id,
         Property,
+    };
+    enum class Conversion : uint8_t { None, Number, Time };
+    enum class Builds : uint8_t {
+        Text,
+        Json,
+        JsonLines,
+        JsonOfNumbers,  // as in ${json:/s}000, which is JSON only for some values
+        BrokenJson,     // only what stands between quotes is escaped
     };
     struct Part {
         Source source = Source::Literal;
         std::string argument;
         uint32_t level = 0;
         std::string name{};  // of a placeholder, as it is written
+        Conversion conversion = Conversion::None;
+        std::string format{};
 
         [[nodiscard]] bool spans_levels() const {
-            return source == Source::Topic || source == Source::TopicTail;
+            return conversion == Conversion::None &&
+                   (source == Source::Topic || source == Source::TopicTail);
         }
     };
 
     [[nodiscard]] static Result<Part> parse_placeholder(std::string_view name);
+    [[nodiscard]] static Result<Part> parse_conversion(std::string_view name);
+    [[nodiscard]] Builds what_it_builds() const;
+    // In place of a JSON value.
+    [[nodiscard]] Status append_bare(const Part& part, Value value, std::string& out) const;
+    [[nodiscard]] static Result<Value> source_value(const Part& part, Fields& fields);
     [[nodiscard]] static Result<Value> value_of(const Part& part, Fields& fields);
     // It ends with # at the first placeholder for which `is_open` holds.
     [[nodiscard]] std::string filter_of(bool (*is_open)(const Part& part)) const;
 
     std::vector<Part> parts_;
+    Builds builds_ = Builds::Text;
 };
 
 }  // namespace quorate::broker::connector

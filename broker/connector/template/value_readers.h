@@ -1,4 +1,4 @@
-// Times and booleans as devices write them. Every sink reads them here, so all take the same forms.
+// Numbers and booleans as devices write them. SQL, templates and sinks all read them here.
 //
 // Pure. Errors: none for a text that has no such form.
 #pragma once
@@ -10,29 +10,43 @@
 
 namespace quorate::broker::connector {
 
-// Of a number since 1970. Automatic goes by its size, which is unambiguous from March 1973 to the
-// year 5138.
-enum class TimeUnit : uint8_t { Automatic, Seconds, Milliseconds, Microseconds, Nanoseconds };
+// Without the NULs that end a C string, and without a byte order mark. Binary data keeps its zeros:
+// it has other control characters, or nothing else.
+[[nodiscard]] std::string_view without_final_nuls(std::string_view text);
+[[nodiscard]] std::string_view without_framing(std::string_view text);
+// Also without blanks at both ends. Every reader begins with this.
+[[nodiscard]] std::string_view bare_value(std::string_view text);
 
-// In the years 1 to 9999.
-struct Instant {
-    int64_t seconds = 0;       // since 1970 UTC
-    uint32_t nanoseconds = 0;  // after them, also before 1970
-    bool zoneless = false;     // the text had no offset, and was read as UTC
+// A finite decimal number that keeps all its digits.
+class Decimal {
+  public:
+    // Takes a sign, leading zeros, .5, 5. and an exponent. `point` is '.' or ','. Digits in groups
+    // are refused, since 1,234 has two meanings.
+    [[nodiscard]] static std::optional<Decimal> read(std::string_view text, char point = '.');
 
-    bool operator==(const Instant&) const = default;
+    [[nodiscard]] const std::string& json() const { return json_; }
+    // It has neither a fraction nor an exponent.
+    [[nodiscard]] bool written_whole() const { return json_.find_first_of(".eE") == json_.npos; }
+    [[nodiscard]] bool negative() const { return json_.starts_with('-'); }
+    [[nodiscard]] double real() const;
+    // Exactly, also of 21.0 and 1e3.
+    [[nodiscard]] std::optional<int64_t> integer() const;
+
+    // The digits before the point; not above 0 for a number below 1.
+    [[nodiscard]] int64_t magnitude() const { return magnitude_; }
+    // The number of `count` digits, up to 19, where 0 is the place of the first that is not zero.
+    [[nodiscard]] uint64_t digits_at(int64_t from, int64_t count) const;
+
+  private:
+    std::string json_;
+    std::string digits_;  // without zeros at both ends
+    int64_t magnitude_ = 0;
 };
 
-// Takes a decimal number, or ISO 8601 such as 2026-03-02T08:15:00.25+01:00, 2026-03-02 08:15,
-// 20260302T081500Z and 2026-03-02. Without a unit, 20260302 is a date too. Blanks around it are
-// ignored, and digits beyond nanoseconds are dropped.
-[[nodiscard]] std::optional<Instant> read_time(std::string_view text,
-                                               TimeUnit unit = TimeUnit::Automatic);
-// RFC 3339 in UTC with microseconds.
-[[nodiscard]] std::string time_text(const Instant& time);
+// The device says that it has no value, as with n/a, unavailable or an empty text.
+[[nodiscard]] bool is_placeholder_word(std::string_view text);
 
-// Takes true, t, yes, y, on and 1, or false, f, no, n, off and 0, in any case and between blanks.
-// A number may have a fraction of zeros, as in 1.0.
+// Takes true, t, yes, y, on and 1, or false, f, no, n, off and 0, in any case.
 [[nodiscard]] std::optional<bool> read_boolean(std::string_view text);
 
 }  // namespace quorate::broker::connector

@@ -13,9 +13,9 @@
 namespace quorate::ctl {
 namespace {
 
-constexpr std::size_t kDefinitionsBytesMax = 256U << 10;
+constexpr std::size_t kDefinitionsBytesMax = 1792U << 10;  // a request has 2 MiB
 constexpr std::size_t kListedErrorBytesMax = 100;
-constexpr std::size_t kSampleBytesMax = 320U << 10;  // the server's limit for a request
+constexpr std::size_t kSampleBytesMax = 320U << 10;
 
 bool is_rule(const v1::Connector& connector) {
     return connector.kind() == "republish";
@@ -23,6 +23,18 @@ bool is_rule(const v1::Connector& connector) {
 
 bool is_history(const v1::Connector& connector) {
     return connector.kind() == "history";
+}
+
+bool is_gateway(const v1::Connector& connector) {
+    return connector.kind() == "modbus" || connector.kind() == "opcua" ||
+           connector.kind() == "bacnet";
+}
+
+// Whether a field means something for the connector's kind. `name` may have spaces for underscores.
+bool applies_to(const v1::Connector& connector, std::string_view name) {
+    if (name.starts_with("points") || name.starts_with("late")) return is_gateway(connector);
+    if (name == "lag" || name == "age_seconds") return !is_history(connector);
+    return name != "outputs" || is_rule(connector);
 }
 
 // A lag of 0 would claim that nothing waits, also in CSV, which lacks the column lag_known.
@@ -61,13 +73,14 @@ Answer<ExitCode> list_connectors(AdminClient& client, const Request& request) {
     const bool table = request.output == OutputForm::Table;
     if (table && std::ranges::any_of(reply.connectors(), is_rule))
         columns.insert(columns.end() - 1, "outputs");
+    if (table && std::ranges::any_of(reply.connectors(), is_gateway))
+        columns.insert(columns.end() - 1,
+                       {"points_good", "points_uncertain", "points_bad", "late_cycles"});
     Rows rows = status_rows(reply, reply.connectors(), columns, request.output);
     auto row = rows.rows.begin();
     for (const v1::Connector& connector : reply.connectors()) {
         for (std::size_t at = 0; table && at < columns.size(); ++at) {
-            const bool of_queue = columns[at] == "lag" || columns[at] == "age_seconds";
-            if (of_queue ? is_history(connector) : columns[at] == "outputs" && !is_rule(connector))
-                (*row)[at] = "-";
+            if (!applies_to(connector, columns[at])) (*row)[at] = "-";
         }
         ++row;
     }
@@ -79,7 +92,7 @@ Rows connector_fields(const v1::Connector& connector, const Output& form) {
     if (!form.for_people()) return rows;
     std::erase_if(rows.rows, [&connector](const std::vector<std::string>& row) {
         return row.front() == "lag known" || row.front().starts_with("recorded") ||
-               (row.front() == "outputs" && !is_rule(connector));
+               !applies_to(connector, row.front());
     });
     for (std::vector<std::string>& row : rows.rows) {
         const std::string& label = row.front();

@@ -579,6 +579,23 @@
       annotations:
         summary: "Connector {{ $labels.connector }} has been failing for 10 minutes"
         description: "Its far side is down or refuses it, or it is a rule on a loop. Messages are queued. quoratectl connector list shows the last error."
+    - alert: QuorateGatewayPointsBad
+      expr: >-
+        max by (CLUSTER, connector) (quorate_connector_points{SELF,quality="bad"}) > 0 unless
+        max by (CLUSTER, connector) (quorate_connector_state{SELF,state="retrying"}) > 0
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "Gateway {{ $labels.connector }} cannot read {{ $value }} points"
+        description: "Their readings have bad quality. quoratectl connector test names them."
+    - alert: QuorateGatewayLate
+      expr: >-
+        sum by (CLUSTER, connector) (increase(quorate_connector_late_cycles_total{SELF}[10m])) > 0
+      for: 20m
+      labels: {severity: warning}
+      annotations:
+        summary: "Gateway {{ $labels.connector }} polls less often than its definition asks"
+        description: "Its device or the broker is too slow for the period, so changes can be missed."
     - alert: QuorateConnectorSaturated
       expr: >-
         max by (CLUSTER, connector) (quorate_connector_saturated_seconds{SELF}) > 60 unless

@@ -37,6 +37,8 @@ def metrics_with_a_connector(nodes, folder):
         json.dump({"connectors": {"idle": {
             "from": "idle", "queue": {"bytes": "1MiB"},
             "http": {"url": f"http://127.0.0.1:{free_port()}/", "format": "json"}},
+            "meter": {"to": "meter", "modbus": {"address": f"127.0.0.1:{free_port()}",
+                                                "points": [{"name": "p", "holding": 0}]}},
             "kept": {"from": "idle", "history": {"age": "1h", "bytes": "1MiB"}}}}, out)
     code, _, errors = nodes[0].ctl("connector", "put", path)
     if code:
@@ -44,7 +46,8 @@ def metrics_with_a_connector(nodes, folder):
 
     def pages():
         text = "".join(node.http("/metrics")[1] for node in nodes)
-        series = ("quorate_connector_queued_bytes{", "quorate_history_bytes{")
+        series = ("quorate_connector_queued_bytes{", "quorate_history_bytes{",
+                  "quorate_connector_points{")
         return text if all(each in text for each in series) else None
     return wait_until(pages, "the connector's queue and the history are reported")
 

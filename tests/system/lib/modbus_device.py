@@ -10,10 +10,12 @@ from pymodbus.datastore import ModbusServerContext, ModbusSlaveContext, ModbusSp
 
 try:
     from pymodbus.server.async_io import ModbusTcpServer
+    from pymodbus.transaction import ModbusRtuFramer as RTU
     OLD_API = True  # Debian 12 has pymodbus 3.0, Debian 13 has 3.8
 except ImportError:
     from pymodbus.server import ModbusTcpServer
     OLD_API = False
+    RTU = "rtu"
 
 from lib.ports import free_port
 from lib.wait import DEADLINE
@@ -54,7 +56,8 @@ class ModbusDevice:
     a write is executed and not answered. The tables outlive stop()."""
 
     def __init__(self, holding: Table, inputs: Table | None = None, coils: Table | None = None,
-                 discrete: Table | None = None) -> None:
+                 discrete: Table | None = None, rtu: bool = False) -> None:
+        self.framing = {"framer": RTU} if rtu else {}
         self.tables = Tables(hr=holding, ir=inputs or {}, co=coils or {}, di=discrete or {})
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
@@ -85,7 +88,8 @@ class ModbusDevice:
             options = ({"allow_reuse_address": True, "response_manipulator": self.manipulate}
                        if OLD_API else {"trace_packet": self.trace})
             self.server = ModbusTcpServer(ModbusServerContext({1: self.tables}, single=False),
-                                          address=("127.0.0.1", self.port), **options)
+                                          address=("127.0.0.1", self.port), **options,
+                                          **self.framing)
             if OLD_API:
                 self.serving = asyncio.create_task(self.server.serve_forever())
                 await self.server.serving

@@ -153,7 +153,7 @@ class Refusals:
         self.create_partitioned()
         self.add_partition(-9, -2)
         self.define(TIMED)
-        absurd = [json.dumps({"v": -1, "t": time}) for time in (0, "2999-01-01", None)]
+        absurd = [json.dumps({"v": -1, "t": time}) for time in ("1970-01-01", "2999-01-01", None)]
         self.publish_backlog(timed(0, -3), *absurd, timed(1, 0), timed(2, -3), timed(3, 20),
                              timed(4, -3))
         self.assert_dead_letters(dead, dict.fromkeys(absurd, "no partition of relation"))

@@ -5,7 +5,7 @@
 namespace quorate::broker::connector {
 namespace {
 
-bool selects(std::string_view where, std::string payload) {
+Result<bool> outcome_of(std::string_view where, std::string payload) {
     const Result<Condition> condition = Condition::parse(where);
     INFO(where);
     REQUIRE(condition.ok());
@@ -14,6 +14,12 @@ bool selects(std::string_view where, std::string payload) {
     message.content.payload = std::move(payload);
     Fields fields(message, "s");
     return condition->holds(fields);
+}
+
+bool selects(std::string_view where, std::string payload) {
+    const Result<bool> outcome = outcome_of(where, std::move(payload));
+    REQUIRE(outcome.ok());
+    return *outcome;
 }
 
 // The operators that hold for a payload and a literal.
@@ -47,17 +53,16 @@ TEST_CASE("Texts compare byte by byte") {
 
 TEST_CASE("Only != holds for values of different types") {
     CHECK(relations("7", "'7'") == "!=");
-    CHECK(relations(R"("warm")", "7") == "!=");
+    CHECK(relations(R"("n/a")", "7") == "!=");
     CHECK(relations("true", "1") == "!=");
     CHECK(relations("[7]", "7") == "!=");
     CHECK(relations("null", "7") == "!=");
-    CHECK(relations("no JSON", "''") == "!=");
 }
 
 TEST_CASE("Text that spells a number or a boolean compares as one") {
     CHECK(selects("${topic[2]} == 7", ""));
     CHECK(selects("${payload} > 20", "21.5\n"));
-    CHECK_FALSE(selects("${payload} > 20", "21.5 C"));
+    CHECK(selects("${payload} > 20", "+0021.5"));
     CHECK(selects("${payload} == true", "true"));
     CHECK_FALSE(selects("${payload} == true", "false"));
     CHECK_FALSE(selects("${payload} == null", "null"));
@@ -69,6 +74,35 @@ TEST_CASE("What is missing counts as null in a condition") {
         CHECK_FALSE(selects("${json:/t} != null", payload));
     }
     CHECK(selects("${json:/t} != null", R"({"t": ""})"));
+}
+
+TEST_CASE("A condition fails if its answer depends on something unreadable") {
+    for (const char* payload :
+         {"", "{\"f\":212", "{\"f\":212,\"h\":nan}", "{\"u\":\"\xB0\"}", "{\"f\":\"212 F\"}"}) {
+        CAPTURE(payload);
+        CHECK_FALSE(outcome_of("${json:/f} > 176", payload).ok());
+        CHECK_FALSE(outcome_of("${json:/f} != 0 or ${topic[2]} == 8", payload).ok());
+        CHECK_FALSE(selects("${json:/f} > 176 and ${topic[2]} == 8", payload));
+        CHECK(selects("${json:/f} > 176 or ${topic[2]} == 7", payload));
+        CHECK_FALSE(selects("${json:/f} > 176 and ${number(json:/f)} != null", payload));
+    }
+    CHECK_FALSE(selects("${payload} > 20", "unavailable"));
+    CHECK(selects("${payload} != 0", "E17"));
+    CHECK(selects("${number(payload, comma)} > 21", "21,5"));
+    CHECK(selects("${json:/f} > 176", std::string("\xEF\xBB\xBF{\"f\":212}") + '\0'));
+    CHECK(selects("${payload} == 'ON'", std::string("ON") + '\0'));
+}
+
+TEST_CASE("A condition keeps the zeros of binary data, and compares names byte by byte") {
+    CHECK(selects("${payload} != ''", std::string(1, '\0')));
+    CHECK_FALSE(selects(R"(${payload} == "\u0000")", ""));
+    Message message;
+    message.client_id = "\xEF\xBB\xBFplc1";
+    message.content.topic = "21,5/status";
+    Fields fields(message, "");
+    CHECK_FALSE(*Condition::parse("${client_id} == 'plc1'")->holds(fields));
+    CHECK_FALSE(Condition::parse("${topic[1]} > 20")->holds(fields).ok());
+    CHECK_FALSE(*Condition::parse("${topic[2]} > 20")->holds(fields));
 }
 
 TEST_CASE("And binds more tightly than or") {

@@ -277,10 +277,10 @@ TEST_CASE("Definitions are bounded") {
 
     const std::string half(kDefinitionBytesMax / 2, 'a');
     CHECK(mistake_of({with_keys("mqtt: {url: &u " + half + ", columns: {a: *u}}"), "f"})
-              .ends_with("limit of 128 KiB"));
+              .ends_with("limit of 1536 KiB"));
     // Quotes take twice the room in the stored text.
     CHECK(mistake_of({with_keys("mqtt: {url: '" + std::string(half.size(), '"') + "'}"), "f"})
-              .ends_with("limit of 128 KiB"));
+              .find("limit of 1536 KiB: as it is stored") != std::string::npos);
 }
 
 TEST_CASE("Equal definitions have equal texts") {

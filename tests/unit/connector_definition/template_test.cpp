@@ -42,6 +42,46 @@ void check_value(std::string_view text, const Message& message, ValueKind kind,
     CHECK(value->text == expected);
 }
 
+TEST_CASE("A template that builds JSON escapes text, and any other keeps its bytes") {
+    const Message message =
+        reading_of(R"({"n": "\",\"x\":1", "s": "7", "o": {"a":1}, "d": "1.2.2023"})");
+    for (const auto& [text, expected] : std::vector<std::pair<std::string, std::string>>{
+             {R"({"a": "${json:/n}", "b": ${json:/n}, "c": ${json:/none}})",
+              R"({"a": "\",\"x\":1", "b": "\",\"x\":1", "c": null})"},
+             {"[${json:/s}, ${json:/o}, ${topic[2]}]", R"([7, {"a":1}, "press"])"},
+             {R"({"all": ${payload}})", R"({"all": )" + message.content.payload + "}"},
+             {R"({"${json:/n}": ${json:/s}000})", R"({"\",\"x\":1": 7000})"},
+             {"{}\n[\"${json:/n}\"]\n",
+              "{}\n"
+              R"(["\",\"x\":1"])"
+              "\n"},
+             {"[${topic[2]}]", "[press]"},
+             {R"({"a": "${json:/n}",})", R"({"a": "\",\"x\":1",})"},
+             {R"([${qos}] says "${json:/n}")", R"([1] says "","x":1")"},
+             {"${time(json:/d, %d.%m.%Y)} ${received_ms}",
+              "2023-02-01T00:00:00.000000 1700000000000"}})
+        check_value(text, message, ValueKind::Text, expected);
+    CHECK_FALSE(evaluated(R"({"a": ${json:/n}000})", message).ok());
+    CHECK_FALSE(evaluated("${time(json:/d)}", message).ok());
+    check_value(R"({"a": [${payload}], "b": ${payload}})", reading_of("1,2"), ValueKind::Text,
+                R"({"a": [1,2], "b": "1,2"})");
+    CHECK(Template::parse(R"({"a": 1, ${payload}})")->is_broken_json());
+}
+
+TEST_CASE("No value adds a member, an element or a line to the JSON of a template") {
+    check_value("[${json:/a}]", reading_of(R"({"a": "1,{\"unlock\":true}"})"), ValueKind::Text,
+                R"(["1,{\"unlock\":true}"])");
+    check_value("{}\n{\"d\":${payload}}\n", reading_of("[\n{}\n]"), ValueKind::Text,
+                "{}\n{\"d\":[ {} ]}\n");
+    CHECK(Template::parse("{${json:/k}: 1}")->is_broken_json());
+}
+
+TEST_CASE("A template that builds JSON does not disguise an unreadable payload") {
+    for (const char* payload : {"", R"({"f":212)", "21.5\xB0"})
+        CHECK_FALSE(evaluated(R"({"d": ${payload}})", reading_of(payload)).ok());
+    CHECK_FALSE(evaluated(R"({"ms": ${payload}000})", reading_of("1700000000.5")).ok());
+}
+
 TEST_CASE("A single placeholder keeps the kind of its value") {
     const Message message = reading_of();
     check_value("${topic}", message, ValueKind::Text, "plant/press/state");

@@ -59,13 +59,59 @@ TEST_CASE("while the broker is slow, the last value of each point waits, with th
     CHECK(rig.take("d/a") == Texts{"6"});
 }
 
+TEST_CASE("a recovery is later than its bad reading, and keeps its source time apart") {
+    TwoDevices rig;
+    const auto sourced = [&rig](int64_t value, Milliseconds time) {
+        rig.attachment.readings().offer(
+            0, {.value = PointValue(value), .time = time, .received = 62s});
+        rig.answer();
+        return rig.broker.take("d/a").back();
+    };
+    rig.attachment.readings().offer(0, {Error{ErrorCode::Unavailable, "down"}, 60s});
+    rig.answer();
+    CHECK(rig.broker.points.bad == 1);
+    CHECK(sourced(1, 1s) == R"({"value":1,"time":"1970-01-01T00:01:02.000Z","quality":"good",)"
+                            R"("source_time":"1970-01-01T00:00:01.000Z","gap":true})");
+    CHECK(sourced(2, 61s).starts_with(R"({"value":2,"time":"1970-01-01T00:01:02.001Z")"));
+    CHECK(sourced(3, 63s) == R"({"value":3,"time":"1970-01-01T00:01:03.000Z","quality":"good"})");
+    CHECK((rig.broker.points.good == 1 && rig.broker.points.bad == 0));
+}
+
+TEST_CASE("a bad reading from the future does not move the times of later ones") {
+    TwoDevices rig;
+    rig.attachment.readings().offer(
+        0, {.value = Error{ErrorCode::Unavailable, "broken"}, .time = 9000h, .received = 60s});
+    rig.attachment.readings().offer(
+        0, {.value = PointValue(int64_t{1}), .time = 61s, .received = 62s});
+    rig.answer();
+    CHECK(rig.broker.take("d/a").back().starts_with(
+        R"({"value":1,"time":"1970-01-01T00:01:01.000Z")"));
+}
+
+TEST_CASE("a late cycle counts once, and its changes follow a gap") {
+    TwoDevices rig;
+    const auto cycle = [&rig](Milliseconds at, int64_t value) {
+        rig.attachment.readings().on_polled(at, 0);
+        rig.attachment.readings().on_polled(at + 300ms, 1);
+        rig.offer(0, value);
+        rig.answer();
+        return rig.broker.points.late;
+    };
+    CHECK(cycle(10s, 1) == 0);
+    CHECK(cycle(14s, 2) == 2);
+    CHECK(cycle(18s, 3) == 2);
+    CHECK(cycle(19s, 4) == 0);
+    CHECK(rig.broker.counts[Counter::LateCycles] == 2);
+    CHECK(rig.take("d/a") == Texts{"1 gap", "2 gap", "3 gap", "4"});
+}
+
 TEST_CASE("after a refused reading, the point's last value is published again") {
     TwoDevices rig;
     rig.offer(0, 1);
     rig.offer(0, 2);
     rig.answer(mqtt::ReasonCode::QuotaExceeded);
     CHECK(rig.take("d/a").size() == 2);
-    CHECK(rig.attachment.tick(rig.now) < 1s);
+    CHECK(rig.attachment.tick(rig.now) <= 1s);
     rig.now.steady += 1s;
     rig.answer();
     CHECK(rig.take("d/a") == Texts{"2 gap"});

@@ -25,7 +25,8 @@ class FakeBroker final : public Session, public Reporter {
     }
     void release(uint16_t /*packet_id*/) override {}
     [[nodiscard]] std::size_t publish_backlog() const override { return 0; }
-    void count(Counter /*counter*/, uint64_t /*amount*/) override {}
+    void count(Counter counter, uint64_t amount) override { counts[counter] += amount; }
+    void set_points(const PointCounts& now) override { points = now; }
     void connected() override { failure.clear(); }
     void failed(std::string_view cause) override { failure = cause; }
     void warn(std::string_view cause) override { warnings.emplace_back(cause); }
@@ -50,6 +51,8 @@ class FakeBroker final : public Session, public Reporter {
     std::vector<uint64_t> fences;
     std::vector<uint64_t> unanswered;  // tokens of publishes
     std::string failure;
+    std::map<Counter, uint64_t> counts;
+    PointCounts points;
     std::vector<std::string> warnings;
 
   private:

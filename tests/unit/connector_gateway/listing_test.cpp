@@ -22,9 +22,28 @@ TEST_CASE("a listing gives each point a valid name that is unique for its device
     CHECK(named("a") == "a_3");
     CHECK(named("a", "other") == "a");
     CHECK(named("status") == "status_2");
-    CHECK(named("温度") == "point");
+    CHECK(named("温度") == "温度");
+    CHECK(named("\xE6\xB8 \u200B") == "point");
     CHECK(named(std::string(99, 'x')).size() <= kPointNameBytesMax);
     CHECK(named(std::string(99, 'x')).size() <= kPointNameBytesMax);
+}
+
+TEST_CASE("the name of a point has as much of its path as fits") {
+    Listing listing(0ms);
+    const auto named = [&listing](uint32_t depth, const std::string& name) {
+        REQUIRE(listing.add(
+            {.address = "a", .depth = depth, .name = name, .point_keys = {{"node", "a"}}}));
+        CHECK(is_point_name(listing.entries().back().point_name));
+        return listing.entries().back().point_name;
+    };
+    named(1, std::string(50, 'x'));
+    named(2, "Motor98");
+    CHECK(named(3, "Value11") == "Motor98.Value11");
+    named(2, "Motor99");
+    CHECK(named(3, "Value11") == "Motor99.Value11");
+    CHECK(named(3, "Motor99.Value12") == "Motor99.Value12");
+    named(1, "锅炉");
+    CHECK(named(2, "温度") == "锅炉.温度");
 }
 
 TEST_CASE("a listing ends at its limits, and names the first") {

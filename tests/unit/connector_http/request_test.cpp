@@ -256,7 +256,7 @@ TEST_CASE("a point takes its time in any form, and its names from the message") 
 TEST_CASE("an odd metric is rejected without its neighbours") {
     const auto settings = http_settings(
         "url: 'http://127.0.0.1/', format: influx, measurement: '${json:/name}', "
-        "fields: {v: '${json:/number}'}, time: '${qos}'",
+        "fields: {v: '${json:/number}'}, time: '${qos}', time_unit: s",
         "decode: sparkplug_metrics");
     std::array batch{http_message(""), http_message("")};
     batch[0].documents = {R"({"name":"#a","number":1})", R"({"name":"text"})",

@@ -123,4 +123,30 @@ TEST_CASE("a late answer is skipped, also on the next connection or when identif
 }
 
 }  // namespace
+TEST_CASE("an RTU answer is found behind noise, and never with a wrong bit") {
+    const std::string answer = octets({0x11, 3, 6, 0xAE, 0x41, 0x56, 0x52, 0x43, 0x40, 0x49, 0xAD});
+    const auto reply_to = [](const std::string& bytes) {
+        Transactions line(0, Framing::Rtu);
+        CHECK(line.begin({Table::Holding, 107, 3, {}, 0x11}) ==
+              octets({0x11, 3, 0, 0x6B, 0, 3, 0x76, 0x87}));
+        for (const char& each : bytes) {
+            if (auto reply = line.receive({&each, 1})) return *reply;
+        }
+        return line.give_up();
+    };
+    CHECK(reply_to(octets({0, 0x11, 3}) + answer).words ==
+          std::vector<uint16_t>{0xAE41, 0x5652, 0x4340});
+    for (std::size_t bit = 0; bit < 8 * answer.size(); ++bit) {
+        std::string damaged = answer;
+        damaged[bit / 8] = static_cast<char>(damaged[bit / 8] ^ (1 << bit % 8));
+        CHECK_FALSE(reply_to(damaged).answered());
+    }
+}
+
+TEST_CASE("the text that a converter sends at intervals is no RTU frame") {
+    CHECK_FALSE(may_begin_rtu_frame("www.example.org", 'w'));
+    CHECK(may_begin_rtu_frame("noise\x01\x03\x02", 1));
+    CHECK(may_begin_rtu_frame("noise\x01", 1));
+}
+
 }  // namespace quorate::broker::connector::modbus

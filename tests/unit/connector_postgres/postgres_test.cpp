@@ -27,7 +27,8 @@ TEST_CASE("text cannot end its field, its row or the COPY") {
     CHECK(field_of(Is::Text, "a\tb\r\n\\.\n", ScalarType::Other) == R"(a\tb\r\n\\.\n)");
     CHECK(field_of(Is::Text, "\\N", ScalarType::Other) == R"(\\N)");
     CHECK(field_of(Is::Null, "", ScalarType::Json) == R"(\N)");
-    CHECK(field_of(Is::Text, std::string("a\0", 2), ScalarType::Other) == "rejected");
+    CHECK(field_of(Is::Text, std::string("a\0b", 3), ScalarType::Other) == "rejected");
+    CHECK(field_of(Is::Text, std::string("a\0", 2), ScalarType::Other) == "a");
     CHECK(field_of(Is::Bytes, "\xff", ScalarType::Other) == "rejected");
     CHECK(field_of(Is::Bytes, std::string("\xff\0", 2), ScalarType::Bytea) == R"(\\xff00)");
 }
@@ -44,16 +45,17 @@ TEST_CASE("a number in a time column is a Unix time in the unit that its size su
     const auto time = [](Is kind, const char* text) {
         return field_of(kind, text, ScalarType::Time);
     };
-    CHECK(time(Is::Integer, "0") == "1970-01-01T00:00:00.000000Z");
-    CHECK(time(Is::Real, "-0.25") == "1969-12-31T23:59:59.750000Z");
+    CHECK(time(Is::Integer, "0") == "rejected");
+    CHECK(time(Is::Real, "-0.25") == "rejected");
     CHECK(time(Is::Real, "1700000000.5") == "2023-11-14T22:13:20.500000Z");
     CHECK(time(Is::Integer, "1700000000123") == "2023-11-14T22:13:20.123000Z");
     CHECK(time(Is::Integer, "1700000000123456") == "2023-11-14T22:13:20.123456Z");
     CHECK(time(Is::Integer, "1700000000123456789") == "2023-11-14T22:13:20.123456Z");
     CHECK(time(Is::Text, " 1700000000\n") == "2023-11-14T22:13:20.000000Z");
-    CHECK(time(Is::Text, "2024-02-29T12:00:00,5+01:00") == "2024-02-29T12:00:00.5+01:00");
-    CHECK(time(Is::Text, "20240229") == "20240229");
-    CHECK(time(Is::Text, "Feb 29, 2024") == "Feb 29, 2024");
+    CHECK(time(Is::Text, "2024-02-29T12:00:00,5+01:00") == "2024-02-29T12:00:00.500000+01:00");
+    CHECK(time(Is::Text, "20240229") == "2024-02-29T00:00:00.000000");
+    CHECK(time(Is::Text, "Feb 29, 2024") == "2024-02-29T00:00:00.000000");
+    CHECK(time(Is::Text, "10.01.2023") == "rejected");
     CHECK(time(Is::Real, "1e300") == "rejected");
     CHECK(time(Is::Integer, "-99999999999") == "rejected");
 }
@@ -64,7 +66,7 @@ TEST_CASE("whole numbers and booleans fit integer columns") {
     CHECK(field_of(Is::Boolean, "true", ScalarType::Integer) == "1");
     CHECK(field_of(Is::Boolean, "false", ScalarType::Number) == "0");
     CHECK(field_of(Is::Boolean, "true", ScalarType::Other) == "true");
-    CHECK(field_of(Is::Real, "9007199254740993.0", ScalarType::Integer) == "9007199254740993.0");
+    CHECK(field_of(Is::Real, "9007199254740993.0", ScalarType::Integer) == "9007199254740993");
 }
 
 TEST_CASE("a payload that is a bare number or boolean fits a numeric column") {
@@ -72,7 +74,8 @@ TEST_CASE("a payload that is a bare number or boolean fits a numeric column") {
     CHECK(field_of(Is::Text, "9007199254740993", ScalarType::Integer) == "9007199254740993");
     CHECK(field_of(Is::Text, "true", ScalarType::Integer) == "1");
     CHECK(field_of(Is::Text, "false", ScalarType::Number) == "0");
-    CHECK(field_of(Is::Text, "on\t", ScalarType::Integer) == R"(on\t)");
+    CHECK(field_of(Is::Text, "o\tn", ScalarType::Integer) == R"(o\tn)");
+    CHECK(field_of(Is::Text, "0x10", ScalarType::Number) == "rejected");
 }
 
 TEST_CASE("a boolean column takes the words of every sink") {

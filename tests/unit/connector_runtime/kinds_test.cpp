@@ -78,6 +78,15 @@ TEST_CASE("Rules, histories and the rest of a topic need feature level 14") {
     CHECK(level(bridge + ", dead_letter: 'not/expanded/${topic[2..]}'") == 0);
 }
 
+TEST_CASE("New placeholders need feature level 16") {
+    const auto level = [](const std::string& keys) {
+        return accepted_keys("from: a, queue: {bytes: 1MiB}, " + keys).newest_key.level;
+    };
+    CHECK(level("republish: {topic: b, payload: '${received_ms}'}") == 16);
+    CHECK(level("republish: {topic: b}, where: '${number(payload)} > 1'") == 16);
+    CHECK(level("republish: {topic: b, payload: '$${received_ms}'}") == 14);
+}
+
 TEST_CASE("A bridge has outputs only where its own messages can come back") {
     const auto outputs = [](const std::string& keys, const std::string& topic) {
         return accepted_keys(kBridgeKeys + "in: [{topic: z}, {topic: '" + topic +

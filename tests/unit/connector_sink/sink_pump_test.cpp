@@ -229,7 +229,7 @@ TEST_CASE("a message that fails the condition is acknowledged without a write") 
     scene.deliver(1, R"({"t": 5})");
     scene.deliver(2, R"({"t": 25})");
     scene.deliver(0, R"({"t": 5})");
-    scene.deliver(3, "no JSON");
+    scene.deliver(3, "{}");
     CHECK(scene.done == Numbers{1, 3});
     CHECK(scene.counted(Counter::Filtered) == 3);
     scene.connect();

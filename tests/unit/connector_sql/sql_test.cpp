@@ -77,6 +77,136 @@ TEST_CASE("The table message has one row, and data is the payload only if that i
     CHECK(rows_of("SELECT topic FROM message WHERE data->>'f' < 0").empty());
 }
 
+TEST_CASE("An unreadable payload fails the message, unless the statement tests for that") {
+    const std::string alarm = "SELECT data->>'f' AS f FROM message WHERE number(f) > 176";
+    CHECK(rows_of(alarm, std::string("\xEF\xBB\xBF{\"f\":212}") + '\0') == R"({"f":212})");
+    CHECK(rows_of("SELECT 1 AS v FROM message WHERE payload = 'ON' AND payload LIKE '%N'",
+                  std::string("ON") + '\0') == R"({"v":1})");
+    for (const auto& [payload, cause] :
+         SqlCases{{"", "it is empty"},
+                  {"{\"f\":212", "it ends early"},
+                  {"{\"f\":212,\"h\":nan}", "it has an error at byte 15"},
+                  {"{\"u\":\"\xB0\"}", "it is not UTF-8"}}) {
+        CHECK(rows_of(alarm, payload) == "sql: the payload is not JSON: " + cause);
+        CHECK(mentions(rows_of(alarm + " AND data->>'error' IS NULL", payload), cause));
+        CHECK(mentions(rows_of(alarm + " OR f IS NOT NULL OR qos = 1", payload), cause));
+        for (const char* test : {"json_valid(payload)", "data IS NOT NULL", "message.data NOTNULL",
+                                 "data->>'f' IS NOT NULL", "f NOT NULL"})
+            CHECK(rows_of(alarm + " AND " + test, payload).empty());
+        CHECK(rows_of("SELECT qos FROM message WHERE data IS NULL", payload) == R"({"qos":1})");
+    }
+    CHECK(rows_of(alarm, R"({"f":"212,5"})") == "sql: number: the value is not a number");
+    CHECK(rows_of(alarm + " AND number(f) IS NOT NULL", R"({"f":"212,5"})").empty());
+    for (const std::string value :
+         {"round('21,5')", "floor('21,5')", "number('ovf')",
+          "json_array(number('x') IS NULL, number('21,5'))", "sum('5 kg')",
+          "unixepoch('10.01.2023')", "datetime(86400)", "datetime(1700000000000, 'unixepoch')",
+          "printf('%d', 1.5)", "date(1700000000, 'julianday')", "date('2023-01-10 10:00 PST')",
+          "date('2023-02-31')"})
+        CHECK(mentions(rows_of("SELECT " + value + " AS v"), "the value is not a"));
+}
+
+TEST_CASE("Arithmetic and CAST read a device's text as number() does") {
+    const std::string marked =
+        "\xEF\xBB\xBF"
+        "212";
+    for (const std::string value :
+         {"payload * 1", "CAST(payload AS INTEGER)", "0 + (message.payload)", "-(-payload)",
+          "json_array(payload)->>-1 - 0", "CASE WHEN(payload) + 0 > 0 THEN payload / 1 END"}) {
+        CAPTURE(value);
+        const std::string statement = "SELECT " + value + " AS v FROM message";
+        CHECK(rows_of(statement, marked) == R"({"v":212})");
+        CHECK(rows_of(statement, "212,5") == "sql: number: the value is not a number");
+        CHECK(rows_of(statement, "n/a") == R"({"v":null})");
+    }
+    for (const std::string test : {"number(payload)", "round(payload)"})
+        CHECK(rows_of("SELECT qos FROM message WHERE " + test + " IS NOT NULL", "x").empty());
+    CHECK(rows_of("SELECT coalesce(number(payload), -1) AS v, payload || 1 + 1 AS w FROM message",
+                  "x") == R"({"v":-1,"w":1})");
+    CHECK(rows_of("SELECT payload + 1 AS v FROM message WHERE number(payload) IS NULL", "x") ==
+          R"({"v":null})");
+}
+
+TEST_CASE("The readers make no statement too deep to be accepted") {
+    for (const std::string call : {"sqrt(0+", "abs(", "abs(min(1,"}) {
+        const std::size_t depth = call == "abs(min(1," ? 8 : 13;
+        const std::string value =
+            repeated(call, depth) + "1" + repeated(call == "abs(min(1," ? "))" : ")", depth);
+        CHECK(rows_of("SELECT " + value + " = 1 AS v") == R"({"v":1})");
+    }
+}
+
+TEST_CASE("A test for null among the results hides no unreadable payload") {
+    CHECK(mentions(rows_of("SELECT data->>'err' IS NOT NULL AS failed FROM message WHERE "
+                           "number(data->>'f') > 176",
+                           R"({"f":212,"h":nan})"),
+                   "not JSON"));
+}
+
+TEST_CASE("The zeros of a binary payload are not the end of a text") {
+    const std::string statement =
+        "SELECT unpack(payload, 0, 'int16be') AS v FROM message WHERE payload != ''";
+    CHECK(rows_of(statement, std::string(2, '\0')) == R"({"v":0})");
+    CHECK(rows_of(statement + " AND payload REGEXP '^\\x01.'", std::string("\x01\0", 2)) ==
+          R"({"v":256})");
+}
+
+TEST_CASE("SQL reads numbers, times and paths as devices and people write them") {
+    check_values({
+        {"number('00204.7512')", "204.7512"},
+        {"lower(trim(CAST(x'204f4e00' AS TEXT))) || floor(CAST(x'3700' AS TEXT))", R"("on7")"},
+        {"date(to_time('x', 's')) IS NULL AND abs('x') IS NULL", "1"},
+        {"number('21,5', 'comma')", "21.5"},
+        {"'[12123760812345678901]'->>0", "12123760812345678901"},
+        {"unpack(x'ffffffffffffffff', 0, 'uint64be')", "18446744073709551615"},
+        {"data->>'a[2].x'", R"("y")"},
+        {"data->>'o.k'", "0.30000000000000004"},
+        {"unixepoch('2023-01-10T22:55:31+0100')", "1673387731"},
+        {"unixepoch(datetime(/* , */ '20230110T215531Z' -- )\n), '+1 second')", "1673387732"},
+        {"datetime(1673387731000) || date(2459955.0)", R"("2023-01-10 21:55:312023-01-10")"},
+        {"datetime(0, 'unixepoch') || strftime(' %H', '08:15')", R"("1970-01-01 00:00:00 08")"},
+        {"datetime(to_time('10.01.2023 10 PST', '%d.%m.%Y %H %z'))", R"("2023-01-10 18:00:00")"},
+        {"date(to_time('10.01.2023', '%d.%m.%Y'))", R"("2023-01-10")"},
+        {"json_array(received_ms(), unixepoch_ms(1700000000.25), unixepoch(NULL))",
+         "[1700000000123,1700000000250,null]"},
+        {"printf('%05.2f%%|%-3s|%04X|%d', 1.005, 'a', 255, '9007199254740993')",
+         R"("01.01%|a  |00FF|9007199254740993")"},
+        {"printf('%d', NULL)", "null"},
+        {"(SELECT group_concat(value) || group_concat(key, '') FROM json_each('[\"\",null,0.5]'))",
+         R"(",0.5012")"},
+        {"(SELECT avg(value) FROM json_each('[1,\"n/a\",\"+3\"]'))", "2.0"},
+    });
+    for (const std::string call :
+         {"printf('%999999999d', 1)", "printf('%*d', 1, 1)", "printf('%n', 1)", "printf(topic)",
+          "printf('%d')", "datetime('now', 'localtime')", "to_time(1, '%d')"})
+        CHECK(rows_of("SELECT " + call + " AS v FROM message").starts_with("refused: "));
+}
+
+TEST_CASE("A statement that misleads gets a warning, and its correction none") {
+    const std::string each =
+        "SELECT number(r.value->>'v') AS value FROM message, json_each(data) AS r WHERE ";
+    const std::string all = "SELECT payload FROM message ";
+    for (const auto& [wrong, right] : SqlCases{
+             {all + "-- hot WHERE qos > 0\n", all + "-- hot and dry\nWHERE qos > 0\n"},
+             {"\n" + all + "\n-- hot where qos > 0\n", all + "\n-- WHERE qos > 0\n"},
+             {each + "value > 100", each + "number(r.value->>'v') > 100 AND value->>'ok'"},
+             {"SELECT data->>'s' AS payload FROM message WHERE payload = 'ON'",
+              "SELECT data->>'s' AS payload FROM message WHERE json_valid(payload)"},
+             {all + "WHERE payload > 30", all + "WHERE number(payload) > 30 AND payload + 0 < 40"},
+             {all + "WHERE (-1.5 <= message.payload)", all + "WHERE length(payload) > 1"},
+             {all + "WHERE level(2) IN (7, 8)", all + "WHERE level(2) IN ('7')"},
+             {"SELECT data->'t' AS t FROM message WHERE t NOT BETWEEN 1 AND 2",
+              all + "WHERE data->'a'->>0 = 1"},
+             {all + "WHERE data->>'id' = 12123760812345678901",
+              all + "WHERE data->>'id' = '12123760812345678901'"},
+             {R"(SELECT '{"a":"' || topic || '"}' AS payload FROM message)",
+              "SELECT json_object('a', topic) AS payload FROM message"}}) {
+        CAPTURE(wrong);
+        CHECK(SqlStatement::compile(wrong)->warnings().size() == 1);
+        CHECK(SqlStatement::compile(right)->warnings().empty());
+    }
+}
+
 TEST_CASE("A lone column named payload is the record itself") {
     const std::string bytes("\xFF\0a", 3);
     CHECK(rows_of("SELECT payload FROM message", bytes) == bytes);
@@ -125,8 +255,8 @@ TEST_CASE("Numbers are computed and printed alike by every version") {
         {"json_array(round(1.005, 2), round(-2.5), round(-0.4), round(1e300, 2))",
          "[1.01,-3.0,0.0,1e+300]"},
         {"json_array(7 / 2, 7 / 2.0, 1 / 0, 'a' > 9, '1' > 9)", "[3,3.5,null,1,1]"},
-        {"json_array(number('1e3'), number(' 7'), number('7x'), number('true'), number(x'37'))",
-         "[1000.0,7,null,null,null]"},
+        {"json_array(number('1e3'), number(' 7'), number('+007'), number(''), number('n/a'))",
+         "[1000.0,7,7,null,null]"},
         {"json_array(log(1000), log2(8), log(0), sqrt(-1), floor(2.5))", "[3.0,3.0,null,null,2.0]"},
         {"(SELECT sum(value) FROM json_each('[0.1,0.2,null,0.3]'))", "0.6000000000000001"},
         {"(SELECT sum(value) + avg(value) FROM json_each('[1,2]'))", "4.5"},
@@ -220,7 +350,7 @@ TEST_CASE("A poison message names its limit, and the next one is not affected") 
               "a value is larger"},
              {"SELECT hex(payload) || hex(payload) || 'a' AS n FROM message", large,
               "a value is larger"},
-             {"SELECT x" + repeated(" + abs(x)", 300) +
+             {"SELECT x" + repeated(" + (x / x)", 300) +
                   " AS n FROM (SELECT payload AS x FROM message LIMIT 1), json_each('0')",
               std::string(kLargestInput, '1'), "so many operators"},
              {"SELECT key" + each, zeros(1001), "limit of 1,000 rows"},
@@ -233,7 +363,7 @@ TEST_CASE("A poison message names its limit, and the next one is not affected") 
              {"SELECT json(payload) AS n FROM message", "{a:1}", "malformed JSON"},
              {"SELECT payload AS n FROM message", "\xFF", "column n: JSON cannot hold a blob"},
              {"SELECT CAST(payload AS TEXT) AS n FROM message", "\xFF", "not UTF-8"},
-             {"SELECT payload * 10 AS n FROM message", "1e308", "infinite"},
+             {"SELECT (data->>0) * 10 AS n FROM message", "[1e308]", "infinite"},
          }) {
         CAPTURE(poison.statement.substr(0, 100));
         SqlRunner runner(SqlStatement::compile(poison.statement).value());

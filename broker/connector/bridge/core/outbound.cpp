@@ -91,9 +91,11 @@ void Outbound::on_delivered(Time now, Message message, Admit admit) {
         parts_.reporter.warn("the remote broker is this one; what comes back is not sent again");
         wanted = false;
     }
+    Result<bool> selected = true;
     if (wanted && !options.where.empty()) {
         Fields fields(message, parts_.session.info().stream);
-        wanted = options.where.holds(fields);
+        selected = options.where.holds(fields, &parts_.reporter);
+        wanted = !selected.ok() || *selected;
     }
     if (wanted && message.number == 0 && (outage_ || !has_live_room(message)))
         return parts_.reporter.count(Counter::Dropped, 1);
@@ -103,6 +105,7 @@ void Outbound::on_delivered(Time now, Message message, Admit admit) {
         const bool once = place->message.content.qos == mqtt::QoS::AtLeastOnce;
         return discard(place, once ? Ack::Done : Ack::Discarded);
     }
+    if (!selected.ok()) return reject(place, selected.error().message);
     const mqtt::Message& content = place->message.content;
     std::optional<std::string> topic = map_topic(options.out, content.topic);
     if (!topic) return reject(place, "no out rule matches its topic");

@@ -37,6 +37,10 @@ function notices(connector, rows) {
     saturated && notice("warning", "This connector cannot keep up although its far side takes " +
       "messages. Replace it with one that has more partitions. ",
     advice("QuorateConnectorSaturated")),
+    state === "running" && connector.points_bad > 0 && notice("warning",
+      "This gateway cannot read some of its points. ", advice("QuorateGatewayPointsBad")),
+    connector.points_late > 0 && notice("warning",
+      "This gateway polls less often than its definition asks. ", advice("QuorateGatewayLate")),
     ["held", "quarantined"].includes(state) && notice("critical", `This connector is ${state}: `,
       literal(error), " ", advice("QuorateConnectorQuarantined")),
     state === "paused" && notice("info", "This connector is paused. Its queue goes on filling."),
@@ -60,7 +64,11 @@ function figures(connector, partial) {
           stat("Received", total(connector.received), "from the far side")]),
     card({ title: "Counters" }, facts([
       ["Retries", total(connector.retries)],
+      isGateway(connector) && ["Points", `${count(connector.points_good)} good, ` +
+        `${count(connector.points_uncertain)} uncertain, ${count(connector.points_bad)} bad`],
+      isGateway(connector) && ["Late cycles", total(connector.late_cycles)],
       ["Filtered out", total(connector.filtered)],
+      ["Unreadable, taken as null", total(connector.unreadable)],
       ["Dead letters", total(connector.dead_letters)],
       ["Dropped", total(connector.dropped)],
       ["Dropped by the queue", queueFigure(connector, connector.queue_dropped, count)],

@@ -1,0 +1,19 @@
+// SQLite's functions, CAST and arithmetic make NULL, 0 or a guess of a text that they cannot read.
+// So a statement is rewritten to pass their operands through our readers of numbers and times.
+//
+// Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "broker/connector/sql/tokens.h"
+#include "broker/connector/sql/traps.h"
+
+namespace quorate::broker::connector::sqlite {
+
+// `tokens` are those of `text`. What is tested for NULL gets a reader that does not fail.
+[[nodiscard]] std::string with_readers(std::string_view text, Tokens tokens,
+                                       const NullTests& tests);
+
+}  // namespace quorate::broker::connector::sqlite
