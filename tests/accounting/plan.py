@@ -226,6 +226,17 @@ def with_rule_and_history(plan, dice, homes):
     return dataclasses.replace(plan, subscriptions=plan.subscriptions + tuple(added))
 
 
+def with_dead_letters_and_copies(plan, dice, homes):
+    """Both take a flow that has other readers too."""
+    flow = dice.choice(sorted({each.flow for each in plan.sources} & {"f1", "f2", "f3"}))
+    added = [Subscription(kind, flow, kind, (Reader(
+        f"{kind}r0", True, dice.weighted(HABITS), qos, 5, dice.choice((100, DEFAULT_WINDOW)),
+        dice.choice(homes), 0.05),), sql=dice.chance(0.5))
+        for kind, qos in (("dead-letters", 1), ("copies", dice.randint(1, 2)))]
+    return dataclasses.replace(with_flow(plan, added, ()),
+                               options=plan.options | {"mqtt.copy_per_identifier": "true"})
+
+
 def with_flow(plan, subscriptions, sources):
     return dataclasses.replace(plan, subscriptions=(*plan.subscriptions, *subscriptions),
                                sources=(*plan.sources, *sources))
@@ -333,4 +344,6 @@ def draw(seed, nodes=None):
         users = {"auth.cluster_users": "true", "auth.allow_anonymous": "true"}
         plan = dataclasses.replace(with_event(plan, users_dice, "provision"),
                                    options=plan.options | users)
+    if (pipeline_dice := Dice(f"{seed} pipelines")).chance(1 / 4):
+        plan = with_dead_letters_and_copies(plan, pipeline_dice, homes)
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

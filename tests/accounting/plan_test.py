@@ -101,7 +101,8 @@ class Plans(unittest.TestCase):
         self.assertEqual({each.nodes for each in drawn}, {1, 3, 5})
         self.assertEqual(set().union(*names), set(SITUATIONS))
         self.assertEqual({each.kind for plan in drawn for each in plan.subscriptions},
-                         {*plans.RECEIVERS, "hoard", "fleet", "rule", "history"})
+                         {*plans.RECEIVERS, "hoard", "fleet", "rule", "history", "dead-letters",
+                          "copies"})
 
     def test_a_fixed_seed_kills_a_node_and_one_drains_a_node_beside_a_gateway(self):
         self.assertLessEqual({"kill", "drain"}, {each.kind for plan, _ in fixed_seeds()

@@ -56,6 +56,24 @@ class RuleReader(ConnectorReader):
                 **({"sql": sql} if self.subscription.sql else {})}
 
 
+class DeadLetterReader(ConnectorReader):
+    """No payload of a flow is JSON, so a rule that needs a member makes a dead letter of each."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.filters = [f"dead/{self.subscription.name}"]
+
+    def definition(self):
+        needs = ({"sql": "SELECT payload FROM message WHERE number(data->>'f') > 176"}
+                 if self.subscription.sql else {"where": "${json:/f} > 176"})
+        return {"queue": {"bytes": "256MiB"}, "partitions": 2, "dead_letter": self.filters[0],
+                "republish": {"topic": "unreached"}, **needs}
+
+    def delivery_of(self, packet):
+        topic = dict(packet.props["user_property"])["quorate-topic"]
+        return Delivery(self.history.identify(topic, packet.payload), time.monotonic(), packet.qos)
+
+
 class HistoryReader(ConnectorReader):
     """A clean session that misses nothing, because it resumes behind its last position."""
 

@@ -122,3 +122,27 @@ class MqttReader(MqttActor):
 
     def complete(self, _packet, delivery):
         delivery.answered = True
+
+
+class CopyReader(MqttReader):
+    """With mqtt.copy_per_identifier, it records the second of two copies of each message."""
+
+    OTHER_REQUEST = 2
+
+    def subscribe(self):
+        self.send([wire.subscribe(self.OTHER_REQUEST, [(f"{self.subscription.flow}/+", 1)],
+                                  props={"subscription_identifier": 1})])
+        self.props = {"subscription_identifier": 2}
+        super().subscribe()
+
+    def take(self, packet):
+        if packet.kind == wire.SUBACK and packet.packet_id == self.OTHER_REQUEST:
+            return None
+        if packet.kind == wire.PUBLISH and packet.props["subscription_identifier"] == [1]:
+            return acknowledgement(wire.PUBACK, packet.packet_id) if packet.qos else None
+        return super().take(packet)
+
+    def record(self, packet, delivery):
+        if packet.props["subscription_identifier"] != [2]:
+            raise AssertionError(f"two subscriptions share {packet}")
+        super().record(packet, delivery)

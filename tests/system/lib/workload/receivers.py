@@ -13,8 +13,9 @@ from lib.transport import Timeout
 from lib.wait import let_pass
 from lib.webhook import Webhook
 from lib.workload.actor import TICK, Actor, MqttActor, Pace
-from lib.workload.connectors import HistoryReader, RuleReader, put_connectors
+from lib.workload.connectors import DeadLetterReader, HistoryReader, RuleReader, put_connectors
 from lib.workload.history import NEVER, Delivery, Stay
+from lib.workload.readers import CopyReader
 from lib.workload.specs import FIRMWARE_BYTES, FLEET
 
 NAP_SECONDS = 1.0
@@ -182,4 +183,4 @@ class Fleet(StandingReader):
 
 
 KINDS = {"connector": Connector, "sleeper": Sleeper, "fleet": Fleet, "rule": RuleReader,
-         "history": HistoryReader}
+         "history": HistoryReader, "dead-letters": DeadLetterReader, "copies": CopyReader}

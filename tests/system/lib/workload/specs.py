@@ -48,7 +48,7 @@ class Subscription:
     @property
     def direct(self):
         """Whether each delivery is a PUBLISH for a plain MQTT subscription."""
-        return self.shared or self.kind in ("clean", "durable")
+        return self.shared or self.kind in ("clean", "durable", "copies")
 
 
 @dataclasses.dataclass(frozen=True)
