@@ -11,9 +11,9 @@ namespace quorate::broker::connector::sqlite {
 namespace {
 
 constexpr auto kMathFunctions = std::to_array<std::string_view>(
-    {"abs",     "acos", "acosh",   "asin", "asinh", "atan", "atan2", "atanh", "ceil", "ceiling",
-     "cos",     "cosh", "degrees", "exp",  "floor", "ln",   "mod",   "pi",    "pow",  "power",
-     "radians", "sign", "sin",     "sinh", "sqrt",  "tan",  "tanh",  "trunc"});
+    {"acos",  "acosh",   "asin",    "asinh", "atan",  "atan2", "atanh", "ceil", "ceiling",
+     "cos",   "cosh",    "degrees", "exp",   "floor", "ln",    "mod",   "pi",   "pow",
+     "power", "radians", "sign",    "sin",   "sinh",  "sqrt",  "tan",   "tanh", "trunc"});
 constexpr auto kBuiltInFunctions = std::to_array<std::string_view>(
     {"coalesce", "count", "date", "datetime", "hex", "ifnull", "iif", "max", "min", "nullif",
      "strftime", "substr", "typeof", "unixepoch"});

@@ -80,11 +80,12 @@ Status Database::compile(const std::string& text) {
         Result<Outline> outline = outline_of(text);
         if (!outline.ok()) return outline.error();
         outline_ = std::move(outline).value();
-        if (outline_.text != text && !prepare(outline_.text).ok()) {
+        status = describe_columns(outline_);  // its errors quote the statement as it is written
+        if (status.ok() && outline_.text != text && !prepare(outline_.text).ok()) {
             // The readers can exceed the depth that SQLite's parser allows.
             outline_.warnings.emplace_back(
-                "the statement nests too deeply to check its numbers and times, so a text that is "
-                "none counts as 0 or NULL; simplify it");
+                "the statement is too complex for the checks of numbers and times, so a text that "
+                "is neither counts as 0 or NULL; simplify it");
             outline_.text = text;
             status = prepare(text);
         }
@@ -102,7 +103,7 @@ Status Database::compile(const std::string& text) {
             return static_cast<Budget*>(budget)->take_steps(kStepsPerCheck) ? 0 : 1;
         },
         &environment_.budget);
-    return describe_columns(outline_);
+    return {};
 }
 
 Status Database::open(const char* vfs) {

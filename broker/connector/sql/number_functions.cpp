@@ -44,6 +44,18 @@ std::optional<double> real_argument(const Call& call, std::size_t at) {
     return number ? std::optional(number->real()) : std::nullopt;
 }
 
+// As in SQLite, a text gives a real number.
+Status absolute_value(const Call& call) {
+    if (call.type(0) == SQLITE_INTEGER) {
+        const int64_t whole = sqlite3_value_int64(call.arguments[0]);
+        if (whole == INT64_MIN) return invalid("integer overflow");
+        sqlite3_result_int64(call.context, std::abs(whole));
+    } else if (const auto number = real_argument(call, 0)) {
+        sqlite3_result_double(call.context, std::abs(*number));
+    }
+    return {};
+}
+
 Status round_number(const Call& call) {
     const int64_t places = call.arguments.size() > 1 ? sqlite3_value_int64(call.arguments[1]) : 0;
     if (const auto number = real_argument(call, 0))
@@ -176,6 +188,7 @@ Status check_packed_type(std::string_view name) {
 std::span<const Function> number_functions() {
     using enum Function::Nulls;
     static constexpr auto kFunctions = std::to_array<Function>({
+        {"abs", 1, absolute_value},
         {"avg", 1, add_to_sum, GiveNull, finish_sum<true>},
         {"log", 1, logarithm<10>},
         {"log", 2, logarithm<10>},
@@ -186,6 +199,7 @@ std::span<const Function> number_functions() {
         {"round", 1, round_number},
         {"round", 2, round_number},
         {"sum", 1, add_to_sum, GiveNull, finish_sum<false>},
+        {"tested_abs", 1, absolute_value},
         {"tested_number", -1, to_number},
         {"unpack", 3, unpack_number},
     });

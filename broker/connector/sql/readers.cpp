@@ -21,7 +21,8 @@ bool is_arrow(const Token& token) {
 // Such an expression needs no reader, and SQLite's parser limits how deep calls nest.
 bool gives_number(Tokens tokens) {
     if (tokens.size() == 1) return tokens[0].is_number();
-    if (tokens.size() == 2 && (is_math_function(tokens[0].text) || tokens[0].names({"number"})))
+    if (tokens.size() == 2 &&
+        (is_math_function(tokens[0].text) || tokens[0].names({"abs", "number"})))
         return tokens[1].kind == Token::Kind::Group;
     const auto computes = [](const Token& before, const Token& token) {
         return is_arithmetic(token) && !is_arrow(before);
@@ -103,7 +104,7 @@ class Rewriter {
         const bool tested = tests_.calls.contains(call_text(function, group));
         const std::string prefix(tested ? kTestedPrefix : "");
         const std::size_t time = function.text == "strftime" ? 1 : 0;
-        if (function.is({"number", "to_time", "unixepoch_ms"})) {
+        if (function.is({"abs", "number", "to_time", "unixepoch_ms"})) {
             insertions_[function.source.data()] += prefix;
         } else if (is_time_function(function) && time < arguments.size()) {
             wrap(arguments[time], prefix + "time_value(",

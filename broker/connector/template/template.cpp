@@ -77,9 +77,9 @@ Value as_json_value(Value value, bool is_string, bool is_list) {
     if (value.kind != Value::Kind::Text) return value;
     const std::string_view text = without_framing(value.text);
     if (is_string && text.find_first_of("[{\"") != text.npos) return value;
-    const Result<JsonDocument> list = JsonDocument::parse(fmt::format("[{}]", text));
-    if (!list.ok() || (!is_list && list->children(JsonDocument::kRoot).size() != 1)) return value;
-    return {Value::Kind::Json, std::string(text)};
+    const bool spells = JsonDocument::parse(text).ok() ||
+                        (is_list && JsonDocument::parse(fmt::format("[{}]", text)).ok());
+    return spells ? Value{Value::Kind::Json, std::string(text)} : value;
 }
 
 // As a string, a document that is cut or empty would pass for a value.
@@ -207,9 +207,11 @@ Result<Template::Part> Template::parse_conversion(std::string_view name) {
 Template::Builds Template::what_it_builds() const {
     const std::string text = json_shape(*this);
     // [${topic}] is a label.
-    const bool has_syntax = text.find_first_of(reads_payload() ? "\",[" : "\",") != text.npos;
-    if (!has_syntax || constant()) return Builds::Text;
-    if (is_json_text(text, false)) return Builds::Json;
+    const bool has_syntax = text.find_first_of("\",") != text.npos;
+    const bool array = reads_payload() && text.find('[') != text.npos;
+    if (constant()) return Builds::Text;
+    if ((has_syntax || array) && is_json_text(text, false)) return Builds::Json;
+    if (!has_syntax) return Builds::Text;
     if (is_json_text(text, true)) return Builds::JsonLines;
     if (is_json_or_lines(json_shape(*this, "1"))) return Builds::JsonOfNumbers;
     const std::string_view start = bare_value(text);
@@ -334,7 +336,7 @@ Status Template::append(Fields& fields, std::string& out, std::size_t bytes_max)
 Status Template::append_bare(const Part& part, Value value, std::string& out) const {
     const std::string_view next =
         &part != &parts_.back() ? std::string_view(std::next(&part)->argument) : "";
-    const bool is_list = out.ends_with('[') && next.starts_with(']');
+    const bool is_list = bare_value(out).ends_with('[') && bare_value(next).starts_with(']');
     value = as_json_value(std::move(value), part.source == Source::Json, is_list);
     if (Status whole = part.source == Source::Payload ? check_whole_payload(value) : Status();
         !whole.ok())

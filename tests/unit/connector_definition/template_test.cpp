@@ -56,6 +56,7 @@ TEST_CASE("A template that builds JSON escapes text, and any other keeps its byt
               R"(["\",\"x\":1"])"
               "\n"},
              {"[${topic[2]}]", "[press]"},
+             {"[${topic[2]}]\n${json:/d}", "[press]\n1.2.2023"},
              {R"({"a": "${json:/n}",})", R"({"a": "\",\"x\":1",})"},
              {R"([${qos}] says "${json:/n}")", R"([1] says "","x":1")"},
              {"${time(json:/d, %d.%m.%Y)} ${received_ms}",
@@ -65,6 +66,10 @@ TEST_CASE("A template that builds JSON escapes text, and any other keeps its byt
     CHECK_FALSE(evaluated("${time(json:/d)}", message).ok());
     check_value(R"({"a": [${payload}], "b": ${payload}})", reading_of("1,2"), ValueKind::Text,
                 R"({"a": [1,2], "b": "1,2"})");
+    check_value("[ ${payload} ]", reading_of("1,2"), ValueKind::Text, "[ 1,2 ]");
+    const std::string deepest = std::string(64, '[') + std::string(64, ']');
+    check_value(R"({"a":${payload}})", reading_of(deepest), ValueKind::Text,
+                R"({"a":)" + deepest + "}");
     CHECK(Template::parse(R"({"a": 1, ${payload}})")->is_broken_json());
 }
 

@@ -156,6 +156,7 @@ TEST_CASE("SQL reads numbers, times and paths as devices and people write them")
         {"number('00204.7512')", "204.7512"},
         {"lower(trim(CAST(x'204f4e00' AS TEXT))) || floor(CAST(x'3700' AS TEXT))", R"("on7")"},
         {"date(to_time('x', 's')) IS NULL AND abs('x') IS NULL", "1"},
+        {"json_array(abs('-5') / 2, abs(-5) / 2, abs(-0.5), abs(NULL))", "[2.5,2,0.5,null]"},
         {"number('21,5', 'comma')", "21.5"},
         {"'[12123760812345678901]'->>0", "12123760812345678901"},
         {"unpack(x'ffffffffffffffff', 0, 'uint64be')", "18446744073709551615"},
