@@ -135,7 +135,11 @@ void LiveHolds::offer_retained(Client& client, const Offer& offer) {
     bool wanted = access_.may_deliver(client, *offer.message);
     if (Hold* of = find(client); of != nullptr && !of->marks.empty()) {
         const auto mark = of->marks.find(hash64(offer.message->topic));
-        if (mark != of->marks.end() && mark->second.payload == hash64(offer.message->payload)) {
+        // What is held from before a subscription has no copy for its identifier.
+        const bool copies =
+            loop_.options.subscriptions.copy_per_identifier && !offer.subscription_ids.empty();
+        if (mark != of->marks.end() && mark->second.payload == hash64(offer.message->payload) &&
+            !(copies && mark->second.index < of->replays.rbegin()->second.first)) {
             wanted = wanted && mark->second.index < of->replays.begin()->second.first;
         } else if (mark != of->marks.end()) {
             release(client, *of, mark->second.index + 1);  // the older value goes first (G4)

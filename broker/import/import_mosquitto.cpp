@@ -145,6 +145,13 @@ int import_mosquitto(const Config& config, const cluster::ClusterOptions& option
     plan.data.limits = cluster::allows(options.node.feature_level, cluster::Feature::FlowControl)
                            ? static_cast<const cluster::ShardLimits&>(options.shard)
                            : cluster::without_flow_control(options.shard, {});
+    if (config.mqtt.copy_per_identifier &&
+        cluster::allows(options.node.feature_level, cluster::Feature::Pipelines)) {
+        for (cluster::ImportedSession& session : plan.data.sessions) {
+            for (cluster::SubscriptionRequest& each : session.subscriptions)
+                each.own_copy = each.subscription_id != 0;
+        }
+    }
     if (Status fits = check_import_limits(plan.data, config, budgets_of(options)); !fits.ok())
         return refuse(kBadConfiguration, file + ": " + fits.error().message);
     if (Status written = cluster::import_state(options, plan.data, progress_printer());

@@ -99,8 +99,9 @@ bool ShardState::Impl::gets_live(Session& session, const ReplayId& replay,
     const ReplayHolds::Mark& mark = found->second;
     const bool held = mark.held != BodyId();
     // What is held from before a subscription has no copy for it.
-    if (mark.payload == hash64(message.payload)) return (held && !own_copy) || mark.after >= replay;
-    // The held value is the older one, and must not follow this (G4).
+    if (mark.payload == hash64(message.payload) && ((held && !own_copy) || mark.after >= replay))
+        return true;
+    // Older values are held, and must not follow this (G4).
     if (held) release_held(session);
     return false;
 }

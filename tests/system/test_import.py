@@ -133,6 +133,14 @@ class CraftedFile(AloneCase):
         self.assertEqual({each.payload for each in self.resume(broker, "worker").messages(2)},
                          {b"held", b"new"})
 
+    def test_each_identifier_gets_its_copy_before_the_client_returns(self):
+        broker = self.broker({"mqtt.copy_per_identifier": True})
+        self.imported(broker, crafted(db.client("flows"), db.subscription("flows", "a/#", 1, 1),
+                                      db.subscription("flows", "a/b", 1, 2)))
+        self.fresh(broker.start(), "publisher").publish("a/b", "new", qos=1)
+        self.assertEqual([each.props["subscription_identifier"]
+                          for each in self.resume(broker, "flows").messages(2)], [[1], [2]])
+
     def test_a_listener_without_authentication_has_no_owners(self):
         broker = self.broker()
         broker.transports = ("tcp", "ws")

@@ -64,6 +64,21 @@ class Copies(HistoryCase):
                 seen[packet.props["subscription_identifier"][0]].append(packet.payload)
         self.assertEqual(seen, {1: sent, 2: sent})
 
+    def test_a_later_subscription_gets_a_retained_value_that_waits_for_an_earlier_one(self):
+        sender = self.client()
+        for number in range(300):
+            sender.publish(f"late/{number}", b"old", qos=1, retain=True)
+        for name, props in {"clean": {}, "stored": DURABLE["props"]}.items():
+            client = self.client(name, props={**props, "receive_maximum": 5})
+            client.subscribe("late/#", qos=1, props={"subscription_identifier": 1})
+            sender.publish(topic := f"late/{name}", b"new", qos=1, retain=True)
+            client.subscribe(topic, qos=1, props={"subscription_identifier": 2})
+            waiting = {1, 2}
+            while waiting:
+                if (packet := client.message()).topic == topic:
+                    waiting -= set(packet.props["subscription_identifier"])
+                    self.assertEqual(packet.payload, b"new")
+
     def test_a_prefixed_history_matches_its_filter(self):
         self.put_history("h", "plant/#")
         sender = self.client()

@@ -67,6 +67,7 @@ def entry(client_id, number, *, packet_id=1, qos=1, state=QUEUED, outgoing=True)
                    + struct.pack(">HHBBBB", packet_id, len(name), qos, state, 0, outgoing) + name)
 
 
-def subscription(client_id, topic_filter, qos=1):
+def subscription(client_id, topic_filter, qos=1, identifier=0):
     name, text = client_id.encode(), topic_filter.encode()
-    return SUBSCRIPTION, struct.pack(">IHHBB2x", 0, len(name), len(text), qos, 0) + name + text
+    head = struct.pack(">IHHBB2x", identifier, len(name), len(text), qos, 0)
+    return SUBSCRIPTION, head + name + text
