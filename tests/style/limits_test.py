@@ -110,6 +110,9 @@ LIMITS = {
     "QoS 0 for the offline sessions of a shard": constants(SHARD, "kept_qos0_bytes_max"),
     "Log lines that wait for their topics": constants("broker/frontend/log_topics.h", "kBytesMax"),
     "Connectors": constants(META, "kConnectorsMax"),
+    "Definitions of all connectors":
+        constants("broker/connector/definition/definition.h", "kAllDefinitionsBytesMax"),
+    "Points of a gateway": constants("broker/connector/gateway/keys.h", "kPointsMax"),
     "Partitions of a connector":
         constants("broker/connector/definition/definition.h", "kPartitionsMax"),
     "QoS 0 that a shard has yet to store for connectors": constants(SHARD, "promoted_bytes_max"),
