@@ -267,7 +267,7 @@ class Try(CommandCase):
                          'alarms/press  {"device":"press","celsius":100.0}\n')
         self.assertEqual(self.run_ctl(*hot, "--payload", '{"f":70}'),
                          (OK, "", "quoratectl: filtered: the message gives no output\n"))
-        self.assertEqual(self.answer(*hot)["outcome"], "filtered")
+        self.assertEqual(self.answer(*hot, "--payload", "{}")["outcome"], "filtered")
         steered = ("connector", "try", "steered", "-f", self.rules, "--topic", "steer/1")
         self.assertEqual(self.output(*steered, "--payload", '["a","b"]'),
                          "to/a  steer/1\nto/b  steer/1\n")
