@@ -1,12 +1,14 @@
 // libFuzzer target: the first line as a template, and the other bytes as a payload.
-// Oracle: evaluating and expanding give the same text; text is UTF-8; a serialized array or object
-// is JSON that serializes to itself; an expanded topic is valid and matches the template's filters.
+// Oracle: a template of a JSON object gives JSON; one without JSON's punctuation joins its values;
+// text is UTF-8; a serialized array or object is JSON that serializes to itself; an expanded topic
+// is valid and matches the template's filters.
 #include <cstdint>
 #include <cstdlib>
 #include <string>
 #include <string_view>
 
-#include "broker/connector/template/template.h"
+#include "broker/connector/template/json_template.h"
+#include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
@@ -46,6 +48,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     std::string joined;
     const Status expanded = parsed->expand(
         fields, joined, [](std::string& out, const Value& each) { out += each.text; });
+    if (const std::string shape = json_shape(*parsed); shape.find_first_of("\",[") != shape.npos) {
+        const bool object = shape.starts_with("{\"") && is_json_text(shape, false);
+        if (object && value && !check_json(value->text, {}, 3 * kJsonNestingMax).ok()) std::abort();
+        return 0;
+    }
     if (value.ok() != expanded.ok()) std::abort();
     if (!value) return 0;
     if (value->text != joined) std::abort();

@@ -43,6 +43,11 @@ constexpr const char* kSqlSelections[] = {
     "(SELECT json_group_array(DISTINCT value) FROM json_each(x) GROUP BY type ORDER BY 1) AS a",
     "(SELECT json_array(count(*), min(value), max(key)) FROM json_each(x)) AS m",
     "(SELECT json_array(sum(value), avg(value)) FROM json_each(x)) AS s",
+    "(SELECT group_concat(value, y) FROM json_each(x)) AS g",
+    "hex(printf('%5.3s|%08.2f|%e|%x', x, y, y, z)) AS p, json_valid(x) AS v",
+    "date(x) AS d, datetime(x, y) AS t, unixepoch_ms(x) AS m, received_ms() AS r",
+    "to_time(x, y) AS t",
+    "number(x, 'comma') AS n, CAST(y AS INTEGER) AS i",
 };
 
 std::deque<SqlRunner> make_sql_runners() {

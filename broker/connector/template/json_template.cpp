@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/connector/template/value_readers.h"
 #include "proto/base/base64.h"
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
@@ -60,6 +61,8 @@ void join_json_lines(std::string& text, std::ptrdiff_t from) {
 }
 
 bool is_json_text(std::string_view text, bool lines) {
+    text = without_final_nuls(text);
+    if (text.find('\0') != text.npos) return false;  // the parser would stop there
     if (!lines) return check_json(text, {}).ok();
     while (!text.empty()) {
         const std::string_view line = take_line(text);

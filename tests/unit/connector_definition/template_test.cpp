@@ -56,6 +56,7 @@ TEST_CASE("A template that builds JSON escapes text, and any other keeps its byt
               R"(["\",\"x\":1"])"
               "\n"},
              {"[${topic[2]}]", "[press]"},
+             {std::string("${topic[2]}\0,", 13), std::string("press\0,", 7)},
              {"[${topic[2]}]\n${json:/d}", "[press]\n1.2.2023"},
              {R"({"a": "${json:/n}",})", R"({"a": "\",\"x\":1",})"},
              {R"([${qos}] says "${json:/n}")", R"([1] says "","x":1")"},
