@@ -340,7 +340,9 @@ def draw(seed, nodes=None):
     replicas = min(nodes, int(plan.options.get("cluster.replication_factor", 3)))
     if replicas >= 3 and (damage_dice := Dice(f"{seed} damage")).chance(1 / 3):
         plan = with_event(plan, damage_dice, "damage")
-    if not plan.volume and (users_dice := Dice(f"{seed} provision")).chance(1 / 4):
+    # Its ACL lists allow everything, so the endpoint of a restricted group would not be asked.
+    restricted = any(each.restricted for each in plan.subscriptions)
+    if not (plan.volume or restricted) and (users_dice := Dice(f"{seed} provision")).chance(1 / 4):
         users = {"auth.cluster_users": "true", "auth.allow_anonymous": "true"}
         plan = dataclasses.replace(with_event(plan, users_dice, "provision"),
                                    options=plan.options | users)
