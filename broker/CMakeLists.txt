@@ -15,6 +15,7 @@ quorate_batches(${hot} broker_event_loop LEVEL 3 DEPS broker_dependencies)
 quorate_batches(${warm} LEVEL 2 DEPS broker_dependencies)
 quorate_batches(${cold} LEVEL 1 DEPS broker_dependencies)
 quorate_inline_more(broker_frontend)
+quorate_profiled(broker_frontend broker_net broker_event_loop)
 
 foreach(folder net auth hook tracing mqtt access audit config content history queues security
                metrics frontend connector publish udp mqttsn quic admin console import inspect

@@ -2,6 +2,7 @@ set(libraries Threads::Threads PkgConfig::XXHASH fmt::fmt spdlog::spdlog
               nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto)
 quorate_batches(proto_core LEVEL 3 DEPS ${libraries})
 quorate_batches(proto_formats LEVEL 2 DEPS ${libraries})
+quorate_profiled(proto_core)
 quorate_library(quorate_proto DEPS proto_core proto_formats)
 
 add_subdirectory(base)

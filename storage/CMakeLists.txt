@@ -1,10 +1,12 @@
 quorate_batches(storage_core LEVEL 3 DEPS quorate_proto quorate_rocksdb)
 quorate_batches(storage_files LEVEL 2 DEPS quorate_proto quorate_rocksdb)
+quorate_profiled(storage_core)
 quorate_library(quorate_storage DEPS storage_core storage_files)
 target_sources(storage_core PRIVATE
     disk_watch.cpp keys.cpp log_store.cpp log_table.cpp log_writer.cpp memory_stores.cpp
-    memtable/append_hints.cpp memtable/pending_changes.cpp memtable/write_back_buffer.cpp
-    records.cpp rocks_engine.cpp rocks_log.cpp rocks_state.cpp state_store.cpp)
+    memtable/append_hints.cpp memtable/bytewise_memtable.cpp memtable/pending_changes.cpp
+    memtable/write_back_buffer.cpp records.cpp rocks_engine.cpp rocks_log.cpp rocks_state.cpp
+    state_store.cpp)
 target_sources(storage_files PRIVATE
     data_directory.cpp disk_plan.cpp files/allocating_files.cpp files/compaction_reserve.cpp
     files/durable_file.cpp files/read_only_files.cpp files/reserve_file.cpp files/wal_prefill.cpp

@@ -11,6 +11,7 @@
 #include <rocksdb/version.h>
 
 #include "storage/memtable/append_hints.h"
+#include "storage/memtable/bytewise_memtable.h"
 #include "storage/rocks_state.h"
 
 namespace quorate::storage {
@@ -47,6 +48,7 @@ rocksdb::Options base_options(rocksdb::Env* env, const rocksdb::BlockBasedTableO
     options.write_buffer_size = memtable_bytes;
     // Small blocks, so that an idle node stays small.
     options.arena_block_size = std::min(memtable_bytes / 8, std::size_t{256} << 10);
+    use_bytewise_memtable(options);
     options.env = env;
     options.create_if_missing = true;
     options.paranoid_checks = true;

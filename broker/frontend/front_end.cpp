@@ -438,7 +438,15 @@ void FrontEnd::on_open(Connection& connection) {
 }
 
 std::size_t FrontEnd::on_bytes(Connection& connection, ByteView bytes) {
+    if (bytes.size() < PayloadPool::kBytesMin) [[likely]]
+        return on_input(client_of(connection), bytes);
+    const PayloadPool::Sources source(loop_.channels.payloads, {&connection.input_block(), 1});
     return on_input(client_of(connection), bytes);
+}
+
+std::size_t FrontEnd::packet_size(Connection& connection, ByteView start) {
+    if (client_of(connection).channel().state() != Channel::State::Connected) return 0;
+    return mqtt::scan_frame(start, UINT32_MAX).total_size;
 }
 
 bool FrontEnd::will_consume(Connection& connection) {

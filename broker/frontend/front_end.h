@@ -174,6 +174,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Of ConnectionHandler:
     void on_open(Connection& connection) override;
     std::size_t on_bytes(Connection& connection, ByteView bytes) override;
+    [[nodiscard]] std::size_t packet_size(Connection& connection, ByteView start) override;
     [[nodiscard]] bool will_consume(Connection& connection) override;
     void on_writable(Connection& connection) override;
     void on_secured(Connection& connection, std::chrono::nanoseconds took) override;

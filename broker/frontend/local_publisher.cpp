@@ -97,14 +97,21 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
         for (const cluster::ShardRoute& shard : plan.remote.shards)
             loop_.port->publish_to_shard(shard.shard, message);
     }
-    if (awaited > 0) loop_.note_passed_on(message.qos);
+    if (awaited > 0) {
+        loop_.note_passed_on(message.qos);
+    } else {
+        loop_.note_handled_here();
+    }
     if (mqtt::is_traced(message)) [[unlikely]]
         loop_.status.traces.report(route_sighting(message, plan, to_owner));
     const auto [receivers, code, hold_ms] = offer_local(plan, message);
     if (look_due(plan.local.size())) loop_.look_at_time();
+    SharedBytes payload;
+    if (plan.remote.loops != 0 && message.payload.size() >= PayloadPool::kBytesMin)
+        payload = loop_.channels.payloads.block_of(message.payload);
     for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {
         const LoopId loop(static_cast<uint16_t>(std::countr_zero(loops)));
-        loop_.port->publish_to_loop(loop, ticket, message);
+        loop_.port->publish_to_loop(loop, ticket, message, payload);
         if (answered) ++awaited;
     }
     if (awaited > 0) {

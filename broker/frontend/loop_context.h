@@ -58,7 +58,13 @@ class LoopContext {
     // Makes the loop poll its sockets without waiting.
     void wakeup() { loop_.wakeup(); }
     // A client's publish was passed to a worker or to another node.
-    void note_passed_on(mqtt::QoS qos) { loop_.note_publish(qos); }
+    void note_passed_on(mqtt::QoS qos) {
+        loop_.note_request(qos == mqtt::QoS::AtMostOnce    ? InputLinger::Request::Qos0
+                           : qos == mqtt::QoS::AtLeastOnce ? InputLinger::Request::Qos1
+                                                           : InputLinger::Request::Qos2);
+    }
+    void note_handled_here() { loop_.note_request(InputLinger::Request::Local); }
+    void note_connect() { loop_.note_request(InputLinger::Request::Connect); }
     // Takes the mail of other threads.
     void receive() {
         mail_since_.reset();

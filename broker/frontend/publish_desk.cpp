@@ -148,6 +148,7 @@ bool PublishDesk::look_due(std::size_t receivers) {
 }
 
 bool PublishDesk::on_publishes(cluster::PublishBatch& batch) {
+    const PayloadPool::Sources sources(loop_.channels.payloads, batch.blocks);
     return batch.read_on([&](cluster::Ticket ticket, uint8_t, const mqtt::MessageView& message) {
         const uint64_t before = cache_.matches();
         // An outbox entry passes its owner without the step limit, and cannot be refused here.

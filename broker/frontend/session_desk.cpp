@@ -198,6 +198,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
         return;
     }
     client.session.shard = shard_of(request.client_id, loop_.port->layout().shards);
+    loop_.note_connect();
     cluster::Attach body;
     body.client_id = request.client_id;
     body.identity = request.identity;

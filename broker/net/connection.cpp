@@ -1,7 +1,7 @@
 #include "broker/net/connection.h"
 
+#include <algorithm>
 #include <cerrno>
-#include <cstring>
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -14,6 +14,12 @@
 namespace quorate::broker {
 
 namespace {
+
+// A smaller packet shares its reads with others, which saves more than its copy costs.
+constexpr std::size_t kLargePacketBytes = std::size_t{64} << 10U;
+constexpr std::size_t kHeaderReadBytes = std::size_t{2} << 10U;
+// Of one read into a large packet.
+constexpr std::size_t kPacketReadBytesMax = std::size_t{256} << 10U;
 
 EndCause cause_of(TransportStack::Layer layer) {
     switch (layer) {
@@ -155,22 +161,49 @@ void Connection::on_events(unsigned events) {
 void Connection::read_socket() {
     if (present_again_) present_kept();
     if (state_ != State::Open || paused_ || peer_done_) return;
-    ReadBuffer& buffer = set_.wire_;
-    std::byte* bytes = buffer.data();
-    ssize_t got = ::recv(socket_.get(), bytes, buffer.size(), 0);
+    if (!transport_ && input_.has_room_for_packet()) return read_packet();
+    // Another large packet is likely, and only its header has to pass through the shared buffer.
+    const std::span<std::byte> room(set_.wire_.data(),
+                                    sends_large_ ? kHeaderReadBytes : set_.wire_.size());
+    const std::size_t got = receive(room);
+    if (got == 0) return;
+    sends_large_ = false;
+    if (transport_) return receive_through_stack(room.first(got));
+    deliver(room.data(), got);
+    const bool begun = input_.missing() > 0 && input_.size() <= got;
+    if (begun && got == room.size() && input_.missing() <= kPacketReadBytesMax &&
+        state_ == State::Open && !paused_) {
+        read_packet();
+    }
+}
+
+void Connection::read_packet() {
+    const std::span<std::byte> room = input_.room_for_packet();
+    const std::size_t got = receive(room.first(std::min(room.size(), kPacketReadBytesMax)));
+    if (state_ != State::Open) return;
+    sends_large_ = true;
+    input_.commit(got);
+    if (got == 0) return keep(input_.view());  // gives the room back
+    present(input_.view());
+    if (state_ != State::Open || !paused_ || !input_.empty()) return;
+    // The packet has caused a pause. A DISCONNECT behind it must not wait for the end of that.
+    if (const std::size_t more = receive({set_.wire_.data(), set_.wire_.size()}); more > 0)
+        present({set_.wire_.data(), more});
+}
+
+std::size_t Connection::receive(std::span<std::byte> into) {
+    const ssize_t got = ::recv(socket_.get(), into.data(), into.size(), 0);
     set_.counters_.reads += 1;
     if (got > 0) {
         heard_ = true;
         set_.counters_.bytes_in[static_cast<std::size_t>(kind_)] += static_cast<uint64_t>(got);
-        if (transport_) {
-            receive_through_stack({bytes, static_cast<std::size_t>(got)});
-        } else {
-            deliver(bytes, static_cast<std::size_t>(got));
-        }
-    } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
+        return static_cast<std::size_t>(got);
+    }
+    if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
         const EndCause cause = got == 0 && !broken_ ? EndCause::PeerClosed : EndCause::PeerReset;
         if (!leaves_last_words(cause)) end(cause);
     }
+    return 0;
 }
 
 // Noticed otherwise than by reading. A peer that closes with deliveries unread resets the
@@ -239,47 +272,36 @@ void Connection::deliver(std::byte* bytes, std::size_t size) {
         keep_behind({bytes, size});
         return;
     }
-    ByteView view(bytes, size);
-    if (!input_.empty()) {
-        if (input_.size() <= ReadBuffer::kHeadroom) {
-            std::memcpy(bytes - input_.size(), input_.data(), input_.size());
-            view = {bytes - input_.size(), input_.size() + size};
-        } else {
-            keep_behind(view);
-            if (state_ != State::Open) return;
-            view = input_;
-        }
+    if (input_.size() <= ReadBuffer::kHeadroom) {
+        std::byte* const start = bytes - input_.size();
+        if (!input_.empty()) std::ranges::copy(input_.view(), start);
+        return present({start, input_.size() + size});
     }
-    std::size_t consumed = handler_->on_bytes(*this, view);
+    // A large packet keeps its block to itself.
+    const std::size_t own = input_.missing() > 0 ? std::min(size, input_.missing()) : size;
+    keep_behind({bytes, own});
+    if (state_ == State::Open) present(input_.view());
+    if (state_ != State::Open || own == size) return;
+    // Also if the packet has caused a pause; see read_packet().
+    if (input_.empty()) return present({bytes + own, size - own});
+    deliver(bytes + own, size - own);
+}
+
+void Connection::present(ByteView bytes) {
+    const std::size_t consumed = handler_->on_bytes(*this, bytes);
     if (state_ != State::Open) return;
-    ASSERT(consumed <= view.size(), "on_bytes() consumed more than it was given");
-    keep(view.subspan(consumed));
+    ASSERT(consumed <= bytes.size(), "on_bytes() consumed more than it was given");
+    if (consumed < bytes.size()) return keep(bytes.subspan(consumed));
+    if (!input_.empty()) input_.clear();
 }
 
 // Makes `unconsumed`, which may be the end of input_ itself, all that is kept.
 void Connection::keep(ByteView unconsumed) {
-    if (unconsumed.empty()) {
-        if (input_.capacity() > 0) std::vector<std::byte>().swap(input_);
-        return;
-    }
-    if (unconsumed.size() > set_.loop().options().input_bytes_max) {
-        end(EndCause::InputLimit);
-        return;
-    }
-    bool roomy = input_.capacity() > 4 * unconsumed.size() + 4'096;
-    bool own = !input_.empty() && unconsumed.data() >= input_.data() &&
-               unconsumed.data() < input_.data() + input_.size();
-    if (own && !roomy) {
-        if (unconsumed.size() < input_.size())
-            input_.erase(input_.begin(), input_.end() - std::ssize(unconsumed));
-        return;
-    }
-    if (!own && !roomy) {
-        input_.assign(unconsumed.begin(), unconsumed.end());
-        return;
-    }
-    std::vector<std::byte> rest(unconsumed.begin(), unconsumed.end());
-    input_.swap(rest);
+    const std::size_t bytes_max = set_.loop().options().input_bytes_max;
+    if (unconsumed.size() > bytes_max) return end(EndCause::InputLimit);
+    const std::size_t size = handler_->packet_size(*this, unconsumed);
+    const bool large = size >= kLargePacketBytes && size > unconsumed.size() && size <= bytes_max;
+    input_.keep(unconsumed, large ? size : 0);
 }
 
 void Connection::keep_behind(ByteView bytes) {
@@ -287,16 +309,14 @@ void Connection::keep_behind(ByteView bytes) {
         end(EndCause::InputLimit);
         return;
     }
-    input_.insert(input_.end(), bytes.begin(), bytes.end());
+    input_.append(bytes);
 }
 
 void Connection::present_kept() {
     present_again_ = false;
     if (state_ != State::Open || paused_ || input_.empty()) return;
-    std::size_t consumed = handler_->on_bytes(*this, input_);
+    present(input_.view());
     if (state_ != State::Open) return;
-    ASSERT(consumed <= input_.size(), "on_bytes() consumed more than it was given");
-    keep(ByteView(input_).subspan(consumed));
     if (peer_done_ && !handler_->will_consume(*this)) begin_flushing(cause_);
 }
 

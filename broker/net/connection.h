@@ -10,6 +10,7 @@
 
 #include "broker/net/address.h"
 #include "broker/net/event_loop.h"
+#include "broker/net/input_buffer.h"
 #include "broker/net/output_buffer.h"
 #include "broker/net/stages/tls_context.h"
 #include "proto/base/bytes.h"
@@ -49,6 +50,11 @@ class ConnectionHandler {
     // the rest comes again in front of what follows, or after resume_reading(). A handler that
     // aborts or closes the connection inside may return anything.
     virtual std::size_t on_bytes(Connection& connection, ByteView bytes) = 0;
+
+    // The size of the packet that begins with the unconsumed bytes `start`. Default: 0, unknown.
+    [[nodiscard]] virtual std::size_t packet_size(Connection& /*connection*/, ByteView /*start*/) {
+        return 0;
+    }
 
     // The peer has gone, or at least ended its stream: whether bytes that were not consumed will
     // be, in calls of on_bytes() to come. While they are, for last_words_timeout at most, the
@@ -163,7 +169,9 @@ class Connection final : public PollHandle::Target {
     [[nodiscard]] bool write_blocked() const { return blocked_; }
     [[nodiscard]] std::chrono::nanoseconds last_write_progress() const { return write_progress_; }
     // Received and not consumed, until on_closed() returns; not from inside on_bytes().
-    [[nodiscard]] ByteView unread() const { return input_; }
+    [[nodiscard]] ByteView unread() const { return input_.view(); }
+    // Inside on_bytes(): the block that a large packet lies in.
+    [[nodiscard]] const SharedBytes& input_block() const { return input_.block(); }
     // Memory of unconsumed input and pending output: for the memory high-water mark.
     [[nodiscard]] std::size_t buffered_bytes() const {
         return pending_output() + input_.capacity();
@@ -208,11 +216,15 @@ class Connection final : public PollHandle::Target {
 
     void on_events(unsigned events) override;
     void read_socket();
+    void read_packet();
+    // 0: nothing came, or the stream has ended.
+    [[nodiscard]] std::size_t receive(std::span<std::byte> into);
     void receive_through_stack(ByteView wire);
     void settle_stack();
     [[nodiscard]] bool leaves_last_words(EndCause cause);
     void on_reset();
     void deliver(std::byte* bytes, std::size_t size);
+    void present(ByteView bytes);
     void keep(ByteView unconsumed);
     void keep_behind(ByteView bytes);
     void present_kept();
@@ -245,8 +257,8 @@ class Connection final : public PollHandle::Target {
     OpenCount count_;
     OpenCount newcomer_;
     void* user_ = nullptr;
-    OutputBuffer output_;           // plain connections: the wire's bytes; others: MQTT bytes
-    std::vector<std::byte> input_;  // received, not consumed; no memory when empty
+    OutputBuffer output_;  // plain connections: the wire's bytes; others: MQTT bytes
+    InputBuffer input_;
     std::chrono::nanoseconds write_progress_{0};
     std::chrono::nanoseconds phase_started_{0};  // of the TLS handshake, then of closing
     UniqueFd socket_;
@@ -275,6 +287,7 @@ class Connection final : public PollHandle::Target {
     bool gathers_ : 1 = false;        // has a place in the list of those that gather input
     bool heard_ : 1 = false;          // while gathering: something was read since the last tick
     bool in_line_ : 1 = false;        // waits for its turn to write shared output
+    bool sends_large_ : 1 = false;    // its last read was for a large packet
     PollHandle poll_;
 };
 

@@ -115,7 +115,7 @@ void ConnectionSet::tell_end(Connection& connection) {
         handler->on_closed(connection, connection.cause_);
     }
     // Not before: what was not consumed may hold a DISCONNECT. It may linger on without.
-    std::vector<std::byte>().swap(connection.input_);
+    connection.input_.clear();
     connection.dirty_ = listed;
     if (connection.state_ == Connection::State::Closed) remove(connection);
 }

@@ -48,8 +48,8 @@ uv_handle_t* as_handle(Handle* handle) {
 
 struct EventLoop::Impl final : InlineWork {
     Impl(LoopId loop_id, const Clock& clock_in, EventLoopOptions options_in,
-         InputLinger::Publishes& noted)
-        : id(loop_id), clock(clock_in), options(options_in), publishes(noted), now(clock_in.now()) {
+         InputLinger::Requests& noted)
+        : id(loop_id), clock(clock_in), options(options_in), requests(noted), now(clock_in.now()) {
         last_turn.store(now.count(), std::memory_order_relaxed);
     }
 
@@ -123,7 +123,7 @@ struct EventLoop::Impl final : InlineWork {
     LoopId id;
     const Clock& clock;
     EventLoopOptions options;
-    InputLinger::Publishes& publishes;
+    InputLinger::Requests& requests;
     LoopHooks* hooks = nullptr;
     uv_loop_t loop{};
     uv_async_t wake{};
@@ -268,7 +268,7 @@ void EventLoop::Impl::on_check(uv_check_t* handle) noexcept {
     if (impl.hooks != nullptr) impl.hooks->after_poll();
     impl.wakes.close();
     impl.polled_by.load(std::memory_order_relaxed)
-        ->linger.on_publishes(std::exchange(impl.publishes, {}));
+        ->linger.on_requests(std::exchange(impl.requests, {}));
     impl.settled = impl.connections->flush();  // else on_prepare takes what is left
 }
 
@@ -342,7 +342,7 @@ void EventLoop::Impl::close() {
 }
 
 EventLoop::EventLoop(LoopId id, const Clock& clock, EventLoopOptions options)
-    : impl_(std::make_unique<Impl>(id, clock, options, publishes_)) {
+    : impl_(std::make_unique<Impl>(id, clock, options, requests_)) {
     impl_->open();
     impl_->connections = std::make_unique<ConnectionSet>(*this);
 }

@@ -11,7 +11,6 @@
 #include "broker/net/input_linger.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
-#include "proto/mqtt/types.h"
 
 namespace quorate::broker {
 
@@ -112,8 +111,10 @@ class EventLoop {
 
     // For a socket that many peers share: one of them has sent something. See InputLinger.
     void note_input(InputLinger::Socket& peer);
-    // A client's publish was passed to a worker or to another node. See InputLinger.
-    void note_publish(mqtt::QoS qos) { ++publishes_[static_cast<std::size_t>(qos)]; }
+    // See InputLinger.
+    void note_request(InputLinger::Request request) {
+        ++requests_[static_cast<std::size_t>(request)];
+    }
 
     // Resets `longest_turn`.
     [[nodiscard]] LoopTimes take_times();
@@ -135,7 +136,7 @@ class EventLoop {
     [[nodiscard]] Impl& impl() { return *impl_; }
 
   private:
-    InputLinger::Publishes publishes_{};  // since the last poll
+    InputLinger::Requests requests_{};  // since the last poll
     std::unique_ptr<Impl> impl_;
 };
 

@@ -1,14 +1,10 @@
 // Decides when an event loop waits before it reads its sockets again.
 //
-// A batch of publishes costs a sync, and in a cluster several messages between nodes, whatever its
-// size. While many clients each send now and then, the loop therefore reads once per period. It
-// does not wait at a low rate, where little would gather. A client that sends packet after packet
-// may be waiting for each answer, so the period is at most a third of the fastest client's
-// interval.
-//
-// The period also depends on what a batch would cost. QoS 0 needs no sync and no answer, so its
-// period is short. A standalone node has only syncs to save, and waits only for a fleet whose QoS 1
-// messages are committed.
+// A batch of requests costs a sync or messages between nodes, whatever its size. So each request is
+// worth a wait, the longer the more a batch of its own would cost. The period is the mean of that,
+// and the loop reads once per period while the node is so busy that requests share a period. A
+// client that sends packet after packet may be waiting for each answer, so the period is at most a
+// small part of the fastest client's interval.
 //
 // Periods are aligned to the time of day. The batches of all nodes then reach a leader together and
 // share a commit. Clocks that disagree only make the batches smaller.
@@ -18,6 +14,7 @@
 
 #include <array>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 
 #include "proto/base/cadence.h"
@@ -27,9 +24,8 @@ namespace quorate::broker {
 struct LingerOptions {
     std::chrono::nanoseconds period_max{0};  // zero never waits
     bool standalone = false;
-    // The first loop sets it while all clients send so rarely that a second wait costs none of them
-    // throughput. Another loop that is given it suspends it when that is not true of its own.
-    // A standalone loop never waits without one.
+    // The first loop sets its period there. Another suspends it while a client cannot afford that.
+    // Without one, no request is known to cost a sync.
     Cadence* cadence = nullptr;
     bool first_loop = true;
 };
@@ -37,11 +33,10 @@ struct LingerOptions {
 class InputLinger {
   public:
     using Time = std::chrono::nanoseconds;
-    // Publishes that were passed to a worker or to another node, by QoS.
-    using Publishes = std::array<uint32_t, 3>;
 
-    // Ready sockets a second, below which waiting is not worth its latency.
-    static constexpr int kRateMin = 1000;
+    // Local is a publish that needs no worker and no other node. The next three do.
+    enum class Request : uint8_t { Local, Qos0, Qos1, Qos2, Connect };
+    using Requests = std::array<uint32_t, static_cast<std::size_t>(Request::Connect) + 1>;
 
     // What is remembered of one socket. Times are in sixteenths of the longest period.
     struct Socket {
@@ -55,7 +50,7 @@ class InputLinger {
     explicit InputLinger(const LingerOptions& options) : options_(options) {}
 
     void on_ready(Socket& socket, Time now);
-    void on_publishes(const Publishes& publishes);
+    void on_requests(const Requests& requests);
     // About ten times a second. `wall_offset`: the time of day less `now`.
     void tick(Time now, Time wall_offset);
     // Until when the loop should leave its sockets alone; in the past: not at all.
@@ -64,15 +59,16 @@ class InputLinger {
   private:
     // Since the last tick.
     struct Input {
+        Requests requests{};
         int64_t ready = 0;
-        int64_t occasional = 0;  // of `ready`, after a silence of 16 of the longest periods
-        std::array<int64_t, 3> publishes{};
         uint8_t interval_min = UINT8_MAX;
     };
 
-    [[nodiscard]] Time period_for(uint8_t interval) const;
-    [[nodiscard]] Time cluster_period(const Input& input, Time passed) const;
-    [[nodiscard]] Time standalone_period(const Input& input, Time passed);
+    // The longest period, or its half or its quarter, that is at most `wanted`; else zero.
+    [[nodiscard]] Time round_down(Time wanted) const;
+    [[nodiscard]] Time affordable(uint8_t interval) const;
+    [[nodiscard]] Time worth(Request request, bool syncs) const;
+    [[nodiscard]] Time period_for(const Input& input, Time passed, bool syncs) const;
     void update_cadence(uint8_t interval, Time now) const;
 
     const LingerOptions options_;

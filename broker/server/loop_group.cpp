@@ -33,9 +33,8 @@ void LoopGroup::open(cluster::Cluster& cluster, const FrontEndOptions& options,
     const uint16_t loops = node_.plan.loops;
     for (uint16_t i = 0; i < loops; ++i) {
         EventLoopOptions loop_options = event_loop_options(node_.config, node_.plan);
-        LingerOptions& linger = loop_options.linger;
-        linger.first_loop = i == 0;
-        if (linger.first_loop || linger.standalone) linger.cadence = &cluster.cadence();
+        loop_options.linger.first_loop = i == 0;
+        loop_options.linger.cadence = &cluster.cadence();
         loops_.push_back(std::make_unique<Loop>(LoopId(i), node_.clock, loop_options));
     }
     for (auto& made : loops_) {

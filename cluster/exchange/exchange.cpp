@@ -18,11 +18,11 @@ void Exchange::set_loop(LoopId loop, Tell tell) {
     if (door.mailbox.size() > 0) door.tell(std::nullopt);
 }
 
-void Exchange::post(LoopId loop, std::unique_ptr<LoopParcel> parcel) {
+void Exchange::post(LoopId loop, std::unique_ptr<LoopParcel> parcel, std::optional<LoopId> on) {
     // What a loop sends itself comes back by way of the directory's thread.
     const PortRef from = parcel->from;
     unread_[loop.value()].bytes.fetch_add(parcel->message_bytes(), std::memory_order_relaxed);
-    std::optional<LoopId> sender;
+    std::optional<LoopId> sender = on == loop ? std::nullopt : on;
     if (from.local() && is_loop(from.port) && from.port != port_of(loop)) {
         sender = loop_at(from.port);
     }
@@ -86,7 +86,9 @@ PortRef Outbound::remote_port(const ConnectionRef& connection) const {
 WorkerParcel& Outbound::leader(GroupId group) {
     const auto node = elsewhere(group);
     if (!node) return worker(exchange_.worker_of(group));
-    return *node == NodeId() ? nowhere_ : remote_->leaders(*node);
+    if (*node != NodeId()) return remote_->leaders(*node);
+    nowhere_used_ = true;
+    return nowhere_;
 }
 
 LoopParcel& Outbound::at(const ConnectionRef& connection) {
@@ -124,6 +126,7 @@ WorkerParcel& Outbound::worker(WorkerId worker) {
         parcel->live.from = local_port(self_);
         dirty_workers_.push_back(worker.value());
     }
+    ++parcel->additions;
     return *parcel;
 }
 
@@ -272,14 +275,14 @@ void Outbound::pass_to_loops(uint64_t loops, const Series& series) {
 
 // What is for other nodes is queued first, so that nothing this turn causes in other threads can
 // overtake it (G5), and written last, so that those do not wait for a system call.
-void Outbound::flush() {
+void Outbound::flush(std::optional<LoopId> on) {
     std::ranges::fill(admitted_, uint64_t{0});
     if (remote_) {
-        nowhere_ = {};
+        if (std::exchange(nowhere_used_, false)) nowhere_ = {};
         remote_->flush();
     }
     for (const uint16_t loop : dirty_loops_) {
-        exchange_.post(LoopId(loop), std::move(loops_[loop]));
+        exchange_.post(LoopId(loop), std::move(loops_[loop]), on);
     }
     dirty_loops_.clear();
     std::unique_lock lock(exchange_.posting(), std::defer_lock);

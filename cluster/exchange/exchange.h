@@ -71,7 +71,8 @@ class Exchange {
 
     // Parcels are bounded by what their senders are allowed to have unanswered, and for QoS
     // 0, which nobody answers, by Outbound::admit; so a post cannot fail. Thread: any.
-    void post(LoopId loop, std::unique_ptr<LoopParcel> parcel);
+    // `on`: the loop in whose turn this is, if that is not the sender.
+    void post(LoopId loop, std::unique_ptr<LoopParcel> parcel, std::optional<LoopId> on = {});
     void post(WorkerId worker, std::unique_ptr<WorkerParcel> parcel);
     // Posts the notice to every loop or worker of this node that it is for. Thread: any.
     void broadcast(const PortRef& from, const TransferNotice& notice);
@@ -218,8 +219,8 @@ class Outbound {
     // All workers see the parcels of the next flush in the same order relative to those of other
     // threads' flushes that asked for this.
     void post_atomically() { atomic_ = true; }
-    // Hands everything over.
-    void flush();
+    // Hands everything over. `on`: see Exchange::post.
+    void flush(std::optional<LoopId> on = {});
     [[nodiscard]] PortId self() const { return self_; }
     [[nodiscard]] Exchange& exchange() { return exchange_; }
 
@@ -245,6 +246,7 @@ class Outbound {
     std::vector<uint16_t> dirty_loops_;
     std::vector<uint16_t> dirty_workers_;
     bool atomic_ = false;
+    bool nowhere_used_ = false;
 };
 
 }  // namespace quorate::cluster

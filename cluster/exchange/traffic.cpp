@@ -36,6 +36,14 @@ void PublishBatch::add(Ticket ticket, uint8_t flags, const mqtt::MessageView& me
     ++count;
 }
 
+void PublishBatch::add(Ticket ticket, mqtt::MessageView message, const SharedBytes& payload) {
+    std::string index;
+    RecordWriter(index).u32(static_cast<uint32_t>(blocks.size()));
+    message.payload = index;
+    add(ticket, kInBlock, message);
+    blocks.push_back(payload);
+}
+
 void PublishBatch::add(const Series& series) {
     bytes.append(sizeof(Ticket) + sizeof(uint8_t), '\0').append(series.bytes);
     ++count;
@@ -61,6 +69,8 @@ uint64_t HistoryReply::message_bytes() const {
 
 uint64_t LoopParcel::message_bytes() const {
     uint64_t sum = publishes.bytes.size() + deliveries.memory_bytes();
+    for (const SharedBytes& payload : publishes.blocks)
+        sum += payload.size();
     for (const SharedDelivery& delivery : shared)
         sum += delivery.message.size();
     for (const HistoryReply& reply : history_replies)
@@ -72,6 +82,13 @@ void WorkerParcel::add_live(Ticket ticket, mqtt::MessageView message, const Shar
     message.payload = {};
     live.add(ticket, kSharedPayload, message);
     live_payloads.push_back(payload);
+}
+
+bool WorkerParcel::is_light_group_traffic() const {
+    constexpr uint32_t kItemsMax = 16;
+    constexpr std::size_t kBytesMax = std::size_t{64} << 10U;
+    return additions > 0 && additions <= kItemsMax && group_batch.bytes.size() <= kBytesMax &&
+           additions == group_batch.count + shared_acks.size();
 }
 
 uint64_t WorkerParcel::message_bytes() const {

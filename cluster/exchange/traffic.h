@@ -66,10 +66,13 @@ struct PublishBatch {
     PortRef from;
     uint32_t count = 0;
     std::string bytes;
-    Position read{};  // the receiver is done with what lies before
+    std::vector<SharedBytes> blocks{};  // payloads that `bytes` leaves out
+    Position read{};                    // the receiver is done with what lies before
 
     // `flags` is the receiver's to read: see the senders.
     void add(Ticket ticket, uint8_t flags, const mqtt::MessageView& message);
+    // For a message whose payload is that block. Only for a thread of this node.
+    void add(Ticket ticket, mqtt::MessageView message, const SharedBytes& payload);
     // Without ticket and flags; counts as one. Only for a thread of this node.
     void add(const Series& series);
     // Calls `visit(Ticket, uint8_t flags, const MessageView&)` for each that is left, in order.
@@ -88,15 +91,22 @@ struct PublishBatch {
     }
 
   private:
+    // Not passed on: the payload is an index of `blocks`.
+    static constexpr uint8_t kInBlock = 0x80;
+
     template <typename Visit>
     Position visit_from(Position at, Visit&& visit) const {
         RecordReader in(std::string_view(bytes).substr(at.series));
         for (bool more = true; more && !in.rest().empty();) {
             const Ticket ticket = in.u64();
-            const uint8_t flags = in.u8();
+            uint8_t flags = in.u8();
             std::optional<Series> series = read_series(in);
             ASSERT(series.has_value(), "a batch holds what this process encoded");
             mqtt::MessageView& message = series->first;
+            if (flags == kInBlock && !blocks.empty()) [[unlikely]] {
+                message.payload = blocks.at(RecordReader(message.payload).u32()).text();
+                flags = 0;
+            }
             if (!at.payload) more = visit(ticket, flags, message);
             for (RecordReader others(series->payloads.substr(at.payload.value_or(0)));
                  !others.rest().empty();) {
@@ -619,6 +629,11 @@ struct WorkerParcel {
     std::optional<LogIndex> wildcards_shown;
     // Of this worker's own groups to anyone: their routes are shown now.
     std::vector<GroupAnswer> shown_answers;
+    // How often Outbound gave it out to be added to.
+    uint32_t additions = 0;
+
+    // Whether it has only a few publishes and acknowledgements for shared groups.
+    [[nodiscard]] bool is_light_group_traffic() const;
 
     // Adds to `live` a message whose payload is that block.
     void add_live(Ticket ticket, mqtt::MessageView message, const SharedBytes& payload);

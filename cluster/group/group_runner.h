@@ -104,6 +104,8 @@ class GroupRunner {
 
     // When a turn is due although nothing happens; nothing while no group needs ticks.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> next_tick() const;
+    // Something was proposed or stepped since the last turn.
+    [[nodiscard]] bool touched() const { return !touched_.empty(); }
     [[nodiscard]] std::size_t requests_in_flight() const { return requests_.size(); }
     [[nodiscard]] const TurnFigures& figures() const { return figures_; }
     [[nodiscard]] const GroupCounters& counters() const { return counters_; }

@@ -74,6 +74,28 @@ class Worker::Impl final : InlineWork {
         mailbox_.push_reserved({std::move(task), InlineRunner::active()});
     }
 
+    bool borrow(const std::function<bool()>& work) {
+        {
+            const std::lock_guard lock(mutex_);
+            // Mail whose sender has yet to signal may have this thread's earlier mail behind it.
+            if (running_ || signalled_ || stopping_ || left_over_ || mailbox_.size() > 0)
+                return false;
+            running_ = true;
+            holder_.store(std::this_thread::get_id());
+        }
+        const TimerId timer = last_timer_;
+        const bool done = work() && !runner_.touched() && last_timer_ == timer;
+        bool wanted = false;
+        {
+            const std::lock_guard lock(mutex_);
+            running_ = false;
+            holder_.store({});
+            wanted = signalled_ = signalled_ || !done;
+        }
+        if (wanted) alarm_->ring();
+        return true;
+    }
+
     Result<TimerId> call_later(std::chrono::nanoseconds delay, Task task) {
         if (timers_.size() >= options_.timers_max) {
             return Error{ErrorCode::LimitExceeded, "too many timers on this worker"};
@@ -340,6 +362,9 @@ bool Worker::post(Task& task) {
 }
 void Worker::post_reserved(Task task) {
     impl_->post_reserved(std::move(task));
+}
+bool Worker::borrow(const std::function<bool()>& work) {
+    return impl_->borrow(work);
 }
 Result<TimerId> Worker::call_later(std::chrono::nanoseconds delay, Task task) {
     return impl_->call_later(delay, std::move(task));

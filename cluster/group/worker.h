@@ -63,6 +63,10 @@ class Worker {
     // For answers whose place the asker has reserved, and for the host: cannot fail.
     void post_reserved(Task task);
 
+    // From any thread. If the worker sleeps and has no mail, runs `work` here in its place, and
+    // returns true. `work` returns whether it has left nothing for a turn to do; it must not block.
+    [[nodiscard]] bool borrow(const std::function<bool()>& work);
+
     // Runs `task` on this worker once, not before `delay`. LimitExceeded at `timers_max`.
     // Granularity is that of the clock: a turn is woken for it.
     [[nodiscard]] Result<TimerId> call_later(std::chrono::nanoseconds delay, Task task);

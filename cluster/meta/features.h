@@ -52,6 +52,7 @@ enum class Feature : uint32_t {
     Timelines = 16,        // a command and records of shards; their lists in answers, on links
     GroupDenials = 16,     // a group's message names the members that may not read it
     OrderedGroups = 16,    // barriers on links, and picks that name their predecessor
+    PromptRemoval = 16,    // the entries of a queue go as soon as all are acknowledged
     Isolation = 16,        // totals and members' terms in shards, held rules, crashes of connectors
     SelfRepair = 16,       // disk reports on links; timelines of shards that were down
     Fleets = 16,           // batches of users and of ACL lists, over 10,000 users, bans of users

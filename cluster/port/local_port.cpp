@@ -61,13 +61,16 @@ bool LocalPort::publish_to_group(const GroupRoute& group, Ticket ticket,
     return true;
 }
 
-void LocalPort::publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message) {
+void LocalPort::publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
+                                const SharedBytes& payload) {
     if (ticket != 0) {
         at_loops_[loop.value()].use(message.payload.size() + message.topic.size());
     } else if (!outbound_.admit(loop, message.payload.size())) {
         return;
     }
-    outbound_.loop(loop).publishes.add(ticket, 0, message);
+    PublishBatch& batch = outbound_.loop(loop).publishes;
+    if (payload.empty()) return batch.add(ticket, 0, message);
+    batch.add(ticket, message, payload);
 }
 
 bool LocalPort::loops_ready(uint64_t loops) {

@@ -31,7 +31,8 @@ class LocalPort final : public PortBase {
     bool publish_to_group(const GroupRoute& group, Ticket ticket,
                           const mqtt::MessageView& message) override;
     bool loops_ready(uint64_t loops) override;
-    void publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message) override;
+    void publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
+                         const SharedBytes& payload) override;
     void receive() override;
     void flush() override;
 

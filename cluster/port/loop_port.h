@@ -124,7 +124,9 @@ class LoopPort {
     // A publish for another loop of this node. Answered by on_taken(ticket) when ticket != 0, and
     // then to be asked for by loops_ready(); else dropped, and counted, when the loop is far
     // behind.
-    virtual void publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message) = 0;
+    // `payload`: the message's, if it is large; else empty.
+    virtual void publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
+                                 const SharedBytes& payload) = 0;
     // Counts a QoS 0 message that the loop dropped because it came from a deposed leader.
     virtual void count_stale_qos0() = 0;
     // Answers tickets of a batch; `port` is the batch's sender.

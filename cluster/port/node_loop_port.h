@@ -56,7 +56,9 @@ class NodeLoopPort final : public PortBase {
         misused();
     }
     bool loops_ready(uint64_t) override { misused(); }
-    void publish_to_loop(LoopId, Ticket, const mqtt::MessageView&) override { misused(); }
+    void publish_to_loop(LoopId, Ticket, const mqtt::MessageView&, const SharedBytes&) override {
+        misused();
+    }
 
   private:
     // How often a stream that was refused by an owner asks the same one again.

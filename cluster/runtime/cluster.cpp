@@ -171,8 +171,14 @@ void Cluster::Impl::make_threads() {
     exchange->set_fan_out(fan_out);
     directory = std::make_unique<Directory>(exchange->ports());
     exchange->set_workers([this](WorkerId worker, std::unique_ptr<WorkerParcel> parcel) {
-        host->worker(worker).post_reserved([router = routers[worker.value()].get(),
-                                            held = std::move(parcel)] { router->receive(*held); });
+        WorkerRouter* const router = routers[worker.value()].get();
+        // Two changes of thread would cost more than all the work for a small group.
+        const bool light = router->context().others == nullptr &&
+                           exchange->is_loop(parcel->from.port) && parcel->is_light_group_traffic();
+        if (light && host->worker(worker).borrow([&] { return router->receive_on_loop(*parcel); }))
+            return;
+        host->worker(worker).post_reserved(
+            [router, held = std::move(parcel)] { router->receive(*held); });
     });
     reports.resize(workers);
     retained_in = std::vector<std::atomic<uint64_t>>(options.layout.shards);

@@ -164,6 +164,8 @@ void SessionTable::free_queue(Session& session, bool now, storage::StateBatch& b
         MessageNumber from = freed->first;
         const auto remove_to = [&](MessageNumber to) {
             if (from >= to) return;
+            if (prompt_ && from.next() == to)
+                return batch.remove(entry_key(session.id, from).view());
             batch.remove_range(entry_key(session.id, from).view(), entry_key(session.id, to).view(),
                                {from.value(), to.value() - from.value()});
         };
@@ -186,7 +188,8 @@ void SessionTable::write(Session& session, storage::StateBatch& batch) {
     if ((dirty & kCursor) != 0 && session.durable) {
         count_slots(session);
         if (!session.durable->shares.empty()) sharing_.insert(session.id);
-        free_queue(session, !session.attached(), batch);
+        const bool drained = prompt_ && session.durable->queue.messages() == 0;
+        free_queue(session, drained || !session.attached(), batch);
         batch.put_with(session_key(Family::Cursor, session.id).view(),
                        [&](RecordWriter& out) { write_cursor(out, session); });
     }

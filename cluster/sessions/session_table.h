@@ -48,6 +48,9 @@ class SessionTable {
 
     // Of the first message of every session made from now on.
     void set_first_number(MessageNumber number) { first_number_ = number; }
+    // From now on, the entries of a queue are removed as soon as it is empty. Most have not left
+    // the write-back buffer by then, and so never reach a file.
+    void remove_promptly() { prompt_ = true; }
     // Requires: no session has this client id.
     Session& create(std::string_view client_id, std::string_view identity, bool durable);
     // It was nobody's. Requires: not `identity` empty; the caller marks the record.
@@ -130,6 +133,7 @@ class SessionTable {
     uint64_t attached_ = 0;
     uint64_t durable_ = 0;
     uint64_t queue_slots_ = 0;
+    bool prompt_ = false;
 };
 
 }  // namespace quorate::cluster

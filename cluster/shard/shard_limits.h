@@ -38,6 +38,8 @@ struct ShardLimits {
     bool level16 = false;
     // The same for Feature::Isolation.
     bool isolation = false;
+    // The same for Feature::PromptRemoval.
+    bool prompt_removal = false;
 
     bool operator==(const ShardLimits&) const = default;
 
@@ -45,7 +47,7 @@ struct ShardLimits {
         out.u32(queue_messages_max);
         out.u64(queue_bytes_max);
         out.u8(static_cast<uint8_t>(queue_full));
-        out.u8(queue_qos0 ? 1 : 0);
+        out.u8(static_cast<uint8_t>((queue_qos0 ? 1U : 0U) | (prompt_removal ? 2U : 0U)));
         out.u32(subscriptions_max);
         out.u64(outbox_entries_max);
         out.u64(retained_max);
@@ -66,7 +68,9 @@ struct ShardLimits {
         limits.queue_bytes_max = in.u64();
         limits.queue_full =
             static_cast<QueuePolicy>(up_to(static_cast<uint8_t>(QueuePolicy::Pace)));
-        limits.queue_qos0 = up_to(1) == 1;
+        const uint8_t queue_flags = up_to(3);
+        limits.queue_qos0 = (queue_flags & 1U) != 0;
+        limits.prompt_removal = (queue_flags & 2U) != 0;
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();
         limits.retained_max = in.u64();

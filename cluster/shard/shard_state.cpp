@@ -332,7 +332,8 @@ void ShardState::Impl::on(const SetLimits& body) {
     if ((options_.flow_control && !body.limits.flow_control) ||
         (options_.level9 && !body.limits.level9) || (options_.level12 && !body.limits.level12) ||
         (options_.level16 && !body.limits.level16) ||
-        (options_.isolation && !body.limits.isolation))
+        (options_.isolation && !body.limits.isolation) ||
+        (options_.prompt_removal && !body.limits.prompt_removal))
         return answer(AnswerCode::StaleEpoch);
     const bool begins = body.limits.flow_control && !options_.flow_control;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
@@ -380,6 +381,7 @@ void ShardState::Impl::obey(const ShardLimits& limits) {
     retained_.set_topics_max(limits.retained_max);
     if (limits.level16) retained_.set_bytes_max(UINT64_MAX);
     if (limits.level16) groups_.use_counters();
+    if (limits.prompt_removal) sessions_.remove_promptly();
     repeats_.set_capped(!limits.level16);
 }
 

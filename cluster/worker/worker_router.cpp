@@ -86,6 +86,20 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
     exchange().done(outbound().self(), parcel.message_bytes());
 }
 
+bool WorkerRouter::receive_on_loop(const WorkerParcel& parcel) {
+    receive(parcel);
+    bool done = true;
+    const auto settle = [&](ShardId shard, const auto&... /*item*/) {
+        ShardRunner* runner = runners_.leading_shard(shard);
+        done = done && runner != nullptr && runner->settle_groups();
+    };
+    parcel.group_batch.for_each(settle);
+    for (const SharedAck& ack : parcel.shared_acks)
+        settle(ack.shard);
+    if (done) outbound().flush(exchange().loop_at(parcel.from.port));
+    return done;
+}
+
 void WorkerRouter::receive_histories(const WorkerParcel& parcel) {
     for (const HistoryRequest& request : parcel.history_requests) {
         if (auto& desk = strategy_->histories()) desk->receive(parcel.from, request);

@@ -21,6 +21,9 @@ class WorkerRouter final : public WorkerServices {
     void add_runner(GroupId group, GroupRunnerBase& runner);
 
     void receive(const WorkerParcel& parcel);
+    // In the turn of the loop that sent it, on a standalone node. Reads no disk. False: the
+    // worker needs a turn. Requires: parcel.is_light_group_traffic().
+    [[nodiscard]] bool receive_on_loop(const WorkerParcel& parcel);
     // At the end of a turn: lets the runners send, then hands parcels over. True when something was
     // proposed, so that the groups need another turn.
     [[nodiscard]] bool end_turn();

@@ -9,6 +9,7 @@ option(QUORATE_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(QUORATE_MUTANTS "Let tests switch on deliberate bugs; never for a server in use" OFF)
 option(QUORATE_UNITY "Compile the sources of a target in batches, which is several times as fast" ON)
 set(QUORATE_SANITIZE "" CACHE STRING "Sanitizers: empty, address (with undefined) or thread")
+set(QUORATE_PROFILE "" CACHE STRING "Profile-guided optimization with gcc: empty, generate or use")
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -81,6 +82,19 @@ if(QUORATE_MUTANTS)
     target_compile_definitions(quorate_flags INTERFACE QUORATE_MUTANTS)
 endif()
 
+if(QUORATE_PROFILE STREQUAL "generate")
+    set(QUORATE_PROFILE_FLAGS -fprofile-generate -fprofile-update=prefer-atomic)
+    target_link_options(quorate_flags INTERFACE -fprofile-generate)
+elseif(QUORATE_PROFILE STREQUAL "use")
+    # What the training never ran, such as TLS, is optimized as usual and not for size. Without
+    # counts the build would be a plain one that nobody notices.
+    set(QUORATE_PROFILE_FLAGS -fprofile-use -fprofile-partial-training -fprofile-correction -flto
+                              -Werror=missing-profile)
+    target_link_options(quorate_flags INTERFACE -flto=auto --param=hot-bb-count-ws-permille=999)
+elseif(QUORATE_PROFILE)
+    message(FATAL_ERROR "QUORATE_PROFILE is '${QUORATE_PROFILE}'; expected '', generate or use")
+endif()
+
 # Messages name files from the project's root, so a compiler cache serves every checkout.
 target_compile_options(quorate_flags INTERFACE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 
@@ -120,6 +134,13 @@ function(quorate_inline_more)
     foreach(name IN LISTS ARGN)
         target_compile_options(${name} PRIVATE
             $<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:--param=inline-unit-growth=80>)
+    endforeach()
+endfunction()
+
+# For the batches that bench/train.py exercises. See deploy/release/optimize.sh.
+function(quorate_profiled)
+    foreach(name IN LISTS ARGN)
+        target_compile_options(${name} PRIVATE ${QUORATE_PROFILE_FLAGS})
     endforeach()
 endfunction()
 

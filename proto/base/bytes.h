@@ -30,6 +30,8 @@ class SharedBytes {
     explicit SharedBytes(ByteView bytes);
     // One allocation for two parts that follow each other.
     SharedBytes(ByteView first, ByteView second);
+    // For a buffer that fills them through writable(), and shares none before it is written.
+    [[nodiscard]] static SharedBytes uninitialized(std::size_t size);
     SharedBytes(const SharedBytes& other) noexcept : block_(other.block_) { hold(); }
     SharedBytes(SharedBytes&& other) noexcept : block_(std::exchange(other.block_, nullptr)) {}
     SharedBytes& operator=(SharedBytes other) noexcept {
@@ -44,6 +46,12 @@ class SharedBytes {
     [[nodiscard]] bool empty() const { return size() == 0; }
     // No other object holds these bytes.
     [[nodiscard]] bool sole_holder() const;
+    [[nodiscard]] std::byte* writable();
+    // Whether `bytes` lie in this allocation and are nearly all of it.
+    [[nodiscard]] bool consists_of(ByteView bytes) const;
+    // Those bytes without a copy, and with their own count of holders. They keep the allocation.
+    // Requires: consists_of(bytes).
+    [[nodiscard]] SharedBytes part(ByteView bytes) const;
 
   private:
     struct Block;

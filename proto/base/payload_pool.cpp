@@ -40,6 +40,13 @@ bool PayloadPool::holds(std::string_view bytes, const SharedBytes* owner) const 
            (by_content(bytes, ends) != nullptr || by_content(bytes, hash64(bytes)) != nullptr);
 }
 
+SharedBytes PayloadPool::block_of(std::string_view bytes) const {
+    for (const SharedBytes& source : sources_) {
+        if (source.consists_of(as_bytes(bytes))) return source.part(as_bytes(bytes));
+    }
+    return SharedBytes(as_bytes(bytes));
+}
+
 const SharedBytes& PayloadPool::share(std::string_view bytes) {
     if (const SharedBytes* own = by_address(bytes)) return *own;
     uint64_t hash = hash_of_ends(bytes);
@@ -48,19 +55,23 @@ const SharedBytes& PayloadPool::share(std::string_view bytes) {
         hash = hash64(bytes);
         if (const SharedBytes* equal = by_content(bytes, hash)) return *equal;
     }
-    // Always a copy: two pools that held the same block would each wait for the other.
-    SharedBytes copy(as_bytes(bytes));
-    const char* const address = copy.text().data();
+    // Never a source itself: two pools that held the same block would each wait for the other.
+    // Blocks are found by their address, so only one may begin there.
+    SharedBytes own =
+        blocks_.contains(bytes.data()) ? SharedBytes(as_bytes(bytes)) : block_of(bytes);
+    const char* const address = own.text().data();
     hashes_[hash] = address;
     bytes_ += bytes.size();
     added_ += bytes.size();
-    return blocks_.emplace(address, Block{std::move(copy), hash}).first->second.bytes;
+    return blocks_.emplace(address, Block{std::move(own), hash}).first->second.bytes;
 }
 
 const SharedBytes& PayloadPool::share(std::string_view bytes, const SharedBytes& owner) {
     Alias& alias = aliases_[bytes.data()];
-    if (alias.block == nullptr || alias.block->size() != bytes.size())
+    if (alias.block == nullptr || alias.block->size() != bytes.size()) {
+        const Sources source(*this, {&owner, 1});
         alias = {owner, &share(bytes)};
+    }
     return *alias.block;
 }
 

@@ -1,7 +1,8 @@
 // The large payloads that one thread holds, each once, however many receivers wait for it.
 //
 // Equal bytes get the same block. A view of one of the pool's own blocks is found by its address,
-// so a fan-out pays for one comparison and not for one per receiver.
+// so a fan-out pays for one comparison and not for one per receiver. A payload that is nearly all
+// of a block elsewhere, such as the packet that brought it, is not copied.
 //
 // Thread: its owner's; blocks may be held and released by any. Errors: none. Bounded: a block that
 // nobody else holds is freed by tidy(), so those who hold blocks bound the pool.
@@ -9,8 +10,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "proto/base/bytes.h"
 
@@ -21,6 +24,22 @@ class PayloadPool {
     // A smaller payload is cheaper to copy.
     static constexpr std::size_t kBytesMin = std::size_t{8} << 10U;
 
+    // While it lives, the pool knows that payloads may lie in these blocks, which outlive it.
+    class Sources {
+      public:
+        Sources(PayloadPool& pool, std::span<const SharedBytes> blocks)
+            : pool_(pool), before_(std::exchange(pool.sources_, blocks)) {}
+        ~Sources() { pool_.sources_ = before_; }
+        Sources(const Sources&) = delete;
+        Sources& operator=(const Sources&) = delete;
+
+      private:
+        PayloadPool& pool_;
+        std::span<const SharedBytes> before_;
+    };
+
+    // For another thread, and not kept here: a part of one of the sources, or else a copy.
+    [[nodiscard]] SharedBytes block_of(std::string_view bytes) const;
     // The result is valid until tidy() or sweep(); keep a copy of it for longer.
     [[nodiscard]] const SharedBytes& share(std::string_view bytes);
     // The same for bytes that lie in `owner`. They are compared once until the next tidy().
@@ -53,6 +72,7 @@ class PayloadPool {
     std::unordered_map<const char*, Block> blocks_;
     std::unordered_map<uint64_t, const char*> hashes_;  // of blocks that collide, the newest
     std::unordered_map<const char*, Alias> aliases_;
+    std::span<const SharedBytes> sources_;
     uint64_t bytes_ = 0;
     uint64_t added_ = 0;     // bytes, since the last sweep
     std::size_t calls_ = 0;  // of tidy(), likewise

@@ -233,7 +233,7 @@ const storage::MemoryStateStore& sound() {
         attach.will = WillRequest{message, 1};
         ShardLimits newest = options();
         newest.flow_control = newest.level9 = newest.level12 = newest.level16 = newest.isolation =
-            true;
+            newest.prompt_removal = true;
         Attach partition = attach;
         partition.client_id = "p";
         partition.queue_limits = {8, 1U << 20U, QueuePolicy::Reject, 1, 3};

@@ -88,6 +88,22 @@ class Publishing(WillCase):
             self.client(4, client_id=name)
         self.assert_no_will(reader, topic)
 
+    @quorate_only
+    @statement("MQTT-3.14.4-3")
+    def test_a_disconnect_behind_a_large_publish_is_heard_although_its_echo_is_not_read(self):
+        topic, echo = self.topic("will"), self.topic("echo")
+        reader = self.watch(topic)
+        witness = self.watch(echo)
+        for number in range(3):
+            name = f"leaves-unread-{number}"
+            client = self.client(4, client_id=name, will={"topic": topic, "payload": b"gone"})
+            client.subscribe(echo, qos=0)
+            client.send(wire.publish(echo, bytes(2_600_000), version=4) + b"\xe0\x00")
+            self.assertEqual(len(witness.message().payload), 2_600_000)
+            client.close()
+            self.client(4, client_id=name)
+        self.assert_no_will(reader, topic)
+
     @statement("MQTT-3.1.2-8")
     def test_disconnect_with_will_publishes_the_will(self):
         topic = self.topic()

@@ -115,6 +115,8 @@ class GroupRunnerBase : public StateMachine {
     // Whatever gives turn() or work() something to do has to call this: most runners are idle in
     // most turns, and are skipped.
     void schedule_work() { work_due_ = true; }
+    // Some commands wait to be proposed.
+    [[nodiscard]] bool has_refused() const { return !refused_.empty(); }
     // After turn() and work(): whether they are to run in the next turn too.
     [[nodiscard]] virtual bool has_work() const { return true; }
     // The leader's work at the end of a turn.

@@ -757,6 +757,11 @@ void ShardRunner::shared_ack(const SharedAck& ack) {
     if (leading()) shared_.ack(ack);
 }
 
+bool ShardRunner::settle_groups() {
+    return announced_ && !held_ && shared_.settle_in_memory(*state_) && !has_work() &&
+           !has_refused() && (flow_scheduled_ || !supervisor_.active());
+}
+
 void ShardRunner::presence(const SharedPresence& presence) {
     schedule_work();
     if (leading()) shared_.presence(presence, *state_);
@@ -901,7 +906,7 @@ void ShardRunner::schedule_flow() {
 }
 
 bool ShardRunner::limits_unsettled() const {
-    return (options_.flow_control && !limits_.isolation) ||
+    return (options_.flow_control && !limits_.prompt_removal) ||
            options_.client_events != limits_.client_events ||
            (options_.client_events && options_.online_events != limits_.online_events);
 }
@@ -919,7 +924,7 @@ ShardLimits ShardRunner::wanted_limits() const {
         wanted.level9 && (limits_.level12 || services_.mode().has(Feature::RouteSelectors));
     wanted.level16 =
         wanted.level12 && (limits_.level16 || services_.mode().has(Feature::LayoutBounds));
-    wanted.isolation = wanted.level16;
+    wanted.isolation = wanted.prompt_removal = wanted.level16;
     return wanted;
 }
 

@@ -71,6 +71,8 @@ class ShardRunner final : public GroupRunnerBase {
     void publish_live(const mqtt::MessageView& message, const SharedBytes* owner = nullptr);
     void publish_group(const GroupPublish& publish);
     void shared_ack(const SharedAck& ack);
+    // After those two, in place of a turn. False: the shard needs one.
+    [[nodiscard]] bool settle_groups();
     void presence(const SharedPresence& presence);
     void query_outbox(const OutboxQuery& query) { outbox_watch_.query(query, *state_); }
     // Adds a page of at most `room` messages; false when this shard has more (see `page.next`).

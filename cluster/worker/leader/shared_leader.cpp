@@ -836,6 +836,25 @@ void SharedLeader::recall_from_absent(Group& group, ClusterTime now) {
     if (group.dispatcher.watches_absences()) waits_ = group.waits = true;
 }
 
+bool SharedLeader::settle_in_memory(const ShardState& state) {
+    const auto only_forwards = [&](const Group* each) {
+        return each->loaded && each->dispatcher.bounded() == state.limits().flow_control &&
+               each->dispatcher.members() > 0 && !stores(*each, state) && each->waiting.empty() &&
+               each->denied.empty() && each->barriers.empty() &&
+               each->spread.role() == GroupRole::Whole &&
+               state.group_queue(each->name).messages == 0;
+    };
+    if (waits_ || !proposed_.empty() || !asked_.empty() || !drops_.unlogged.empty() ||
+        !std::ranges::all_of(touched_, only_forwards)) {
+        return false;
+    }
+    for (Group* each : touched_)
+        each->touched = false;
+    touched_.clear();
+    report_memory();
+    return true;
+}
+
 Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
     Status result;
     std::vector<Group*> touched;

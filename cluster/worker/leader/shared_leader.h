@@ -177,6 +177,8 @@ class SharedLeader {
     [[nodiscard]] uint64_t stranded(std::string_view group) const;
     // Links to these nodes broke, or starts of nodes ended.
     void peers_changed(const std::vector<NodeId>& linked);
+    // In place of work() for groups that only forward and have no backlog. False: work() is needed.
+    [[nodiscard]] bool settle_in_memory(const ShardState& state);
     // Once a turn: members as they are now, picks from replicated queues.
     [[nodiscard]] Status work(const ShardState& state, ClusterTime leader_now);
 

@@ -77,7 +77,7 @@ bool FakePort::publish_to_group(const cluster::GroupRoute& group, cluster::Ticke
 }
 
 void FakePort::publish_to_loop(LoopId loop, cluster::Ticket ticket,
-                               const mqtt::MessageView& message) {
+                               const mqtt::MessageView& message, const SharedBytes& /*payload*/) {
     keep(fmt::format("loop {}", loop.value()), ticket, message);
 }
 

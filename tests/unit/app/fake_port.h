@@ -100,8 +100,8 @@ class FakePort final : public cluster::LoopPort {
     bool publish_to_group(const cluster::GroupRoute& group, cluster::Ticket ticket,
                           const mqtt::MessageView& message) override;
     bool loops_ready(uint64_t) override { return !loops_full; }
-    void publish_to_loop(LoopId loop, cluster::Ticket ticket,
-                         const mqtt::MessageView& message) override;
+    void publish_to_loop(LoopId loop, cluster::Ticket ticket, const mqtt::MessageView& message,
+                         const SharedBytes& /*payload*/) override;
     void taken(cluster::PortRef, const cluster::TakenBatch::Taken& taken) override {
         taken_by_us.push_back(taken);
         if (works) works();

@@ -48,5 +48,32 @@ TEST_CASE("A block that went through two pools is freed by both") {
     CHECK(second.bytes() == 0);
 }
 
+TEST_CASE("A payload that is nearly all of a source is not copied, and outlives the source") {
+    PayloadPool first;
+    PayloadPool second;
+    SharedBytes packet(as_bytes("header" + std::string(10'000, 'a')));
+    const std::string_view payload = packet.text().substr(6);
+    SharedBytes held;
+    {
+        const PayloadPool::Sources source(first, {&packet, 1});
+        const SharedBytes& block = first.share(payload);
+        held = second.share(block.text(), block);
+        CHECK(block.text().data() == payload.data());
+        CHECK(first.block_of(payload).text().data() == payload.data());
+        // It would keep twice the memory that is counted.
+        CHECK(first.block_of(payload.substr(0, 5'000)).text().data() != payload.data());
+        CHECK(first.share(payload.substr(0, 9'900)).size() == 9'900);
+    }
+    CHECK(first.block_of(payload).text().data() != payload.data());
+    CHECK_FALSE(packet.sole_holder());
+    packet = {};
+    second.tidy();
+    first.sweep();
+    CHECK(first.bytes() == 0);
+    CHECK(second.bytes() == 10'000);
+    CHECK(held.text().data() == payload.data());
+    CHECK(held.text() == std::string(10'000, 'a'));
+}
+
 }  // namespace
 }  // namespace quorate

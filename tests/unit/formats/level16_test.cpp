@@ -47,6 +47,28 @@ TEST_CASE("A subscription with a copy of its own keeps its bytes", "[formats]") 
     check_golden("level16/copy_records.txt", dump_records(shard.store));
 }
 
+TEST_CASE("Prompt removal of level 16 keeps its bytes, and leaves no entry", "[formats]") {
+    RecordedShard shard;
+    SetLimits limits = limits_of_level16();
+    limits.limits.isolation = limits.limits.prompt_removal = true;
+    shard.add("SetLimits", limits);
+    Attach attach;
+    attach.client_id = "c";
+    attach.session_expiry_s = kNeverExpires;
+    attach.connection = sample_connection();
+    shard.add("Attach", attach);
+    shard.add("Subscribe", Subscribe{SessionId(1), Epoch(1), {{"t", mqtt::QoS::AtLeastOnce}}});
+    std::string flat;
+    mqtt::MessageView message;
+    message.topic = "t";
+    message.qos = mqtt::QoS::AtLeastOnce;
+    mqtt::encode_message(flat, message);
+    shard.add("Enqueue", Enqueue{flat, {}, {}});
+    shard.add("Ack", Ack{SessionId(1), Epoch(1), {{MessageNumber(1), AckKind::Puback}}});
+    check_golden("level16/removal_commands.txt", shard.lines);
+    check_golden("level16/removal_records.txt", dump_records(shard.store));
+}
+
 TEST_CASE("Totals, terms, holds and crashes of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
     SetLimits limits = limits_of_level16();

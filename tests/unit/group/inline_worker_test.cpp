@@ -83,5 +83,53 @@ TEST_CASE("tasks keep their order, and those of other threads never run inline")
     CHECK(next == std::vector<int>(kInlineThreads + 1, kTasks));
 }
 
+TEST_CASE("a borrower never overtakes its own mail, nor runs beside a turn") {
+    constexpr std::size_t kThreads = 3;
+    constexpr int kTasks = 5000;
+    std::vector<int> next(kThreads);
+    int all = 0;  // of whoever runs the worker
+    std::atomic<int> wrong{0};
+    {
+        BareWorker bare;
+        std::vector<std::thread> threads;
+        for (std::size_t at = 0; at < kThreads; ++at) {
+            threads.emplace_back([&, at] {
+                for (int i = 0; i < kTasks; ++i, std::this_thread::yield()) {
+                    const auto work = [&, at, i] {
+                        ++all;
+                        if (next[at]++ != i || !bare.worker.in_thread()) ++wrong;
+                        return i % 7 != 0;
+                    };
+                    if (i % 5 == 0 || !bare.worker.borrow(work))
+                        bare.worker.post_reserved([work] { work(); });
+                }
+            });
+        }
+        for (std::thread& thread : threads)
+            thread.join();
+    }
+    CHECK(wrong == 0);
+    CHECK(all == kTasks * static_cast<int>(kThreads));
+}
+
+TEST_CASE("a borrower that leaves work or sets a timer wakes the worker") {
+    BareWorker bare;
+    while (!bare.worker.borrow([] { return true; }))
+        std::this_thread::yield();
+    const uint64_t turns = bare.worker.heartbeat();
+    while (!bare.worker.borrow([] { return false; }))
+        std::this_thread::yield();
+    while (bare.worker.heartbeat() == turns)
+        std::this_thread::yield();
+    std::promise<void> fired;
+    const auto set_timer = [&] {
+        return bare.worker.call_later(std::chrono::milliseconds(20), [&] { fired.set_value(); })
+            .ok();
+    };
+    while (!bare.worker.borrow(set_timer))
+        std::this_thread::yield();
+    CHECK(fired.get_future().wait_for(std::chrono::minutes(1)) == std::future_status::ready);
+}
+
 }  // namespace
 }  // namespace quorate::cluster

@@ -11,77 +11,130 @@
 namespace quorate::broker {
 namespace {
 
-// Clients that send in turn, evenly spread in time.
-struct LingerFleet {
-    using Time = InputLinger::Time;
-    static constexpr std::chrono::milliseconds kPeriod{2};
+using LingerTime = InputLinger::Time;
+constexpr LingerTime kLingerMax = std::chrono::milliseconds(4);
+constexpr InputLinger::Requests kLingerLocal{1, 0, 0, 0, 0};
+constexpr InputLinger::Requests kLingerQos0{0, 1, 0, 0, 0};
+constexpr InputLinger::Requests kLingerQos1{0, 0, 1, 0, 0};
+constexpr InputLinger::Requests kLingerQos2{0, 0, 0, 1, 0};
+constexpr InputLinger::Requests kLingerConnect{0, 0, 0, 0, 1};
 
-    // Whether the loop waits after a second of that.
-    bool waits_after(int clients, int per_second, Time wall_offset = {}) {
+// Clients that send in turn, evenly spread in time. By default each packet is committed.
+struct LingerFleet {
+    explicit LingerFleet(Cadence& shared, bool standalone = false, bool first_loop = true)
+        : linger({kLingerMax, standalone, &shared, first_loop}), cadence(shared) {}
+
+    // The time between two reads, after a second of that load; zero if the loop does not wait.
+    LingerTime period_after(int clients, int per_second, LingerTime wall_offset = {}) {
         sockets.resize(static_cast<std::size_t>(clients));
         for (int i = 0; i < per_second; ++i) {
-            now += Time(std::chrono::seconds(1)) / per_second;
+            now += LingerTime(std::chrono::seconds(1)) / per_second;
             if (i % (per_second / 10) == 0) linger.tick(now, wall_offset);
             linger.on_ready(sockets[static_cast<std::size_t>(i % clients)], now);
-            linger.on_publishes(per_packet);
-            if (log != nullptr) log->count_request();
+            linger.on_requests(per_packet);
+            if (commits) cadence.count_request();
         }
-        return linger.wait_until() > now;
+        if (linger.wait_until() <= now) return {};
+        now = linger.wait_until();
+        InputLinger::Socket late;
+        linger.on_ready(late, now);
+        return linger.wait_until() - now;
     }
 
     InputLinger linger;
-    Time now{std::chrono::seconds(1)};
-    std::vector<InputLinger::Socket> sockets{};
-    InputLinger::Publishes per_packet{};
-    Cadence* log = nullptr;  // counts a request for each packet
+    Cadence& cadence;
+    LingerTime now{std::chrono::seconds(1)};
+    std::vector<InputLinger::Socket> sockets;
+    InputLinger::Requests per_packet = kLingerQos1;
+    bool commits = true;
 };
 
-constexpr InputLinger::Publishes kLingerQos0{1, 0, 0};
-constexpr InputLinger::Publishes kLingerQos1{0, 1, 0};
-constexpr InputLinger::Publishes kLingerQos2{0, 0, 1};
-
-// The time between two reads, after a second of that load; zero if the loop does not wait.
-InputLinger::Time linger_period_after(LingerFleet& fleet, int clients, int per_second) {
-    if (!fleet.waits_after(clients, per_second)) return {};
-    fleet.now = fleet.linger.wait_until();
-    InputLinger::Socket late;
-    fleet.linger.on_ready(late, fleet.now);
-    return fleet.linger.wait_until() - fleet.now;
+TEST_CASE("a loop lingers only while requests would share a period") {
+    Cadence cadence;
+    LingerFleet fleet(cadence);
+    CHECK(fleet.period_after(300, 300) == LingerTime());
+    CHECK(fleet.period_after(400, 400) == kLingerMax);
+    CHECK(fleet.period_after(5000, 5000) == kLingerMax);
+    CHECK(fleet.period_after(50, 50) == LingerTime());
+    // One packet with many is a batch already.
+    fleet.per_packet = {0, 0, 20, 0, 0};
+    CHECK(fleet.period_after(300, 300) == LingerTime());
 }
 
-// Devices whose QoS 1 messages a standalone node commits.
-LingerFleet standalone_linger_fleet(Cadence& cadence, bool first_loop = true) {
-    return {.linger = InputLinger({LingerFleet::kPeriod, true, &cadence, first_loop}),
-            .per_packet = kLingerQos1,
-            .log = &cadence};
+TEST_CASE("the period follows what a batch costs") {
+    struct Row {
+        bool standalone;
+        InputLinger::Requests per_packet;
+        bool commits;
+        LingerTime period;
+    };
+    const std::vector<Row> rows{
+        {false, kLingerQos2, true, kLingerMax},
+        {false, kLingerConnect, true, kLingerMax},
+        {false, kLingerQos1, false, kLingerMax / 4},
+        {false, kLingerQos0, true, kLingerMax / 4},
+        {false, {0, 1, 1, 0, 0}, true, kLingerMax / 2},
+        {false, {0, 100, 1, 0, 0}, true, kLingerMax / 4},
+        {false, {}, true, {}},
+        {true, kLingerQos1, true, kLingerMax / 2},
+        {true, kLingerQos1, false, {}},
+        {true, kLingerQos0, true, {}},
+        {true, kLingerQos2, true, {}},
+        {true, kLingerConnect, true, {}},
+        {true, kLingerLocal, true, {}},
+        {true, {10, 0, 1, 0, 0}, true, {}},
+    };
+    for (const Row& row : rows) {
+        INFO("row " << &row - rows.data());
+        Cadence cadence;
+        LingerFleet fleet(cadence, row.standalone);
+        fleet.per_packet = row.per_packet;
+        fleet.commits = row.commits;
+        CHECK(fleet.period_after(5000, 5000) == row.period);
+        CHECK(cadence.next(fleet.now).has_value() == (row.period > LingerTime()));
+    }
 }
 
-TEST_CASE("a loop lingers only while many clients send now and then") {
-    LingerFleet fleet{InputLinger({.period_max = LingerFleet::kPeriod})};
-    CHECK_FALSE(fleet.waits_after(500, 500));
-    CHECK(fleet.waits_after(5000, 5000));
-    CHECK(fleet.linger.wait_until() - fleet.now <= LingerFleet::kPeriod);
-    // Clients that send every 0.4 ms may be waiting for each answer.
-    CHECK_FALSE(fleet.waits_after(2, 5000));
-    CHECK(fleet.waits_after(5000, 5000));
-    CHECK_FALSE(fleet.waits_after(50, 50));
+TEST_CASE("a device that connects to publish once counts once") {
+    Cadence cadence;
+    LingerFleet fleet(cadence);
+    const auto waits_at = [&](int visits_per_tick) {
+        for (int i = 0; i < visits_per_tick; ++i) {
+            InputLinger::Socket socket;
+            for (const auto& packet : {kLingerConnect, kLingerQos1}) {
+                fleet.linger.on_ready(socket, fleet.now);
+                fleet.linger.on_requests(packet);
+                cadence.count_request();
+            }
+        }
+        fleet.linger.tick(fleet.now += std::chrono::milliseconds(100), {});
+        return cadence.next(fleet.now).has_value();
+    };
+    CHECK_FALSE(waits_at(0));
+    CHECK_FALSE(waits_at(30));
+    CHECK(waits_at(40));
 }
 
-TEST_CASE("the period is at most a third of the fastest client's interval") {
-    LingerFleet fleet{InputLinger({.period_max = LingerFleet::kPeriod})};
-    // Each sends every 4 ms.
-    REQUIRE(fleet.waits_after(20, 5000));
-    CHECK(fleet.linger.wait_until() - fleet.now <= LingerFleet::kPeriod / 2);
+TEST_CASE("the period is at most a sixth of the fastest client's interval") {
+    for (const bool standalone : {false, true}) {
+        Cadence cadence;
+        LingerFleet fleet(cadence, standalone);
+        // Each sends every 8 ms, and then every 4 ms.
+        CHECK(fleet.period_after(40, 5000) == kLingerMax / 4);
+        CHECK_FALSE(cadence.next(fleet.now));
+        CHECK(fleet.period_after(20, 5000) == LingerTime());
+    }
 }
 
 TEST_CASE(
     "one client that sends packet after packet ends the lingering, unless its input may wait") {
     for (const bool may_wait : {false, true}) {
-        LingerFleet fleet{InputLinger({.period_max = LingerFleet::kPeriod})};
-        REQUIRE(fleet.waits_after(5000, 5000));
+        Cadence cadence;
+        LingerFleet fleet(cadence);
+        REQUIRE(fleet.period_after(5000, 5000) == kLingerMax);
         InputLinger::Socket eager;
         for (int i = 0; i < 60; ++i) {
-            fleet.linger.on_ready(eager, fleet.now += LingerFleet::kPeriod / 4);
+            fleet.linger.on_ready(eager, fleet.now += kLingerMax / 4);
             if (may_wait) eager.input_may_wait();
         }
         CHECK((fleet.linger.wait_until() > fleet.now) == may_wait);
@@ -91,91 +144,48 @@ TEST_CASE(
 TEST_CASE("lingering ends on multiples of the period in the time of day") {
     for (const int offset_us : {700, -1300}) {
         const std::chrono::microseconds offset(offset_us);
-        LingerFleet fleet{InputLinger({.period_max = LingerFleet::kPeriod})};
-        REQUIRE(fleet.waits_after(5000, 5000, offset));
-        CHECK(((fleet.linger.wait_until() + offset) % LingerFleet::kPeriod).count() == 0);
+        Cadence cadence;
+        LingerFleet fleet(cadence);
+        REQUIRE(fleet.period_after(5000, 5000, offset) == kLingerMax);
+        CHECK(((fleet.linger.wait_until() + offset) % kLingerMax).count() == 0);
     }
 }
 
-TEST_CASE("workers get a cadence only while every client sends rarely") {
-    Cadence cadence;
-    LingerFleet fleet{InputLinger({.period_max = LingerFleet::kPeriod, .cadence = &cadence})};
-    REQUIRE(fleet.waits_after(5000, 5000));
-    const auto read = fleet.linger.wait_until();
-    const auto proposes = cadence.next(read).value_or(read);
-    CHECK(proposes > read);
-    CHECK(proposes < read + LingerFleet::kPeriod / 2);
-    // Each sends every 10 ms.
-    REQUIRE(fleet.waits_after(50, 5000));
-    CHECK_FALSE(cadence.next(fleet.now));
-}
-
-TEST_CASE("QoS 0 waits a third of the period, unless many publishes beside it are answered") {
-    const InputLinger::Time longest = LingerFleet::kPeriod;
-    LingerFleet fleet{InputLinger({.period_max = longest})};
-    fleet.per_packet = kLingerQos0;
-    CHECK(linger_period_after(fleet, 5000, 5000) == longest / 3);
-    CHECK(linger_period_after(fleet, 2, 5000) == InputLinger::Time());
-    for (const auto& answered : {kLingerQos1, kLingerQos2, InputLinger::Publishes{100, 1, 0}}) {
-        fleet.per_packet = answered;
-        CHECK(linger_period_after(fleet, 5000, 5000) == longest);
+TEST_CASE("workers propose soon after the loops have read") {
+    for (const bool standalone : {false, true}) {
+        Cadence cadence;
+        LingerFleet fleet(cadence, standalone);
+        const LingerTime period = fleet.period_after(5000, 5000);
+        const auto proposes = cadence.next(fleet.now).value_or(fleet.now);
+        CHECK(proposes > fleet.now);
+        CHECK(proposes < fleet.now + period / (standalone ? 4 : 2));
     }
-}
-
-TEST_CASE("a standalone node gives a fleet half the period, and proposes soon after each read") {
-    Cadence cadence;
-    LingerFleet fleet = standalone_linger_fleet(cadence);
-    CHECK(linger_period_after(fleet, 5000, 5000) == LingerFleet::kPeriod / 2);
-    const auto proposes = cadence.next(fleet.now).value_or(fleet.now);
-    CHECK(proposes > fleet.now);
-    CHECK(proposes <= fleet.now + InputLinger::Time(LingerFleet::kPeriod) / 8);
-}
-
-TEST_CASE("a standalone node waits for nothing but a fleet's commits") {
-    Cadence cadence;
-    LingerFleet fleet = standalone_linger_fleet(cadence);
-    REQUIRE(fleet.waits_after(5000, 5000));
-    int clients = 5000;
-    int per_second = 5000;
-    SECTION("a low rate") {
-        per_second = 500;
-    }
-    SECTION("clients that send every ten periods, and may be waiting for each answer") {
-        clients = 100;
-    }
-    SECTION("QoS 0") {
-        fleet.per_packet = kLingerQos0;
-    }
-    SECTION("QoS 2") {
-        fleet.per_packet = kLingerQos2;
-    }
-    SECTION("messages that stay in the loops") {
-        fleet.per_packet = {};
-    }
-    SECTION("messages that a worker passes on without a commit") {
-        fleet.log = nullptr;
-    }
-    SECTION("packets that hold a batch already") {
-        fleet.per_packet = {0, 20, 0};
-    }
-    CHECK_FALSE(fleet.waits_after(clients, per_second));
-    CHECK_FALSE(cadence.next(fleet.now));
 }
 
 TEST_CASE("an eager client of another loop suspends the cadence while it sends") {
-    Cadence cadence;
-    LingerFleet first = standalone_linger_fleet(cadence);
-    LingerFleet other = standalone_linger_fleet(cadence, false);
-    REQUIRE(first.waits_after(5000, 5000));
-    REQUIRE_FALSE(other.waits_after(1, 1000));
-    CHECK_FALSE(cadence.next(other.now));
-    REQUIRE_FALSE(other.waits_after(50, 50));
-    CHECK(cadence.next(other.now));
+    for (const bool standalone : {false, true}) {
+        Cadence cadence;
+        LingerFleet first(cadence, standalone);
+        LingerFleet other(cadence, standalone, false);
+        REQUIRE(first.period_after(5000, 5000) > LingerTime());
+        REQUIRE(other.period_after(1, 1000) == LingerTime());
+        CHECK_FALSE(cadence.next(other.now));
+        REQUIRE(other.period_after(50, 50) == LingerTime());
+        CHECK(cadence.next(other.now));
+    }
 }
 
 TEST_CASE("a period of zero never lingers") {
-    LingerFleet fleet{InputLinger(LingerOptions())};
-    CHECK_FALSE(fleet.waits_after(5000, 5000));
+    Cadence cadence;
+    InputLinger linger({.cadence = &cadence});
+    InputLinger::Socket socket;
+    for (LingerTime now{}; now < std::chrono::seconds(1); now += std::chrono::microseconds(100)) {
+        if (now % std::chrono::milliseconds(100) == LingerTime()) linger.tick(now, {});
+        linger.on_ready(socket = {}, now);
+        linger.on_requests(kLingerQos1);
+        cadence.count_request();
+        REQUIRE(linger.wait_until() == LingerTime());
+    }
 }
 
 TEST_CASE("a paused loop runs all mail that it accepts") {

@@ -80,6 +80,7 @@ class Recorder : public ConnectionHandler {
     std::function<void(Connection&)> opened;
     // Returns how much is consumed.
     std::function<std::size_t(Connection&, ByteView)> bytes;
+    std::function<std::size_t(ByteView)> size;  // of a packet
     std::function<void(Connection&)> writable;
     std::function<void(Connection&)> stalled;
     std::function<void(Connection&)> closed;
@@ -87,6 +88,9 @@ class Recorder : public ConnectionHandler {
 
     void on_open(Connection& connection) override;
     std::size_t on_bytes(Connection& connection, ByteView view) override;
+    [[nodiscard]] std::size_t packet_size(Connection& /*connection*/, ByteView start) override {
+        return size ? size(start) : 0;
+    }
     [[nodiscard]] bool will_consume(Connection& /*connection*/) override { return busy; }
     void on_writable(Connection& connection) override;
     void on_write_stalled(Connection& connection) override;

@@ -80,7 +80,7 @@ TEST_CASE("QoS 0 for a loop that does not read is dropped and counted, beyond a 
     Setup setup;
     // Over many turns, since what waits is what counts, not what one turn brings.
     for (int i = 0; i < 50; ++i) {
-        setup.here.publish_to_loop(LoopId(1), 0, setup.message());
+        setup.here.publish_to_loop(LoopId(1), 0, setup.message(), {});
         if (i % 3 == 0) setup.here.flush();
     }
     setup.here.flush();
@@ -93,15 +93,15 @@ TEST_CASE("QoS 0 for a loop that does not read is dropped and counted, beyond a 
     CHECK(setup.exchange.unread() == 0);
     // It reads again: nothing is dropped any more.
     const uint64_t dropped = setup.exchange.dropped();
-    setup.here.publish_to_loop(LoopId(1), 0, setup.message());
+    setup.here.publish_to_loop(LoopId(1), 0, setup.message(), {});
     setup.here.flush();
     CHECK(setup.exchange.dropped() == dropped);
 }
 
 TEST_CASE("A message larger than the bound is passed on when nothing else waits", "[R-9]") {
     Setup setup;
-    setup.here.publish_to_loop(LoopId(1), 0, setup.message(kUnreadMax * 3));
-    setup.here.publish_to_loop(LoopId(1), 0, setup.message(1));
+    setup.here.publish_to_loop(LoopId(1), 0, setup.message(kUnreadMax * 3), {});
+    setup.here.publish_to_loop(LoopId(1), 0, setup.message(1), {});
     setup.here.flush();
     setup.there.receive();
     CHECK(setup.far.publishes == 1);
@@ -124,7 +124,7 @@ TEST_CASE("What is answered is never dropped: the publisher waits until the loop
     Setup setup;
     Ticket ticket = 0;
     while (setup.here.loops_ready(0b10)) {
-        setup.here.publish_to_loop(LoopId(1), ++ticket, setup.message());
+        setup.here.publish_to_loop(LoopId(1), ++ticket, setup.message(), {});
         REQUIRE(ticket < 100);
     }
     CHECK(ticket == 8);
@@ -152,12 +152,12 @@ TEST_CASE("What a loop has no time for comes first in its next turn, and answers
     Setup setup;
     setup.far.most = 3;
     for (Ticket ticket = 1; ticket <= 7; ++ticket)
-        setup.here.publish_to_loop(LoopId(1), ticket, setup.message(1));
+        setup.here.publish_to_loop(LoopId(1), ticket, setup.message(1), {});
     setup.here.taken(local_port(PortId(1)), {99, 1, mqtt::ReasonCode::Success});
     setup.here.flush();
     setup.there.receive();
     CHECK(setup.far.tickets == std::vector<Ticket>{1, 2, 3});
-    setup.here.publish_to_loop(LoopId(1), 8, setup.message(1));
+    setup.here.publish_to_loop(LoopId(1), 8, setup.message(1), {});
     setup.here.flush();
     setup.there.receive();
     CHECK(setup.far.tickets.size() == 6);
@@ -174,7 +174,7 @@ TEST_CASE("QoS 0 that a loop has not got to in time is dropped, and what is behi
     Setup setup(std::chrono::milliseconds(0));
     setup.far.most = 3;
     for (const Ticket ticket : std::vector<Ticket>{0, 1, 0, 0, 2, 0, 3})
-        setup.here.publish_to_loop(LoopId(1), ticket, setup.message(1));
+        setup.here.publish_to_loop(LoopId(1), ticket, setup.message(1), {});
     setup.here.taken(local_port(PortId(1)), {99, 1, mqtt::ReasonCode::Success});
     setup.here.flush();
     setup.there.receive();
@@ -190,7 +190,7 @@ TEST_CASE("QoS 0 that a loop has not got to in time is dropped, and what is behi
 
 TEST_CASE("Few large publishes fill the credit of a loop as many small ones do", "[R-9]") {
     Setup setup;
-    setup.here.publish_to_loop(LoopId(1), 1, setup.message(kUnreadMax));
+    setup.here.publish_to_loop(LoopId(1), 1, setup.message(kUnreadMax), {});
     CHECK_FALSE(setup.here.loops_ready(0b10));
     setup.here.flush();
     setup.there.receive();

@@ -72,6 +72,43 @@ TEST_CASE("A member has no more than its window, the rest waits in order", "[R-9
     CHECK(setup.sent() == Texts{"1:d"});
 }
 
+TEST_CASE("Only a group that forwards without a backlog does without a turn") {
+    SharedLeaderOptions options;
+    options.member_window = 1;
+    Setup setup(options);
+    const auto settles = [&] { return setup.leader.settle_in_memory(setup.node.shard.state()); };
+    setup.connection(1);
+    setup.publish(1, "a");
+    CHECK(settles());
+    CHECK(setup.sent() == Texts{"1:a"});
+    const SharedAck ack{ShardId(0), setup.tickets.at(0), SharedAck::Kind::Settled};
+    SECTION("an acknowledgement") {
+        setup.leader.ack(ack);
+        CHECK(settles());
+        CHECK(setup.leader.idle());
+    }
+    SECTION("a message that waits for it") {
+        setup.publish(2, "b");
+        setup.leader.ack(ack);
+        CHECK_FALSE(settles());
+        setup.work();
+        CHECK(setup.sent() == Texts{"1:b"});
+    }
+    SECTION("a message that comes back") {
+        setup.leader.ack({ShardId(0), ack.ticket, SharedAck::Kind::UnackedQos1});
+        CHECK_FALSE(settles());
+    }
+    SECTION("a commit") {
+        const AttachResult session = setup.node.attach("c", 2);
+        setup.node.member(kFilter, Destination::to_session(ShardId(0), session.session), 9);
+        setup.leader.touch(kGroup);
+        CHECK_FALSE(settles());
+        setup.work();
+        setup.publish(2, "b");
+        CHECK_FALSE(settles());
+    }
+}
+
 TEST_CASE("What waits for room is bounded in bytes too", "[R-9]") {
     SharedLeaderOptions options;
     options.member_window = 1;

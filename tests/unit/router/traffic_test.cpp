@@ -108,6 +108,47 @@ TEST_CASE("Commands for several groups share a parcel", "[traffic]") {
     CHECK(expected == 19);
 }
 
+TEST_CASE("A payload in a block keeps its place in a batch, and counts", "[traffic]") {
+    const SharedBytes large(as_bytes(std::string(20'000, 'a')));
+    mqtt::MessageView message;
+    message.topic = "t";
+    message.payload = "small";
+    LoopParcel parcel;
+    parcel.publishes.add(1, 0, message);
+    parcel.publishes.add(2, message, large);
+    parcel.publishes.add(3, 0, message);
+    CHECK(parcel.message_bytes() > large.size());
+    CHECK(parcel.publishes.bytes.size() < 1'000);
+    std::vector<std::string_view> payloads;
+    parcel.publishes.for_each([&](Ticket ticket, uint8_t flags, const mqtt::MessageView& each) {
+        payloads.push_back(each.payload);
+        CHECK(ticket == payloads.size());
+        CHECK(flags == 0);
+    });
+    REQUIRE(payloads == std::vector<std::string_view>{"small", large.text(), "small"});
+    CHECK(payloads[1].data() == large.text().data());
+}
+
+TEST_CASE("A parcel is light only with a few items that are all for groups", "[traffic]") {
+    Exchange exchange(1, 1);
+    bool light = false;
+    exchange.set_workers([&light](WorkerId, std::unique_ptr<WorkerParcel> parcel) {
+        light = parcel->is_light_group_traffic();
+    });
+    Outbound outbound(exchange, PortId(0));
+    const auto is_light_with = [&](int acks, int wants) {
+        for (int i = 0; i < acks; ++i)
+            outbound.worker(WorkerId(0)).shared_acks.emplace_back();
+        for (int i = 0; i < wants; ++i)
+            outbound.worker(WorkerId(0)).wants.emplace_back();
+        outbound.flush();
+        return light;
+    };
+    CHECK(is_light_with(3, 0));
+    CHECK_FALSE(is_light_with(3, 1));
+    CHECK_FALSE(is_light_with(100, 0));
+}
+
 TEST_CASE("A thread posts one parcel to each destination of a turn", "[traffic][exchange]") {
     Exchange exchange(2, 2);
     int woken = 0;

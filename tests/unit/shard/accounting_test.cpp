@@ -130,6 +130,40 @@ TEST_CASE("A replay that ends in the write-back buffer leaves no tombstone") {
     CHECK(!has_replay());
 }
 
+TEST_CASE("From level 16, a queue that is acknowledged leaves nothing in the write-back buffer") {
+    for (const bool prompt : {false, true}) {
+        AccountingScene scene;
+        storage::PendingChanges buffer;
+        scene.harness.on_batch = [&buffer](const storage::StateBatch& batch) {
+            batch.for_each([&buffer](const storage::StateChange& change) { buffer.apply(change); });
+        };
+        const auto has_entries = [&buffer] {
+            return buffer.overlaps(StateKey(Family::Entry).view(), family_end(Family::Entry));
+        };
+        const auto acknowledge = [&scene](uint64_t number) {
+            scene.run(Ack{scene.session.session, scene.session.epoch, {{MessageNumber(number)}}});
+        };
+        ShardLimits limits = AccountingScene::options();
+        limits.prompt_removal = prompt;
+        scene.run(SetLimits{limits});
+        scene.connect();
+        scene.run(
+            Subscribe{scene.session.session, scene.session.epoch, {{"#", mqtt::QoS::AtLeastOnce}}});
+        scene.publish("a1");
+        acknowledge(1);
+        CHECK(has_entries() == !prompt);
+        scene.publish("a2");
+        scene.publish("a3");
+        acknowledge(2);
+        scene.harness.restart();
+        CHECK(scene.queued() == Payloads{"a3"});
+        acknowledge(3);
+        CHECK(has_entries() == !prompt);
+        CHECK(scene.run(SetLimits{AccountingScene::options()}).code ==
+              (prompt ? AnswerCode::StaleEpoch : AnswerCode::Applied));
+    }
+}
+
 TEST_CASE("A queue that rejects keeps what it accepted during a replay", "[G1][G11]") {
     AccountingScene scene;
     Attach body = AccountingScene::attach("c");

@@ -383,7 +383,7 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
         options.tail_cache_bytes = seed * 100;
         options.flow_control = options.level9 = seed % 4 == 3;
         options.level12 = seed % 8 == 3;
-        options.level16 = options.isolation = seed % 16 == 3;
+        options.level16 = options.isolation = options.prompt_removal = seed % 16 == 3;
         Harness harness(options, 1);
         Random random(seed);
         RandomCommands commands([&random](uint64_t bound) { return random.below(bound); });

@@ -1,8 +1,10 @@
 // What stands before RocksDB's memtables changes nothing of what is read: compared with plain
 // memory.
+#include <array>
 #include <map>
 #include <random>
 #include <string>
+#include <vector>
 
 #include "storage/keys.h"
 #include "storage/memory_stores.h"
@@ -67,6 +69,33 @@ TEST_CASE("buffered changes read as if each had been written, also after a close
     }
     engine.reset();
     CHECK(content(open_in(dir)->state(), "") == content(model, ""));
+}
+
+TEST_CASE("the memtable orders keys of any length by their bytes, and the newest value wins") {
+    const quorate::test::TempDir dir;
+    const auto engine = open_in(dir);
+    StateStore& store = engine->state();
+    std::map<std::string, std::string> model;
+    std::mt19937 random(2);
+    const std::string prefix = group_prefix(GroupId(1));
+    for (int i = 0; i < 3000; ++i) {
+        // Long common beginnings, ends inside and at the edge of a word, and a length of two bytes.
+        std::string key =
+            prefix + std::string(random() % 8 == 0 ? 110 + random() % 20 : random() % 20, '\0');
+        for (std::size_t more = random() % 3; more > 0; --more)
+            key += static_cast<char>(std::array{0x00, 0x01, 0x7F, 0x80, 0xFF}.at(random() % 5));
+        StateBatch batch;
+        batch.put(key, model[key] = std::to_string(i));
+        REQUIRE(store.write(batch).ok());
+        // A scan writes the buffer back.
+        CHECK(store.cursor(key, prefix_end(prefix))->value() == model[key]);
+    }
+    std::vector<std::pair<std::string, std::string>> scanned;
+    for (const auto at = store.cursor(prefix, prefix_end(prefix)); at->valid(); at->next())
+        scanned.emplace_back(at->key(), at->value());
+    CHECK((scanned == decltype(scanned)(model.begin(), model.end())));
+    REQUIRE(store.flush().ok());
+    CHECK((content(store, prefix) == model));
 }
 
 }  // namespace
