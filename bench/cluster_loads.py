@@ -71,7 +71,31 @@ BASIC = {
     "rate500": TABLE["A"], "window1": TABLE["G"], "window20": TABLE["F"],
     "qos0": Load("100 pairs, QoS 0, window 100", "pairs --clients {100} --qos 0 --window 100"),
 }
-LOADS = {**TABLE, **BASIC}
+DURABLE_PAIRS = "--qos 1 --v 4 --persistent --payload 62"
+# Loads of public benchmarks. The Open MQTT Benchmark Suite names one by its numbers of publishers,
+# subscribers, topics and messages a second.
+PUBLIC = {
+    "sharedsub-1K-5-1K-1K": Load(
+        "1,000 clean publishers at 1/s, shared group of 5",
+        "shared --pubs {1000} --subs 5 --qos 1 --rate {1000} --payload 28", peers=False, nodes=1),
+    "p2p-1K-1K-1K-1K": Load(
+        "1,000 clean pairs at 1/s", "pairs --clients {1000} --qos 1 --rate {1000} --payload 28",
+        peers=False, nodes=1),
+    "p2p-100kB": Load("20 clean pairs, window 2, 100 kB",
+                      "pairs --clients {20} --qos 1 --window 2 --payload 100000",
+                      peers=False, nodes=1),
+    "durable-p2p-5K": Load("5,000 durable pairs at 1/s",
+                           f"pairs --clients {{5000}} --rate {{5000}} {DURABLE_PAIRS}",
+                           peers=False, nodes=3),
+    "durable-p2p-1K": Load("1,000 durable pairs at 1/s",
+                           f"pairs --clients {{1000}} --rate {{1000}} {DURABLE_PAIRS}",
+                           peers=False, nodes=3),
+    "offline-fanout-1K": Load(
+        "300 messages, each for 1,000 offline sessions",
+        "sessions --clients {1000} --messages {300} --qos 1 --broadcast",
+        peers=False, nodes=1),
+}
+LOADS = {**TABLE, **BASIC, **PUBLIC}
 
 
 @dataclass
@@ -93,6 +117,8 @@ class Meter:
                 return self.offline(cluster)
             if name == "visits":
                 return self.visit(cluster, time_limit)
+            if LOADS[name].arguments.startswith("sessions"):
+                return self.store(cluster, LOADS[name])
             return self.exchange(cluster, LOADS[name])
         except OSError as error:
             cluster.check_alive()
@@ -100,6 +126,10 @@ class Meter:
 
     def scaled(self, count: int) -> str:
         return str(max(1, round(count * self.scale)))
+
+    def arguments(self, load: Load) -> list[str]:
+        return [self.scaled(int(word[1:-1])) if word[0] == "{" else word
+                for word in load.arguments.split()]
 
     def run_bench(self, cluster: Cluster, arguments: list[str], seconds: float,
                   on_mark: Callable[[str], None] = lambda _: None) -> Report:
@@ -147,8 +177,7 @@ class Meter:
             if mark == "measuring":
                 samples.append(Sample(cluster.pids()))
 
-        arguments = [self.scaled(int(word[1:-1])) if word[0] == "{" else word
-                     for word in load.arguments.split()]
+        arguments = self.arguments(load)
         arguments += ["--seconds", str(self.seconds), "--warmup", str(self.warmup)]
         report = self.run_bench(cluster, arguments, self.warmup + self.seconds, on_mark)
         rate = report["delivered_per_s"]
@@ -163,6 +192,12 @@ class Meter:
             published = growth(scrapes[0], scrapes[1], "quorate_publish_received_total")
             figures.update(metric_figures(scrapes[0], scrapes[1], published))
         return figures
+
+    def store(self, cluster: Cluster, load: Load) -> Figures:
+        """Per published message, until it is stored. The sessions then return for the check."""
+        report = self.run_bench(cluster, self.arguments(load), 0)
+        return {**report_figures(report), "rate": report["stored_per_s"],
+                "cpu_us": report["cpu_us_per_stored"]}
 
     def idle(self, cluster: Cluster) -> Figures:
         """Per second instead of per message."""

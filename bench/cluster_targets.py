@@ -83,7 +83,7 @@ class Verdict:
         return self.value is not None and bool(SIGNS[self.sign](self.value, self.limit))
 
 
-BASELINES = ("cdd5ea1", "46a31caa")
+BASELINES = ("cdd5ea1", "46a31caa", "4bb3b92d")
 QOS0_TARGETS = [Target("I", "e2e_p50_ms", 1), Target("I", "cpu_us", 1, "nats", "<")]
 # One node. The ratios are meant for commit 46a31caa, and cdd5ea1 costs about the same.
 FLEET_TARGETS = [target for load in ("B", "C") for target in (
@@ -99,6 +99,16 @@ CLUSTER_TARGETS = [
     *QOS0_TARGETS,
     Target("F7", "cpu_us", 1.4, over_load="F"),
 ]
+# The ratios are meant for commit 4bb3b92d.
+PUBLIC_TARGETS = [
+    *(Target(load, "cpu_us", limit, "baseline") for load, limit in {
+        "sharedsub-1K-5-1K-1K": 0.6, "p2p-100kB": 0.7, "durable-p2p-5K": 0.7,
+        "durable-p2p-1K": 0.6, "offline-fanout-1K": 0.5}.items()),
+    Target("durable-p2p-5K", "ack_p50_ms", 0.5, "baseline"),
+    Target("durable-p2p-1K", "ack_p50_ms", 5),
+]
+PUBLIC_QOS0_TARGETS = [Target("I", "e2e_p50_ms", 0.5, "baseline"),
+                       Target("I", "cpu_us", 1, "baseline")]
 COMMON_TARGETS = [
     Target("idle", "disk_bytes", 0),
     Target("offline", "session_kib", 1.0),
@@ -134,7 +144,9 @@ def not_slower_except(targets: list[Target]) -> Iterator[Target]:
 def judge(results: Results, nodes: int, with_baseline: bool,
           baseline: str = BASELINES[0]) -> list[Verdict]:
     """The targets whose loads and brokers were asked for."""
-    if nodes == 1:
+    if with_baseline and baseline == "4bb3b92d":
+        targets = list(not_slower_except(PUBLIC_TARGETS + PUBLIC_QOS0_TARGETS * (nodes > 1)))
+    elif nodes == 1:
         targets = list(not_slower_except(FLEET_TARGETS))
     elif with_baseline and baseline == "46a31caa":
         targets = list(not_slower_except(QOS0_TARGETS))

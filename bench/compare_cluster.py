@@ -3,6 +3,7 @@
 
     bench/compare_cluster.py --only all --baseline BIN             every load and target
     bench/compare_cluster.py --only all --baseline BIN --nodes 1   the same loads on one node
+    bench/compare_cluster.py --only public --baseline BIN          loads of public benchmarks
     bench/compare_cluster.py --only A,B --baseline BIN --brokers quorate --by-thread
 
 Figures are medians, per delivered message and summed over the nodes. See bench/README.md.
@@ -20,7 +21,7 @@ import sys
 import time
 
 import cluster_tables
-from cluster_loads import BASIC, LOADS, TABLE, Figures, Load, Meter
+from cluster_loads import BASIC, LOADS, PUBLIC, TABLE, Figures, Load, Meter
 from cluster_targets import BASELINES, Results, Verdict, judge
 from clusters import BIN, Cluster, Nats, Quorate, RabbitMq, running
 
@@ -61,7 +62,7 @@ class Comparison:
         if broker == "quorate-alone":
             return name == "qos0"
         if broker not in PEERS:
-            return not (broker == "baseline" and load.nodes and run > 0)  # shown, not judged
+            return not (broker == "baseline" and name == "F7" and run > 0)  # shown, not judged
         if name == "qos0" or load.nodes or load.once:
             return False
         if not load.peers:
@@ -126,17 +127,17 @@ def setting(text: str) -> tuple[str, str]:
 def make_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
-        epilog="loads:\n" + "\n".join(f"  {name:9} {LOADS[name].what}" for name in sorted(LOADS)))
+        epilog="loads:\n" + "\n".join(f"  {name:20} {LOADS[name].what}" for name in sorted(LOADS)))
     add = parser.add_argument
     add("--only", default=",".join(BASIC), metavar="LOAD,...",
-        help="loads; speed: A to J, F7 and idle; all: also offline and visits "
-             "(default %(default)s)")
+        help="loads; speed: A to J, F7 and idle; all: also offline and visits; public: "
+             "I and those of public benchmarks (default %(default)s)")
     add("--brokers", metavar="NAME,...", help=f"of {', '.join(BROKERS)} (default all that apply)")
     add("--quorate", default=os.path.join(BIN, "quorate"), type=absolute, metavar="BIN",
         help="the build to judge")
     add("--baseline", type=absolute, metavar="BIN", help="a build to compare with")
-    add("--baseline-commit", choices=BASELINES, default=BASELINES[0],
-        help="which build that is; it chooses the targets of a cluster (default %(default)s)")
+    add("--baseline-commit", choices=BASELINES, default=BASELINES[-1],
+        help="which build that is; it chooses the targets (default %(default)s)")
     add("--bench", default=os.path.join(BIN, "quorate-bench"), type=absolute,
         metavar="BIN", help="the load generator")
     add("--nodes", type=int, default=3, help="nodes of each cluster (default 3)")
@@ -169,6 +170,8 @@ def parse_arguments() -> argparse.Namespace:
         loads.remove(group)
         loads.update(name for name, load in TABLE.items()
                      if (group == "all" or not load.once) and (chosen.nodes == 3 or not load.nodes))
+    if "public" in loads:
+        loads = loads - {"public"} | {"I", *PUBLIC}
     if "F7" in loads:
         loads.add("F")
     brokers = set(chosen.brokers.split(",") if chosen.brokers else BROKERS)

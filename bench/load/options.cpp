@@ -140,6 +140,8 @@ void declare_load(CLI::App& app, Typed& typed, Options& options) {
     app.add_flag("--persistent", options.persistent, "Use persistent sessions");
     app.add_flag("--clean-publishers", options.clean_publishers,
                  "With --persistent, give only the subscribers persistent sessions");
+    app.add_flag("--broadcast", options.broadcast,
+                 "Send each message to all sessions, in sessions mode");
     app.add_flag("--subscribe", options.subscribe,
                  "Add one subscription per connection, in conns mode");
     app.add_option("--topic-prefix", options.topic_prefix, "Prefix of every topic (default bench)");

@@ -61,6 +61,7 @@ struct Options {
     std::uint16_t keep_alive_s = 60;
     bool persistent = false;
     bool clean_publishers = false;  // with `persistent`, only the subscribers are durable
+    bool broadcast = false;         // sessions: all subscribe to one topic
     bool marks = false;
     bool subscribe = false;
     bool verify = false;

@@ -33,7 +33,10 @@ class Sessions final : public Feed {
 
   private:
     [[nodiscard]] std::string topic(std::uint64_t session) const {
-        return fmt::format("{}/d/{}", options_.topic_root(), session);
+        return fmt::format("{}/d/{}", options_.topic_root(), stream_of(session));
+    }
+    [[nodiscard]] std::uint64_t stream_of(std::uint64_t session) const {
+        return options_.broadcast ? 0 : session;
     }
 
     Failure run_steps(Result& result) {
@@ -46,13 +49,13 @@ class Sessions final : public Feed {
             disconnect(*dialed.connection, false);
 
         if (Failure failure = connect_publisher()) return failure;
-        const std::uint64_t count =
-            static_cast<std::uint64_t>(options_.clients) * options_.messages;
+        const std::uint64_t topics = options_.broadcast ? 1 : options_.clients;
+        const std::uint64_t count = topics * options_.messages;
         const Nanos cpu = probe_.cpu();
         const Nanos begin = monotonic_now();
-        if (Failure failure = publish_all(count, [this](std::uint64_t number) {
-                const auto session = static_cast<std::uint32_t>(number % options_.clients);
-                return FeedMessage{topic(session), Stamp{session, number / options_.clients, {}}};
+        if (Failure failure = publish_all(count, [this, topics](std::uint64_t number) {
+                const auto session = static_cast<std::uint32_t>(number % topics);
+                return FeedMessage{topic(session), Stamp{session, number / topics, {}}};
             })) {
             return failure;
         }
@@ -65,7 +68,7 @@ class Sessions final : public Feed {
             result.extra.emplace_back("cpu_us_per_stored", micros / static_cast<double>(count));
         }
         result.broker_rss_after = probe_.rss_bytes();
-        return resume(result, count);
+        return resume(result, std::uint64_t{options_.clients} * options_.messages);
     }
 
     Failure resume(Result& result, std::uint64_t count) {
@@ -124,7 +127,7 @@ class Sessions final : public Feed {
             findings_.note(fmt::format("corrupted payload on '{}'", publish.topic));
             return;
         }
-        if (reader.role != Role::subscriber || stamp->publisher != reader.index ||
+        if (reader.role != Role::subscriber || stamp->publisher != stream_of(reader.index) ||
             stamp->sequence >= options_.messages || publish.topic != topic(reader.index) ||
             publish.qos != options_.qos || publish.retain) {
             ++findings_.misrouted;

@@ -14,7 +14,7 @@ from lib.broker import BINARY, ROOT
 from lib.case import quorate_only
 
 sys.path.append(os.path.join(ROOT, "bench"))
-from cluster_loads import TABLE, visit_figures  # noqa: E402
+from cluster_loads import PUBLIC, TABLE, visit_figures  # noqa: E402
 from cluster_targets import Results, judge  # noqa: E402
 
 BENCH = os.environ.get("QUORATE_BENCH_BIN") or os.path.join(ROOT, "build", "bin", "quorate-bench")
@@ -51,6 +51,15 @@ class Runs(unittest.TestCase):
         if not re.search(loop_row, done.stdout):  # the short load ended before the first scrape
             done, _ = compare("--only", "F", "--nodes", "1", "--seconds", "5", "--by-thread")
         self.assertRegex(done.stdout, loop_row)
+
+    def test_the_public_loads_of_one_node(self) -> None:
+        loads = [name for name, load in PUBLIC.items() if load.nodes == 1]
+        done, rows = compare("--only", ",".join(loads), "--scale", "0.2", "--seconds", "1")
+        self.assertIn(done.returncode, (0, 1), done.stderr)
+        figures = {load: rows[load, "quorate"]["runs"][0] for load in loads}
+        self.assertEqual([name for run in figures.values() for name in run if "found" in name], [])
+        # A small group is served on the loops' threads. Its worker would wake twice a message.
+        self.assertLess(figures["sharedsub-1K-5-1K-1K"]["thread_switches.worker"], 0.5)
 
     def test_counts_per_message_on_three_nodes(self) -> None:
         for seconds in ("0.5", "5"):
@@ -123,6 +132,16 @@ class Judging(unittest.TestCase):
                 ("I", "baseline"): [{"cpu_us": 100, "e2e_p50_ms": 2.3}],
                 ("F", "quorate"): [{"cpu_us": cpu, "rate": 100}],
                 ("F", "baseline"): [{"cpu_us": 100, "rate": 100}]}), baseline="46a31caa"), expected)
+
+    def test_against_4bb3b92d_public_loads_are_faster_and_nothing_else_slower(self) -> None:
+        for large, other, expected in ((70, 105, []), (71, 105, ["p2p-100kB: cpu_us over baseline"]),
+                                       (70, 106, ["B: cpu_us over baseline"])):
+            self.assertEqual(missed(Results({
+                ("p2p-100kB", "quorate"): [{"cpu_us": large}],
+                ("p2p-100kB", "baseline"): [{"cpu_us": 100}],
+                ("B", "quorate"): [{"cpu_us": other, "ack_p50_ms": 1}],
+                ("B", "baseline"): [{"cpu_us": 100, "ack_p50_ms": 1}]}), baseline="4bb3b92d"),
+                expected)
 
     def test_a_failed_peer_does_not_meet_a_target(self) -> None:
         results = Results({("I", "quorate"): [{"cpu_us": 1, "e2e_p50_ms": 1}]})
