@@ -16,9 +16,12 @@ RUN deploy/install-deps.sh && apt-get install -y --no-install-recommends curl \
 COPY . .
 # For sources without .git.
 ARG REVISION=
+# Not empty: optimized by a profile, as deploy/release.sh asks. It takes about twice as long.
+ARG OPTIMIZE=
 RUN --mount=type=cache,id=quorate-ccache,target=/root/.cache/ccache \
     cmake -S . -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DQUORATE_TESTS=OFF \
         -DQUORATE_ALL_FEATURES=ON -DQUORATE_REVISION="$REVISION" \
+    && if [ -n "$OPTIMIZE" ]; then deploy/release/optimize.sh /build; fi \
     && cmake --build /build --parallel "$(nproc)" --target quorate quoratectl quorate-bench
 RUN deploy/image-root.sh /build/bin /image \
     && install -d -o 10001 -g 10001 -m 700 /image/var/lib/quorate

@@ -29,7 +29,7 @@ version=$(sed -n 's/^set(QUORATE_VERSION \(.*\))$/\1/p' CMakeLists.txt)
 architecture=$(buildah info --format '{{.host.arch}}')
 
 buildah build --layers --file deploy/Dockerfile --target build --tag quorate-build \
-    --build-arg "REVISION=$revision" "${@:2}" .
+    --build-arg "REVISION=$revision" --build-arg OPTIMIZE=1 "${@:2}" .
 container=$(buildah from --pull-never localhost/quorate-build)
 buildah run --volume "$work/out:/out:z" "$container" \
     deploy/release/packages.sh /build "$version" "$revision" /out
