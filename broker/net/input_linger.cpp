@@ -104,6 +104,8 @@ void InputLinger::tick(Time now, Time wall_offset) {
     const bool syncs =
         2 * worth(Request::Qos1, true) * static_cast<int64_t>(log_requests_ - before) >= passed;
     period_ = period_for(input, passed, syncs);
+    // Other nodes may sync what this one reads. That lengthens a wait, but does not start one.
+    if (period_ > Time() && !options_.standalone) period_ = period_for(input, passed, true);
     wall_offset_ = wall_offset;
     if (options_.cadence != nullptr) update_cadence(input.interval_min, now);
 }

@@ -61,6 +61,14 @@ TEST_CASE("a loop lingers only while requests would share a period") {
     CHECK(fleet.period_after(300, 300) == LingerTime());
 }
 
+TEST_CASE("a node of a cluster that commits nothing itself waits only at four times the rate") {
+    Cadence cadence;
+    LingerFleet fleet(cadence);
+    fleet.commits = false;
+    CHECK(fleet.period_after(1200, 1200) == LingerTime());
+    CHECK(fleet.period_after(1600, 1600) == kLingerMax);
+}
+
 TEST_CASE("the period follows what a batch costs") {
     struct Row {
         bool standalone;
@@ -71,7 +79,7 @@ TEST_CASE("the period follows what a batch costs") {
     const std::vector<Row> rows{
         {false, kLingerQos2, true, kLingerMax},
         {false, kLingerConnect, true, kLingerMax},
-        {false, kLingerQos1, false, kLingerMax / 4},
+        {false, kLingerQos1, false, kLingerMax},
         {false, kLingerQos0, true, kLingerMax / 4},
         {false, {0, 1, 1, 0, 0}, true, kLingerMax / 2},
         {false, {0, 100, 1, 0, 0}, true, kLingerMax / 4},
