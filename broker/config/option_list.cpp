@@ -135,12 +135,11 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "start. Set it to the current level before an upgrade that you may want to roll back."),
     OPTION(cluster.topic_hash_levels, 0, 64, Bootstrap,
            "Number of leading topic levels that determine a topic's shard. 0: the whole topic."),
-    OPTION(
-        cluster.linger, 0, 20, Restart,
-        "Longest time that a busy node waits to batch client packets, and again to batch log "
-        "entries. It saves CPU time and syncs, and does not apply at low rates. Messages that need "
-        "no sync wait a quarter of it, and only in a cluster. A standalone node waits half of it. "
-        "0: never wait."),
+    OPTION(cluster.linger, 0, 20, Restart,
+           "Longest time that a busy node waits to batch client packets, and again to batch log "
+           "entries. It saves CPU time and syncs, and does not apply at low rates. QoS 0 waits a "
+           "quarter of it. A standalone node waits half of it, and only for QoS 1 messages that it "
+           "commits. 0: never wait."),
     OPTION(cluster.tls.cert, 0, 0, Restart,
            "Certificate file (PEM) for links between nodes. It must name the node in a URI, "
            "quorate:///name/NAME or quorate://CLUSTER/node/ID. The certificate, key and CA files "

@@ -27,6 +27,18 @@ void note_cut_off(LoopContext& loop, Client& from) {
                  "steps of one match (not configurable)");
 }
 
+// `loops` has a bit for each. They share a large payload.
+void pass_to_loops(LoopContext& from, uint64_t loops, cluster::Ticket ticket,
+                   const mqtt::MessageView& message) {
+    const SharedBytes payload = message.payload.size() >= PayloadPool::kBytesMin
+                                    ? from.channels.payloads.block_of(message.payload)
+                                    : SharedBytes();
+    for (; loops != 0; loops &= loops - 1) {
+        const LoopId loop(static_cast<uint16_t>(std::countr_zero(loops)));
+        from.port->publish_to_loop(loop, ticket, message, payload);
+    }
+}
+
 }  // namespace
 
 PublishVerdict LocalPublisher::publish(Client& from, const InboundPublish& publish) {
@@ -97,23 +109,13 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
         for (const cluster::ShardRoute& shard : plan.remote.shards)
             loop_.port->publish_to_shard(shard.shard, message);
     }
-    if (awaited > 0) {
-        loop_.note_passed_on(message.qos);
-    } else {
-        loop_.note_handled_here();
-    }
+    awaited > 0 ? loop_.note_passed_on(message.qos) : loop_.note_handled_here();
     if (mqtt::is_traced(message)) [[unlikely]]
         loop_.status.traces.report(route_sighting(message, plan, to_owner));
     const auto [receivers, code, hold_ms] = offer_local(plan, message);
     if (look_due(plan.local.size())) loop_.look_at_time();
-    SharedBytes payload;
-    if (plan.remote.loops != 0 && message.payload.size() >= PayloadPool::kBytesMin)
-        payload = loop_.channels.payloads.block_of(message.payload);
-    for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {
-        const LoopId loop(static_cast<uint16_t>(std::countr_zero(loops)));
-        loop_.port->publish_to_loop(loop, ticket, message, payload);
-        if (answered) ++awaited;
-    }
+    if (plan.remote.loops != 0) pass_to_loops(loop_, plan.remote.loops, ticket, message);
+    if (answered) awaited += static_cast<uint32_t>(std::popcount(plan.remote.loops));
     if (awaited > 0) {
         Waiting& waiting = *find(ticket);
         waiting.awaited = awaited;

@@ -134,7 +134,8 @@ class Judging(unittest.TestCase):
                 ("F", "baseline"): [{"cpu_us": 100, "rate": 100}]}), baseline="46a31caa"), expected)
 
     def test_against_4bb3b92d_public_loads_are_faster_and_nothing_else_slower(self) -> None:
-        for large, other, expected in ((70, 105, []), (71, 105, ["p2p-100kB: cpu_us over baseline"]),
+        for large, other, expected in ((70, 105, []),
+                                       (71, 105, ["p2p-100kB: cpu_us over baseline"]),
                                        (70, 106, ["B: cpu_us over baseline"])):
             self.assertEqual(missed(Results({
                 ("p2p-100kB", "quorate"): [{"cpu_us": large}],
