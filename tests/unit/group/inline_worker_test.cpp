@@ -92,6 +92,7 @@ TEST_CASE("a borrower never overtakes its own mail, nor runs beside a turn") {
     {
         BareWorker bare;
         std::vector<std::thread> threads;
+        threads.reserve(kThreads);
         for (std::size_t at = 0; at < kThreads; ++at) {
             threads.emplace_back([&, at] {
                 for (int i = 0; i < kTasks; ++i, std::this_thread::yield()) {
