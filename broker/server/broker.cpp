@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 
 #include "broker/admin/status_page.h"
+#include "broker/edge/publish/admin_publisher.h"
 #include "broker/metrics/memory_watch.h"
-#include "broker/publish/admin_publisher.h"
 #include "broker/server/admin_target.h"
 #include "broker/server/connector_admin.h"
 #include "broker/server/link_diagnosis.h"

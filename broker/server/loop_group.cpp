@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "broker/mqttsn/gateway.h"
-#include "broker/publish/gateway.h"
-#include "broker/quic/server.h"
-#include "broker/udp/udp_listener.h"
+#include "broker/edge/mqttsn/gateway.h"
+#include "broker/edge/publish/gateway.h"
+#include "broker/edge/quic/server.h"
+#include "broker/edge/udp/udp_listener.h"
 
 namespace quorate::broker {
 namespace {

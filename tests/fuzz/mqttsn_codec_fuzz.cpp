@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string>
 
-#include "broker/mqttsn/codec.h"
-#include "broker/mqttsn/notes.h"
+#include "broker/edge/mqttsn/codec.h"
+#include "broker/edge/mqttsn/notes.h"
 #include "proto/base/assert.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {

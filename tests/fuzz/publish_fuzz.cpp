@@ -13,9 +13,9 @@
 
 #include <nlohmann/json.hpp>
 
-#include "broker/publish/codec.h"
-#include "broker/publish/grpc_body.h"
-#include "broker/publish/json_body.h"
+#include "broker/edge/publish/codec.h"
+#include "broker/edge/publish/grpc_body.h"
+#include "broker/edge/publish/json_body.h"
 #include "proto/base/json_text.h"
 
 namespace quorate::broker::publish {

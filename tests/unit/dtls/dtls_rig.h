@@ -15,9 +15,9 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "broker/edge/udp/dtls_associations.h"
+#include "broker/edge/udp/dtls_record.h"
 #include "broker/net/stages/tls_context.h"
-#include "broker/udp/dtls_associations.h"
-#include "broker/udp/dtls_record.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker::test {

@@ -5,9 +5,9 @@
 
 #include <malloc.h>
 
+#include "broker/edge/udp/dtls_connection.h"
+#include "broker/edge/udp/dtls_cookies.h"
 #include "broker/net/stages/tls_peer.h"
-#include "broker/udp/dtls_connection.h"
-#include "broker/udp/dtls_cookies.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/dtls/dtls_rig.h"
 #include "tests/unit/net/certificates.h"

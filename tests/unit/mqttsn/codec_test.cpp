@@ -1,10 +1,10 @@
-#include "broker/mqttsn/codec.h"
+#include "broker/edge/mqttsn/codec.h"
 
 #include <string>
 
+#include "broker/edge/mqttsn/notes.h"
+#include "broker/edge/mqttsn/sleeper_table.h"
 #include "broker/frontend/gateway_transport.h"
-#include "broker/mqttsn/notes.h"
-#include "broker/mqttsn/sleeper_table.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::mqttsn::test {

@@ -1,7 +1,7 @@
-#include "broker/mqttsn/kept_associations.h"
+#include "broker/edge/mqttsn/kept_associations.h"
 
+#include "broker/edge/udp/dtls_server.h"
 #include "broker/net/stages/tls_context.h"
-#include "broker/udp/dtls_server.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::mqttsn::test {

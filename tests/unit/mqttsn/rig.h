@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "broker/edge/mqttsn/translator.h"
 #include "broker/mqtt/channel.h"
-#include "broker/mqttsn/translator.h"
 
 namespace quorate::broker::mqttsn::test {
 

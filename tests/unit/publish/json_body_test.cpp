@@ -1,4 +1,4 @@
-#include "broker/publish/json_body.h"
+#include "broker/edge/publish/json_body.h"
 
 #include "tests/unit/catch.h"
 

@@ -1,4 +1,4 @@
-#include "broker/quic/abort_guard.h"
+#include "broker/edge/quic/abort_guard.h"
 
 #include <array>
 #include <csignal>

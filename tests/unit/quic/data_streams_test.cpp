@@ -1,4 +1,4 @@
-#include "broker/quic/data_streams.h"
+#include "broker/edge/quic/data_streams.h"
 
 #include <string>
 

@@ -1,5 +1,5 @@
 // What aioquic cannot ask for. The handshake runs in TLS records over a socket pair.
-#include "broker/quic/handshake.h"
+#include "broker/edge/quic/handshake.h"
 
 #include <array>
 

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/edge/quic/server.h"
 #include "broker/frontend/front_end.h"
-#include "broker/quic/server.h"
 
 namespace quorate::broker::test {
 

@@ -1,4 +1,4 @@
-#include "broker/quic/send_buffer.h"
+#include "broker/edge/quic/send_buffer.h"
 
 #include <algorithm>
 #include <array>

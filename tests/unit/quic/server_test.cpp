@@ -1,4 +1,4 @@
-#include "broker/quic/connection_ids.h"
+#include "broker/edge/quic/connection_ids.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/quic/quic_rig.h"
 

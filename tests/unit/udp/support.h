@@ -1,4 +1,4 @@
-// A UDP peer for the tests of broker/udp.
+// A UDP peer for the tests of broker/edge/udp.
 #pragma once
 
 #include <optional>
@@ -7,7 +7,7 @@
 
 #include <poll.h>
 
-#include "broker/udp/udp_socket.h"
+#include "broker/edge/udp/udp_socket.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/net/support.h"
 

@@ -1,4 +1,4 @@
-#include "broker/udp/udp_listener.h"
+#include "broker/edge/udp/udp_listener.h"
 
 #include <functional>
 #include <thread>

@@ -1,4 +1,4 @@
-#include "broker/udp/udp_socket.h"
+#include "broker/edge/udp/udp_socket.h"
 
 #include <cstring>
 #include <functional>

@@ -1,0 +1,3 @@
+foreach(folder publish udp mqttsn quic)
+    add_subdirectory(${folder})
+endforeach()
