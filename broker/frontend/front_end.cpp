@@ -22,6 +22,8 @@ std::size_t publish_bytes(const mqtt::MessageView& message) {
 constexpr uint64_t kLowWater = 64U << 10;
 // A drain waits so long for a CONNECT, because only CONNACK can give the reason and another server.
 constexpr std::chrono::seconds kConnectGrace{2};
+// The channel presents the packet again.
+constexpr PublishVerdict kTryAgain{PublishVerdict::Kind::Busy, {}};
 
 LoopTime loop_time(std::chrono::nanoseconds time) {
     return std::chrono::duration_cast<LoopTime>(time);
@@ -63,7 +65,24 @@ PublishVerdict refuse_reserved(AccessDesk& access, Client& client, const Inbound
     return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
 }
 
+PublishVerdict refuse_large_retained(LoopContext& loop, AccessDesk& access, Client& client,
+                                     const InboundPublish& publish) {
+    loop.metrics.add<Metric::Throttled>(LimitLabel::Retained);
+    log_limit_on(loop, client,
+                 {"retained_message_too_large", "retained message refused: too large"},
+                 "mqtt.retained_max_bytes");
+    access.free_identifier(client, publish);
+    return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
+}
+
 }  // namespace
+
+// A publish as it goes on, and the bytes that its views may point to.
+struct FrontEnd::Rewritten {
+    InboundPublish publish;
+    std::string topic;  // of a quarantine
+    std::string properties;
+};
 
 FrontEnd::FrontEnd(EventLoop& loop, const FrontEndOptions& options, NodeStatus& status,
                    MetricsShard& metrics, const Log& log, uint64_t seed)
@@ -137,7 +156,10 @@ bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) 
            !is_own_state(topic, message.payload, client.client_id());
 }
 
-PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
+// The steps of publish() are inlined, because every message takes them.
+
+[[gnu::always_inline]] inline FrontEnd::Stop FrontEnd::check_message(
+    Client& client, const InboundPublish& publish) {
     const std::string_view topic = publish.message.topic;
     if (topic.starts_with('$')) [[unlikely]] {
         loop_.note_foreign(client, topic);
@@ -145,62 +167,91 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     }
     if (sparkplug_.active() && !sparkplug_.before_publish(client, topic)) [[unlikely]] {
         admission_.await_certificates(client);
-        return {PublishVerdict::Kind::Busy, {}};
+        return kTryAgain;
     }
-    if (publish.message.retain &&
-        publish.message.payload.size() > loop_.options.retained_bytes_max) {
-        loop_.metrics.add<Metric::Throttled>(LimitLabel::Retained);
-        log_limit_on(loop_, client,
-                     {"retained_message_too_large", "retained message refused: too large"},
-                     "mqtt.retained_max_bytes");
-        access_.free_identifier(client, publish);
-        return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
-    }
+    if (publish.message.retain && publish.message.payload.size() > loop_.options.retained_bytes_max)
+        return refuse_large_retained(loop_, access_, client, publish);
+    return std::nullopt;
+}
+
+[[gnu::always_inline]] inline FrontEnd::Stop FrontEnd::await_turn(Client& client,
+                                                                  const InboundPublish& publish) {
     if (!admission_.leased()) [[unlikely]]
         return admission_.without_lease(client, publish);
     const bool follows = client.channel().awaits_subscription() || client.order.awaits_will ||
                          client.order.in_turn > 0;
     if (follows && !order_.may_publish(client, publish.message, *publishes_)) [[unlikely]]
-        return {PublishVerdict::Kind::Busy, {}};
+        return kTryAgain;
     if (access_.asks_hook(client) && access_.awaits_publish(client, publish.message)) [[unlikely]]
-        return {PublishVerdict::Kind::Busy, {}};
-    const std::size_t bytes = publish_bytes(publish.message);
-    if (!admission_.take(client, bytes)) return {PublishVerdict::Kind::Busy, {}};
+        return kTryAgain;
+    return std::nullopt;
+}
+
+[[gnu::always_inline]] inline FrontEnd::Stop FrontEnd::admit(Client& client,
+                                                             const InboundPublish& publish,
+                                                             std::size_t bytes) {
+    if (!admission_.take(client, bytes)) return kTryAgain;
     if (!access_.may_publish(client, publish.message)) [[unlikely]]
         return access_.deny(client, publish);
     if (sparkplug_.active() && sparkplug_.awaits_birth(client, publish.message)) [[unlikely]] {
         admission_.await_credit(client, bytes);
-        return {PublishVerdict::Kind::Busy, {}};
+        return kTryAgain;
     }
     if (bytes > cluster::kUnfragmentedPacketMax && !admission_.take_large(client, bytes))
         [[unlikely]]
-        return {PublishVerdict::Kind::Busy, {}};
-    InboundPublish stamped = publish;
-    std::string place;
+        return kTryAgain;
+    return std::nullopt;
+}
+
+[[gnu::always_inline]] inline FrontEnd::Stop FrontEnd::check_content(Client& client,
+                                                                     const InboundPublish& publish,
+                                                                     Rewritten& rewritten) {
+    mqtt::MessageView& message = rewritten.publish.message;
     if (loop_.options.content != nullptr && obeys_content_rules(client)) [[unlikely]] {
-        const ContentOutcome outcome = access_.judge_content(client, stamped.message, place);
+        const ContentOutcome outcome = access_.judge_content(client, message, rewritten.topic);
         if (!outcome.goes_on) return access_.refuse(client, publish, outcome.reason);
     }
-    std::string unforged;
-    if (!stamped.message.forward.empty() &&
-        reads_as_dead_letter(stamped.message.topic, stamped.message.forward) &&
+    // A client may not forge a dead letter.
+    if (!message.forward.empty() && reads_as_dead_letter(message.topic, message.forward) &&
         obeys_content_rules(client)) [[unlikely]] {
-        unforged = mqtt::without_dead_letter_properties(stamped.message.forward);
-        stamped.message.forward = unforged;
+        rewritten.properties = mqtt::without_dead_letter_properties(message.forward);
+        message.forward = rewritten.properties;
     }
-    stamped.message.publisher = client.publisher();
-    stamp_origin(client, stamped.message);
-    admission_.limit_expiry(stamped.message);
-    if (stamped.message.retain) watch_retained(client, stamped.message);
-    const bool outbox = publish.message.qos == mqtt::QoS::ExactlyOnce && client.session.durable;
+    return std::nullopt;
+}
+
+[[gnu::always_inline]] inline void FrontEnd::stamp(const Client& client,
+                                                   mqtt::MessageView& message) {
+    message.publisher = client.publisher();
+    stamp_origin(client, message);
+    admission_.limit_expiry(message);
+    if (message.retain) watch_retained(client, message);
+}
+
+[[gnu::always_inline]] inline PublishVerdict FrontEnd::route(Client& client,
+                                                             const InboundPublish& publish,
+                                                             std::size_t bytes) {
+    const mqtt::QoS qos = publish.message.qos;
+    const bool outbox = qos == mqtt::QoS::ExactlyOnce && client.session.durable;
     if (outbox) loop_.note_passed_on(mqtt::QoS::ExactlyOnce);
     const PublishVerdict verdict =
-        outbox ? sessions_.publish_qos2(client, stamped) : publishes_->publish(client, stamped);
+        outbox ? sessions_.publish_qos2(client, publish) : publishes_->publish(client, publish);
     if (verdict.kind == PublishVerdict::Kind::Busy) admission_.await_credit(client, bytes);
     if (sparkplug_.active() && verdict.kind != PublishVerdict::Kind::Busy) [[unlikely]]
-        sparkplug_.after_publish(client, stamped.message);
-    if (verdict.kind == PublishVerdict::Kind::Done) loop_.note_ack(publish.message.qos, loop_.now);
+        sparkplug_.after_publish(client, publish.message);
+    if (verdict.kind == PublishVerdict::Kind::Done) loop_.note_ack(qos, loop_.now);
     return verdict;
+}
+
+PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
+    if (const Stop stop = check_message(client, publish)) return *stop;
+    if (const Stop stop = await_turn(client, publish)) return *stop;
+    const std::size_t bytes = publish_bytes(publish.message);
+    if (const Stop stop = admit(client, publish, bytes)) return *stop;
+    Rewritten rewritten{publish, {}, {}};
+    if (const Stop stop = check_content(client, publish, rewritten)) return *stop;
+    stamp(client, rewritten.publish.message);
+    return route(client, rewritten.publish, bytes);
 }
 
 bool FrontEnd::reads_as_dead_letter(std::string_view topic, std::string_view forward) const {

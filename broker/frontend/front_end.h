@@ -15,6 +15,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -208,6 +209,26 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void end_memory_sessions() override;
 
   private:
+    // The verdict of a step that refuses a publish or makes it wait. Empty: the next step follows.
+    using Stop = std::optional<PublishVerdict>;
+    struct Rewritten;
+
+    // The steps of publish(), in their order.
+    // Reserved topics, Sparkplug's certificates and the size of a retained message.
+    [[nodiscard]] Stop check_message(Client& client, const InboundPublish& publish);
+    // The node's lease, the client's earlier packets and the auth hook's answer.
+    [[nodiscard]] Stop await_turn(Client& client, const InboundPublish& publish);
+    // Rates and memory, the ACL rules, and the Sparkplug birth that decodes it.
+    [[nodiscard]] Stop admit(Client& client, const InboundPublish& publish, std::size_t bytes);
+    // Content rules, and the properties that only a dead letter may have.
+    [[nodiscard]] Stop check_content(Client& client, const InboundPublish& publish,
+                                     Rewritten& rewritten);
+    // Publisher, origin and expiry.
+    void stamp(const Client& client, mqtt::MessageView& message);
+    // To the session's outbox for durable QoS 2, otherwise to the topic's subscribers.
+    [[nodiscard]] PublishVerdict route(Client& client, const InboundPublish& publish,
+                                       std::size_t bytes);
+
     // For a topic that begins with $: whether only the broker may write it.
     [[nodiscard]] bool reserved(const Client& client, const mqtt::MessageView& message) const;
     void update_packet_limit();
