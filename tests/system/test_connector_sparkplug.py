@@ -103,7 +103,7 @@ class Decoding(BacklogRule, SparkplugCase):
         self.run_pump()
         query = ("SELECT name, number, text, device, extract(epoch FROM time) AS at FROM metrics "
                  "WHERE number IS NOT NULL OR text IS NOT NULL ORDER BY name")
-        rows = wait_until(lambda: database.rows(query), lambda: self.show("history"))
+        rows = wait_until(lambda: database.rows(query), lambda: self.show("metrics"))
         self.assertEqual([tuple(row.values()) for row in rows],
                          [(*each, "pump", 1_700_000_001.25) for each in (
                              ("mode", None, "eco"), ("on", 1, None), ("p", 1.5, None),
@@ -113,7 +113,7 @@ class Decoding(BacklogRule, SparkplugCase):
             sp.template("motor", sp.metric(-3, "rpm", datatype=sp.INT16))))
         query = ("SELECT name, number, text FROM metrics WHERE device IS NULL AND name <> 'motor' "
                  "ORDER BY name")
-        rows = wait_until(lambda: database.rows(query), lambda: self.show("history"))
+        rows = wait_until(lambda: database.rows(query), lambda: self.show("metrics"))
         self.assertEqual([tuple(row.values()) for row in rows],
                          [("motor/rpm", -3, None), ("padded", None, "PUMP"),
                           ("untyped", None, "untyped:4294967209")])
