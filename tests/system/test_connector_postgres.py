@@ -136,7 +136,7 @@ class PostgresConnector(PostgresCase):
         self.db.sql(manual_sql(0))
         self.put(manual_example(PAGE).replace("pg.dsn", self.file("pg.dsn", self.db.dsn())))
         self.publisher.publish("plant/press/state", b'{"t": 21.5}', qos=0)
-        [row] = self.await_rows(1, "readings", "history")
+        [row] = self.await_rows(1, "readings", "archive")
         received = datetime.datetime.fromisoformat(row.pop("time"))
         self.assertAlmostEqual(received.timestamp(), time.time(), delta=300)
         self.assertEqual(row, {"device": "press", "value": 21.5, "state": {"t": 21.5}})
