@@ -72,7 +72,8 @@ class Serving(MetricsCase):
             self.addCleanup(self.nodes[0].ctl, "connector", "remove", name, "--yes")
         text += self.nodes[0].http(PAGES[1])[1]
         with open(REFERENCE, encoding="utf-8") as guide:
-            named = set(re.findall(r"`([a-z]+_[a-z_]+)[`{]", guide.read())) - {"request_id"}
+            metrics, _ = guide.read().split("\n## Problem codes\n")
+        named = set(re.findall(r"`([a-z]+_[a-z_]+)[`{]", metrics))
         self.assertGreater(len(named), 30)
         self.assertEqual(named - set(re.findall(r"# TYPE quorate_(\w+)", text)), set())
 

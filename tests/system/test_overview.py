@@ -111,7 +111,7 @@ class Advice(unittest.TestCase):
         rows = re.findall(r'\{ProblemKind::\w+,\s+"(\w+)",\s+\w+,\s+"(\w+)"', self.source)
         self.assertEqual(len(rows), self.source.count("{ProblemKind::"))
         self.assertGreater(len(rows), 20)
-        runbook, manual = read("docs", "runbook.md"), read("docs", "monitoring.md")
+        runbook, manual = read("docs", "runbook.md"), read("docs", "reference", "metrics.md")
         for code, heading in rows:
             self.assertTrue(f"\n## {heading}\n" in runbook, heading)
             self.assertTrue(f"`{code}`" in manual, code)
