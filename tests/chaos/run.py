@@ -23,8 +23,9 @@ import traceback
 
 import check
 import figures
-from lab import catalog, network
+from lab import catalog
 from lab.faults import AMONG, FAULTS, STRICT
+from lib import network
 from lib.broker import ROOT
 from lib.workload.transcript import clock, history_lines
 

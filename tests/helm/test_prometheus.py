@@ -16,8 +16,8 @@ import chart
 from lib.broker import Broker
 from lib.nodes import Nodes
 from lib.ports import free_port
+from lib.prometheus import Prometheus
 from lib.wait import wait_until
-from prometheus import Prometheus
 
 MONITORING = os.path.join(chart.ROOT, "deploy", "monitoring")
 # These judge the machine that runs the test, or the first seconds of a cluster. None of them would

@@ -8,7 +8,7 @@ import socket
 import struct
 import threading
 
-from lab import network
+from lib import network
 
 HEADER_BYTES = 12
 TYPE_A, CLASS_IN = 1, 1

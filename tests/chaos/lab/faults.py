@@ -9,7 +9,7 @@ import signal
 import time
 from typing import Callable
 
-from lab.network import ANY, NotInjected
+from lib.network import ANY, NotInjected
 
 AMONG = ("kill", "pause", "hiccups", "dns-rolling", "cut-links", "cut-deaf", "power-all",
          "disk-full", "slow-disk", "relay-stall")

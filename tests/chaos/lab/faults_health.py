@@ -4,7 +4,7 @@ import time
 
 from health import AFTER_KILL_SECONDS, SICK_SECONDS
 from lab.faults import AWAY, fault, pull_the_plug, slow
-from lab.network import NotInjected
+from lib.network import NotInjected
 
 
 @fault("slow-all", "every sync of all nodes takes 300 ms, for 36 s", hits=3, on_volatile=True,

@@ -4,7 +4,7 @@ import re
 
 from lab import dns
 from lab.faults import fault, pull_the_plug
-from lab.network import NotInjected
+from lib.network import NotInjected
 from lib.wait import wait_until
 
 MOVE_SECONDS = 5.0  # from the start at another address to being ready

@@ -1,7 +1,7 @@
 """Nodes that are fenced again and again, with nobody to restart them."""
 
 from lab.faults import FAIL_OVER, REJOIN_SECONDS, fault
-from lab.network import NotInjected
+from lib.network import NotInjected
 
 HICCUPS = 20
 PAUSE_SECONDS, CUT_SECONDS = 6.0, 8.0

@@ -9,8 +9,8 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from lab import dns, network
-from lib import broker, volatile
+from lab import dns
+from lib import broker, network, volatile
 from lib.nodes import Node
 from lib.wait import wait_until
 

@@ -3,9 +3,9 @@
 import contextlib
 
 from lab.member import Member
-from lab.network import Network
 from lab.trust import certify
 from lib.certs import make_authority
+from lib.network import Network
 from lib.nodes import Nodes
 from lib.presence import EVENTS_ON
 from lib.wait import let_pass, wait_until

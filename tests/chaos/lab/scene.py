@@ -9,9 +9,9 @@ import sys
 import threading
 import time
 
-from lab import dns, network
+from lab import dns
 from lab.members import OPTIONS, Members
-from lib import faultlink
+from lib import faultlink, network
 from lib.wait import let_pass, wait_until
 from lib.workload.history import NEVER
 from load import Load

@@ -13,9 +13,9 @@ import chart
 import images
 from lib.certs import make_authority, make_leaf
 from lib.client import Client
+from lib.prometheus import for_pods
 from lib.transport import WebSocket, open_tls
 from lib.wait import wait_until
-from prometheus import for_pods
 from release import HELM, NAME, SERVER_NAME, poll, run, settings
 from restarts import http_status, replace
 from testbed import Skipped, check_start
