@@ -206,10 +206,6 @@ std::shared_ptr<grpc::Channel> Transport::dial(const std::string& address) const
     return grpc::CreateCustomChannel(target_of(split), impl_->client, channel_arguments());
 }
 
-bool Transport::tls() const {
-    return impl_->tls;
-}
-
 Proof Transport::proof_of(
     // style-exempt(shared_ptr): what gRPC hands out.
     const std::shared_ptr<const grpc::AuthContext>& context) const {

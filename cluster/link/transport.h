@@ -71,7 +71,6 @@ class Transport {
     // style-exempt(shared_ptr): gRPC hands out channels in no other way.
     [[nodiscard]] std::shared_ptr<grpc::Channel> dial(const std::string& address) const;
 
-    [[nodiscard]] bool tls() const;
     // style-exempt(shared_ptr): as above.
     [[nodiscard]] Proof proof_of(const std::shared_ptr<const grpc::AuthContext>& context) const;
 

@@ -84,11 +84,6 @@ ReplicaId MetaGroup::configured_on(NodeId node) const {
     return best;
 }
 
-bool MetaGroup::targets(ReplicaId replica) const {
-    return std::ranges::find(voters, replica) != voters.end() ||
-           std::ranges::find(learners, replica) != learners.end();
-}
-
 void write_record(RecordWriter& out, const MetaCluster& cluster) {
     out.u8(kVersion);
     out.u64(cluster.id);

@@ -82,7 +82,6 @@ struct MetaGroup {
     [[nodiscard]] ReplicaId target_on(NodeId node) const;
     // The highest that is configured there and not void; 0: none.
     [[nodiscard]] ReplicaId configured_on(NodeId node) const;
-    [[nodiscard]] bool targets(ReplicaId replica) const;
     // It is as it is to be.
     [[nodiscard]] bool settled() const { return configured == target(); }
 };

@@ -643,7 +643,6 @@ ClusterCounts Cluster::counts() const {
     counts.queue_disk_limit = impl_->budgets->limits().disk;
     counts.queue_index_used = impl_->budgets->used(QueueBudget::Index);
     counts.queue_index_limit = impl_->budgets->limits().index;
-    counts.groups_unsound = counts.groups - counts.groups_leading;
     counts.filters = impl_->directory->filters();
     for (uint16_t loop = 0; loop < impl_->exchange->loops(); ++loop) {
         counts.loop_parcels += impl_->exchange->mailbox(LoopId(loop)).size();

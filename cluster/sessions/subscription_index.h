@@ -112,7 +112,6 @@ class SubscriptionIndex {
     template <typename Visit>
     void present(Visit&& visit) const;
 
-    [[nodiscard]] uint64_t filters() const { return tree_.size(); }
     [[nodiscard]] RouteSerial last_serial() const { return last_serial_; }
     [[nodiscard]] uint64_t digest() const;
 

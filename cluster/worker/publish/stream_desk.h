@@ -77,7 +77,6 @@ class StreamDesk {
     // that was made until then is in the table.
     void lead(ShardId shard, Term term);
     void follow(ShardId shard);
-    [[nodiscard]] bool leads(ShardId shard) const { return shards_.contains(shard); }
 
     // `may_act`: both leases were valid after the items were read and the table was loaded.
     // `witnessed`: a witness that was read after the items confirms this owner.
