@@ -32,7 +32,11 @@ bool Leaders::learn(GroupId group, Term term, NodeId leader) {
 }
 
 void Leaders::again(NodeId node) {
-    replace(node, node);
+    const std::lock_guard lock(mutex_);
+    for (std::size_t at = 0; at < places_.size(); ++at) {
+        const bool led = node_in(places_[at].load(std::memory_order_relaxed)) == node.value();
+        if (led) set(at, node);
+    }
 }
 
 void Leaders::resigned(GroupId group, NodeId node) {
@@ -41,18 +45,6 @@ void Leaders::resigned(GroupId group, NodeId node) {
     if (at >= places_.size()) return;
     const bool led = node_in(places_[at].load(std::memory_order_relaxed)) == node.value();
     if (led) set(at, NodeId());
-}
-
-void Leaders::lost(NodeId node) {
-    replace(node, NodeId());
-}
-
-void Leaders::replace(NodeId node, NodeId by) {
-    const std::lock_guard lock(mutex_);
-    for (std::size_t at = 0; at < places_.size(); ++at) {
-        const bool led = node_in(places_[at].load(std::memory_order_relaxed)) == node.value();
-        if (led) set(at, by);
-    }
 }
 
 Leaders::Place Leaders::at(GroupId group) const {

@@ -47,8 +47,6 @@ class Leaders {
     void again(NodeId node);
     // That node leads the group no more, and nobody is known to yet.
     void resigned(GroupId group, NodeId node);
-    // What the node led has no leader that could be asked, until somebody is heard of.
-    void lost(NodeId node);
 
     [[nodiscard]] Place at(GroupId group) const;
     // In which the leader leads, as of the last news; 0: none.
@@ -63,7 +61,6 @@ class Leaders {
 
   private:
     void set(std::size_t group, NodeId leader);
-    void replace(NodeId node, NodeId by);
 
     std::vector<std::atomic<uint64_t>> places_;  // change << 32 | node
     std::atomic<uint64_t> changes_{0};

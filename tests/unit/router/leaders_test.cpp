@@ -57,18 +57,6 @@ TEST_CASE("A producer sees by one number that it has nothing to send again", "[r
     CHECK(leaders.at(kGroup).change != place.change);
 }
 
-TEST_CASE("What a lost node led leads nowhere", "[remote]") {
-    Leaders leaders(20);
-    leaders.learn(kGroup, Term(2), NodeId(1));
-    leaders.learn(GroupId(18), Term(2), NodeId(2));
-    leaders.lost(NodeId(1));
-    CHECK(leaders.at(kGroup).node == NodeId());
-    CHECK(leaders.at(GroupId(18)).node == NodeId(2));
-    // It is back and still leads.
-    CHECK(leaders.learn(kGroup, Term(2), NodeId(1)));
-    CHECK(leaders.at(kGroup).node == NodeId(1));
-}
-
 TEST_CASE("Groups that do not exist are ignored", "[remote]") {
     Leaders leaders(20);
     CHECK_FALSE(leaders.learn(GroupId(20), Term(1), NodeId(1)));

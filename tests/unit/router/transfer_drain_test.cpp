@@ -131,7 +131,7 @@ TEST_CASE("A silent node delays a transfer by one step's wait only", "[transfer]
 TEST_CASE("QoS 0 for a shard without a known leader is counted as lost", "[transfer]") {
     Draining setup;
     CHECK(setup.publish());
-    setup.other.leaders.lost(NodeId(1));
+    setup.other.leaders.resigned(kGroup, NodeId(1));
     setup.other.loop->flush();
     CHECK(setup.other.exchange_.lost() == 1);
 }
