@@ -271,23 +271,13 @@ void Listener::stop() {
     socket_.reset();
 }
 
-void Listener::pause() {
-    asked_to_pause_ = true;
-    update_watch();
-}
-
-void Listener::resume() {
-    asked_to_pause_ = false;
-    update_watch();
-}
-
 void Listener::set_limits(const ConnectLimits& limits, uint32_t reserved_descriptors) {
     limiter_.set_limits(limits);
     highest_descriptor_ = highest_usable_descriptor(reserved_descriptors);
 }
 
 void Listener::update_watch() {
-    bool accepting = !asked_to_pause_ && pause_ == Pause::None;
+    bool accepting = pause_ == Pause::None;
     if (poll_) poll_->watch(accepting ? PollHandle::kReadable : PollHandle::kNone);
 }
 

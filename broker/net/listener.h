@@ -188,9 +188,6 @@ class Listener final : public PollHandle::Target {
     // Stops accepting and closes this loop's socket; connections stay. Idempotent. With
     // SO_REUSEPORT the kernel resets what waited in this socket's backlog.
     void stop();
-    // Stops and resumes accepting while the socket stays; what arrives waits in the backlog.
-    void pause();
-    void resume();
     // For what is accepted from now on.
     void set_limits(const ConnectLimits& limits, uint32_t reserved_descriptors);
     // Is told when a limit delays or refuses a socket.
@@ -236,7 +233,6 @@ class Listener final : public PollHandle::Target {
     std::function<void(const LimitEvent&)> report_;
     int highest_descriptor_;
     Pause pause_ = Pause::None;
-    bool asked_to_pause_ = false;
 };
 
 }  // namespace quorate::broker

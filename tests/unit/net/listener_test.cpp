@@ -182,13 +182,9 @@ TEST_CASE("connects above an address's rate are marked, and reset when they are 
     CHECK(server.until([&] { return !clients[29].receive(); }));
 }
 
-TEST_CASE("a paused listener leaves clients in the backlog, a stopped one has none") {
+TEST_CASE("a stopped listener leaves its connections open") {
     Server server;
-    server.listener->pause();
     Client early = server.connect();
-    server.turn();
-    CHECK(server.handler.count() == 0);
-    server.listener->resume();
     CHECK(server.until([&] { return server.handler.count() == 1; }));
     server.listener->stop();
     server.turn();
