@@ -121,7 +121,7 @@ Value time_value(uint64_t time_us) {
     put(15, seconds % 3600 / 60);
     put(18, seconds % 60);
     put(25, time_us % kSecondUs);
-    return {Value::Kind::Time, std::move(text), time_us};
+    return {Value::Kind::Time, std::move(text)};
 }
 
 struct Fields::Document {

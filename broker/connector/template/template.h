@@ -33,7 +33,6 @@ struct Value {
     };
     Kind kind = Kind::Null;
     std::string text;
-    uint64_t time_us = 0;  // of Kind::Time
 };
 
 // A time after the year 9999 becomes the end of that year.

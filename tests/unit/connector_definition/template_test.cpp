@@ -104,7 +104,6 @@ TEST_CASE("A single placeholder keeps the kind of its value") {
     check_value("${retain}", message, ValueKind::Boolean, "false");
     check_value("${id}", message, ValueKind::Text, "s-7");
     check_value("${property:unit}", message, ValueKind::Text, "C");
-    CHECK(evaluated("${received_at}", message)->time_us == message.received_us);
 }
 
 TEST_CASE("What a message lacks is null") {
