@@ -14,9 +14,6 @@ void append_big_endian(std::string& key, uint64_t value, int bytes) {
 void append_key_u8(std::string& key, uint8_t value) {
     append_big_endian(key, value, 1);
 }
-void append_key_u16(std::string& key, uint16_t value) {
-    append_big_endian(key, value, 2);
-}
 void append_key_u32(std::string& key, uint32_t value) {
     append_big_endian(key, value, 4);
 }

@@ -26,7 +26,6 @@ enum class LogRecord : uint8_t { HardState = 1, Meta = 2, Truncations = 3, Entry
 
 // Appends integers in big-endian order, so that keys sort by number.
 void append_key_u8(std::string& key, uint8_t value);
-void append_key_u16(std::string& key, uint16_t value);
 void append_key_u32(std::string& key, uint32_t value);
 void append_key_u64(std::string& key, uint64_t value);
 

@@ -34,7 +34,7 @@ TEST_CASE("the end of a prefix is above every key that has it") {
 TEST_CASE("a key reader notices what is missing") {
     std::string key;
     append_key_u8(key, 1);
-    append_key_u16(key, 2);
+    key += {'\0', '\2'};
     append_key_u32(key, 3);
     append_key_u64(key, 4);
     key += "rest";
