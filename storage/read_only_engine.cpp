@@ -15,7 +15,6 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
-#include "proto/base/bytes.h"
 #include "storage/data_directory.h"
 #include "storage/files/durable_file.h"
 #include "storage/files/read_only_files.h"

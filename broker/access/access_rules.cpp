@@ -4,7 +4,6 @@
 
 #include "broker/access/filter_sets.h"
 #include "proto/base/hash.h"
-#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {

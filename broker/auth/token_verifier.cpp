@@ -15,7 +15,6 @@
 #include "proto/base/hash.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
-#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {

@@ -12,7 +12,6 @@
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
-#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {

@@ -7,7 +7,6 @@
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/origin.h"
-#include "proto/mqtt/publisher.h"
 #include "proto/mqtt/topic.h"
 #include "storage/state_store.h"
 

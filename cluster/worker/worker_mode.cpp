@@ -5,7 +5,6 @@
 #include "cluster/group/follower_space.h"
 #include "cluster/worker/leader/user_tally.h"
 #include "proto/mqtt/origin.h"
-#include "proto/mqtt/publisher.h"
 
 namespace quorate::cluster {
 namespace {

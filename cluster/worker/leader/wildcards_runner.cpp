@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
-#include "proto/base/assert.h"
 
 namespace quorate::cluster {
 namespace {
