@@ -109,7 +109,6 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] HistoryDesk& histories() { return histories_; }
     [[nodiscard]] SparkplugDesk& sparkplug() { return sparkplug_; }
     [[nodiscard]] SysDesk& sys() { return sys_; }
-    [[nodiscard]] EventNotices& notices() { return notices_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
     [[nodiscard]] LiveHolds& holds() { return holds_; }
     [[nodiscard]] WindowWatch& windows() { return windows_; }
