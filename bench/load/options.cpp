@@ -94,7 +94,7 @@ void declare_load(CLI::App& app, Typed& typed, Options& options) {
                    "Broker addresses, HOST:PORT[,HOST:PORT...] (default 127.0.0.1:1883)")
         ->delimiter(',');
     app.add_option("--sub-host", typed.subscriber_hosts,
-                   "Other addresses for the subscribers, such as the far side of a bridge")
+                   "Other addresses for the subscribers, such as the other end of a bridge")
         ->delimiter(',');
     app.add_option("--qos", typed.qos, "QoS of publishers and subscriptions")
         ->check(CLI::Range(0, 2));

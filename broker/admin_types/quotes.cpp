@@ -57,7 +57,7 @@ std::string error_without_quotes(std::string_view error) {
         const bool of_trigger = error.find("PL/pgSQL") != error.npos;
         if (of_trigger || state != code.begin ||
             std::ranges::count(kOfSetup, error.substr(state + 10, 2)) == 0)
-            return "the far side has failed: " + cause_without_quotes(error);
+            return "the remote system has failed: " + cause_without_quotes(error);
         end = code.begin + code.size;
     }
     if (end >= error.size()) return std::string(error);

@@ -187,8 +187,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(console.idle_timeout, kSecond, 30 * 24 * kHour, Restart,
            "Time without a request after which a console session ends."),
     OPTION(console.history, 0, 24 * kHour, Restart,
-           "How far back the console's charts and `quoratectl cluster history` reach. Every node "
-           "keeps its samples in memory, also without `console.listen`. 0: none are kept."),
+           "How far back the recent statistics reach, in the console's charts and in `quoratectl "
+           "cluster history`. Every node keeps its samples in memory, also without "
+           "`console.listen`. 0: none are kept."),
     OPTION(console.max_streams, 1, 16, Restart,
            "Maximum live traces and topic watches through this node's console at a time."),
 

@@ -606,7 +606,7 @@ groups:
       severity: warning
     annotations:
       summary: Connector {{ $labels.connector }} has been failing for 10 minutes
-      description: Its far side is down or refuses it, or it is a rule on a loop. Messages are queued.
+      description: Its remote system is down or refuses it, or it is a rule on a loop. Messages are queued.
         quoratectl connector list shows the last error.
   - alert: QuorateGatewayPointsBad
     expr: max by (namespace, job, cluster, connector) (quorate_connector_points{quality="bad"}) > 0 unless
@@ -634,7 +634,7 @@ groups:
       severity: warning
     annotations:
       summary: Connector {{ $labels.connector }} cannot keep up with the publishers
-      description: Its far side takes messages, but the backlog does not shrink. It needs more partitions.
+      description: Its remote system takes messages, but the backlog does not shrink. It needs more partitions.
   - alert: QuorateConnectorBehind
     expr: max by (namespace, job, cluster, connector) (quorate_connector_oldest_queued_seconds) > 1800
     for: 5m
@@ -643,7 +643,7 @@ groups:
     annotations:
       summary: The oldest message of connector {{ $labels.connector }} has waited {{ $value | humanizeDuration
         }}
-      description: The connector is paused or failing, or its far side is slower than the publishers.
+      description: The connector is paused or failing, or its remote system is slower than the publishers.
   - alert: QuorateConnectorQueueFilling
     expr: max by (namespace, job, cluster, connector) (quorate_connector_queued_bytes / quorate_connector_queue_limit_bytes
       > 0.8 or quorate_connector_queued_messages / quorate_connector_queue_limit_messages > 0.8)
@@ -661,7 +661,7 @@ groups:
     annotations:
       summary: The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize
         }} messages
-      description: They will not reach the far side.
+      description: They will not reach the remote system.
   - alert: QuorateConnectorDrops
     expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_dropped_total[10m]))
       > 0
@@ -677,8 +677,8 @@ groups:
       severity: warning
     annotations:
       summary: Connector {{ $labels.connector }} made {{ $value | humanize }} dead letters
-      description: The far side rejected them, they did not fit a template, or an operator skipped them.
-        They can be redriven.
+      description: The remote system rejected them, they did not fit a template, or an operator skipped
+        them. They can be redriven.
   - alert: QuorateConnectorDeadLetterDrops
     expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_dead_letter_queue_dropped_total[10m]))
       > 0

@@ -353,7 +353,7 @@ class Pages(ConsoleCase):
         self.await_facts({"State": "Asleep", "Protocol": "MQTT-SN"})
         self.assertRegex(self.facts()["Must wake within"], r"\d+ (h|min)")
         self.visit("client", id="oven")
-        self.await_facts({"Protocol": "MQTT 3.1.1", "Session": "Not durable", "Will": "Set"})
+        self.await_facts({"Protocol": "MQTT 3.1.1", "Session": "Clean", "Will": "Set"})
         for button in ("Kick", "Ban"):
             self.assert_needs_role(button, "operate")
 

@@ -72,7 +72,7 @@ cluster::QueueLimits read_queue(Section& connector, bool bytes_required) {
     if (bytes_required && !queue.has("bytes")) {
         queue.fail("bytes",
                    "queue.bytes is required: it limits the disk space that messages take while "
-                   "the far side is down, as in queue: {bytes: 1GiB}");
+                   "the remote system is down, as in queue: {bytes: 1GiB}");
     }
     cluster::QueueLimits limits;
     limits.messages_max =

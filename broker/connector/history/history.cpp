@@ -47,7 +47,7 @@ class HistoryDriver final : public Driver {
     }
     [[nodiscard]] Result<std::string> test(const Secrets& /*secrets*/,
                                            const Interrupt& /*interrupt*/) const override {
-        return std::string("the definition is valid; a history has no far side");
+        return std::string("the definition is valid; a history has no remote system");
     }
 
   private:

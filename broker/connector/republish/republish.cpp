@@ -34,7 +34,7 @@ class RuleDriver final : public Driver {
     void run(const RunContext& context) const override;
     [[nodiscard]] Result<std::string> test(const Secrets& /*secrets*/,
                                            const Interrupt& /*interrupt*/) const override {
-        return std::string("a rule has no far side; check its outputs with `connector try`");
+        return std::string("a rule has no remote system; check its outputs with `connector try`");
     }
 
   private:

@@ -15,8 +15,9 @@ struct Family {
 
 // By Counter.
 constexpr std::array<Family, kCounters> kCounterFamilies{{
-    {"quorate_connector_sent_total", "Messages that the far side has confirmed."},
-    {"quorate_connector_received_total", "Messages from the far side that the broker accepted."},
+    {"quorate_connector_sent_total", "Messages that the remote system has confirmed."},
+    {"quorate_connector_received_total",
+     "Messages from the remote system that the broker accepted."},
     {"quorate_connector_filtered_total", "Messages skipped by `where` or by loop prevention."},
     {"quorate_connector_dead_letters_total", "Rejected or skipped messages."},
     {"quorate_connector_dropped_total", "Messages that the connector could not pass on."},
@@ -32,9 +33,10 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
 }};
 
 constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 10> kQueueFamilies{{
-    {{"quorate_connector_queued_messages", "Messages that wait for the far side (lag)."},
+    {{"quorate_connector_queued_messages", "Messages that wait for the remote system (lag)."},
      &QueueStatus::messages},
-    {{"quorate_connector_queued_bytes", "Bytes that wait for the far side."}, &QueueStatus::bytes},
+    {{"quorate_connector_queued_bytes", "Bytes that wait for the remote system."},
+     &QueueStatus::bytes},
     {{"quorate_connector_queue_limit_messages", "The partition's share of queue.messages."},
      &QueueStatus::messages_max},
     {{"quorate_connector_queue_limit_bytes", "The partition's share of queue.bytes."},
@@ -44,7 +46,7 @@ constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 10> kQueueFamil
     {{"quorate_connector_oldest_queued_seconds", "Age of the oldest queued message."},
      &QueueStatus::oldest_s},
     {{"quorate_connector_saturated_seconds",
-      "Time for which the backlog has not shrunk although the far side takes messages."},
+      "Time for which the backlog has not shrunk although the remote system takes messages."},
      &QueueStatus::saturated_s},
     {{"quorate_connector_dead_letter_queue_messages", "Dead letters that are kept."},
      &QueueStatus::dead_letters},

@@ -17,7 +17,7 @@ constexpr SinkPump::Time kSqlTimeEnough{100};
 constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
 constexpr std::size_t kCauseBytesEnough = 512;
 constexpr const char* kNoWitness =
-    "; no later message was accepted, so this one waits: correct the far side, or run "
+    "; no later message was accepted, so this one waits: correct the remote system, or run "
     "`connector skip`";
 
 std::size_t live_cost(const Message& message) {

@@ -66,7 +66,7 @@ Rows rows_of(const v1::Client& client, const Output& form) {
         add("protocol", client.protocol());
         add_traffic_rows(client, form, out);
     }
-    add("session", client.durable() ? "durable, " + expiry : "ends with its connection");
+    add("session", client.durable() ? "durable, " + expiry : "clean, ends with its connection");
     add("queued",
         fmt::format("{} messages, {}", client.queued(), size_text(client.queued_bytes(), form)));
     add("in flight", std::to_string(client.in_flight()));
@@ -214,7 +214,8 @@ void add_client_diagnostics(CommandTable& table) {
         Flag{"--limit", &to.clients.limit, "NUMBER", "Clients per page, at most 500 (default: 50)"},
         table.after, table.watch);
     table.add("client history", show_client_history,
-              "Show a client's recent connects, refusals and disconnects, with their causes.",
+              "Show a client's connection log: its recent connects, refusals and disconnects, with "
+              "their causes.",
               "pump-7", table.client, table.watch);
     table.add("client explain", explain_client_delivery,
               "Explain why a client does or does not receive the messages of a topic.",

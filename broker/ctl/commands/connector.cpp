@@ -201,7 +201,7 @@ void print_untrusted_certificates(const v1::ConnectorTestReply& reply) {
         if (pem.empty() || std::ranges::count(printed, pem) > 0) continue;
         printed.push_back(pem);
         print(fmt::format(
-            "\nThe far side of {} sent this certificate, which is not trusted. Compare its "
+            "\nThe remote system of {} sent this certificate, which is not trusted. Compare its "
             "fingerprint\nwith the one that the server shows, before you save it as the file of "
             "security.trust.\n{}{}",
             escaped(each.name()), escaped_lines(pem), pem.ends_with('\n') ? "" : "\n"));
@@ -216,7 +216,7 @@ Answer<ExitCode> test_connectors(AdminClient& client, const Request& request) {
         if (auto refusal = read_definitions_into(request, asked)) return *refusal;
     }
     v1::ConnectorTestReply reply;
-    Progress progress(request, "waiting for the far side");
+    Progress progress(request, "waiting for the remote system");
     if (auto refusal =
             client.call({"Connectors.ConnectorTest", {}, {}, {}, &progress}, asked, reply)) {
         if (refusal->code == ExitCode::NotFound && request.file.empty())
@@ -238,7 +238,7 @@ Answer<ExitCode> browse_connector(AdminClient& client, const Request& request) {
         if (auto refusal = read_definitions_into(request, asked)) return *refusal;
     }
     v1::ConnectorBrowseReply reply;
-    Progress progress(request, "waiting for the far side");
+    Progress progress(request, "waiting for the remote system");
     if (auto refusal =
             client.call({"Connectors.ConnectorBrowse", {}, {}, {}, &progress}, asked, reply)) {
         if (refusal->code == ExitCode::NotFound && asked.text().empty())
@@ -387,7 +387,7 @@ void add_connector_commands(CommandTable& table) {
     table.add_lasting(
         "connector put", put_connectors,
         "Create or replace the connectors of a YAML file. It returns when messages are queued for "
-        "them, even if their far sides are down, and waits for a minute at most.",
+        "them, even if their remote systems are down, and waits for a minute at most.",
         "connectors.yaml --dry-run\n<connectors.yaml",
         Flag{"[FILE]", &to.file, "FILE", "The definitions (default: -, standard input)",
              check_not_empty},
@@ -398,14 +398,15 @@ void add_connector_commands(CommandTable& table) {
               "List the connectors with their state, lag and last error.", "", table.watch);
     table.add("connector show", show_connector,
               "Show a connector's counters, partitions and definition.",
-              "history\nhistory --definition >history.yaml", name,
+              "archive\narchive --definition >archive.yaml", name,
               Flag{"--definition", &to.raw, "", "Print only the definition, for `connector put`"},
               table.watch);
     table.add_lasting(
         "connector test", test_connectors,
-        "Check a connector's far side, from the node that runs it. No message is sent and nothing "
+        "Check a connector's remote system, from the node that runs it. No message is sent and "
+        "nothing "
         "is stored. Exits with 1 if a check fails.",
-        "history --all-nodes\n-f connectors.yaml",
+        "archive --all-nodes\n-f connectors.yaml",
         Flag{"[NAME]", &to.name, "", "A stored connector, or with --file one of that file",
              check_not_empty},
         Flag{"-f,--file", &to.file, "FILE",
@@ -416,15 +417,15 @@ void add_connector_commands(CommandTable& table) {
     add_try_command(table);
     table.add_lasting("connector pause",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorPause")),
-                      "Disconnect a connector from its far side. Its queue goes on filling.",
-                      "history", name, table.dry_run);
+                      "Disconnect a connector from its remote system. Its queue goes on filling.",
+                      "archive", name, table.dry_run);
     table.add_lasting("connector resume",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorResume")),
-                      "Resume a paused connector.", "history", name, table.dry_run);
+                      "Resume a paused connector.", "archive", name, table.dry_run);
     table.add_lasting("connector remove",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorRemove")),
                       "Remove a connector and delete its queue and its dead letters.",
-                      "history --dry-run\nhistory --yes", name, table.yes, table.dry_run);
+                      "archive --dry-run\narchive --yes", name, table.yes, table.dry_run);
     add_dead_letter_commands(table);
 }
 

@@ -128,8 +128,8 @@ void add_dead_letter_commands(CommandTable& table) {
     table.add_lasting(
         "connector skip", skip_messages,
         "Move the first message of a connector's queue to its dead letters. The connector "
-        "reconnects to its far side, unless it is paused.",
-        "history --dry-run\nhistory --partition 2 --through 4711", name,
+        "reconnects to its remote system, unless it is paused.",
+        "archive --dry-run\narchive --partition 2 --through 4711", name,
         Flag{"--partition", &to.partition, "NUMBER",
              "The partition (default: the only one that has messages, or that is retrying)",
              check_whole_number},
@@ -142,9 +142,9 @@ void add_dead_letter_commands(CommandTable& table) {
     table.add_group("connector dead-letters", "Inspect, redrive and purge rejected messages.");
     table.add("connector dead-letters list", list_letters,
               "List a connector's dead letters with their causes, oldest first.",
-              "history --limit 20", name, table.limit, table.after, table.watch);
+              "archive --limit 20", name, table.limit, table.after, table.watch);
     table.add("connector dead-letters show", show_letter,
-              "Print a dead letter with its payload and properties.", "history\nhistory 0-17 --raw",
+              "Print a dead letter with its payload and properties.", "archive\narchive 0-17 --raw",
               name,
               Flag{"[ID]", &to.value, "", "The dead letter (default: the first of the list)",
                    check_not_empty},
@@ -153,9 +153,9 @@ void add_dead_letter_commands(CommandTable& table) {
                       Handler(std::bind_front(take_letters, true)),
                       "Move dead letters to the end of the connector's queue, in their original "
                       "order. No other subscriber gets them.",
-                      "history\nhistory 0-17 0-18", name, ids, table.dry_run);
+                      "archive\narchive 0-17 0-18", name, ids, table.dry_run);
     table.add_lasting("connector dead-letters purge", Handler(std::bind_front(take_letters, false)),
-                      "Delete dead letters.", "history --dry-run\nhistory 0-17 --yes", name, ids,
+                      "Delete dead letters.", "archive --dry-run\narchive 0-17 --yes", name, ids,
                       table.yes, table.dry_run);
 }
 

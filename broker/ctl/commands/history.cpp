@@ -329,7 +329,7 @@ void add_history_commands(CommandTable& table) {
     table.add_lasting(
         "history replay", replay_history,
         "Put recorded messages into the queue of one durable session, sink or rule. After a "
-        "fail-over it exits with 5 and prints the flags to continue with.",
+        "failover it exits with 5 and prints the flags to continue with.",
         "plant --since 2h --to billing --dry-run\nplant --since 2h --to billing --yes\n"
         "dead --to-connector archive --dead-letters --yes",
         with_selection_flags(

@@ -130,11 +130,12 @@ void add_overview_commands(CommandTable& table) {
         "cluster overview", show_overview,
         "Show the cluster's health, totals, top publishers and topics, and problems with advice.",
         "--watch 2s", table.watch);
-    table.add("cluster history", show_cluster_history,
-              "List the cluster's recent message rates, connections, backlog and latency.",
-              "--last 5m\n-o csv",
-              Flag{"--last", &table.to.seconds, "DURATION",
-                   "Only this recent period (default: all of console.history)"});
+    table.add(
+        "cluster history", show_cluster_history,
+        "List the cluster's recent statistics: message rates, connections, backlog and latency.",
+        "--last 5m\n-o csv",
+        Flag{"--last", &table.to.seconds, "DURATION",
+             "Only this recent period (default: all of console.history)"});
 }
 
 }  // namespace quorate::ctl

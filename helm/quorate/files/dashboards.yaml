@@ -524,12 +524,12 @@
     - title: Traffic
       panels:
         - title: Sent
-          about: "Messages that the far side has confirmed."
+          about: "Messages that the remote system has confirmed."
           unit: "ops"
           legend: '{{connector}}'
           query: 'sum by (connector) (rate(quorate_connector_sent_total{SELF}[$__rate_interval]))'
         - title: Received
-          about: "Messages from the far side that the broker accepted."
+          about: "Messages from the remote system that the broker accepted."
           unit: "ops"
           legend: '{{connector}}'
           query: 'sum by (connector) (rate(quorate_connector_received_total{SELF}[$__rate_interval]))'
@@ -546,7 +546,7 @@
     - title: Backlog
       panels:
         - title: Lag
-          about: "Messages that wait for the far side."
+          about: "Messages that wait for the remote system."
           unit: "short"
           legend: '{{connector}}'
           query: 'sum by (connector) (quorate_connector_queued_messages{SELF})'

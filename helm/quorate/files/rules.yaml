@@ -578,7 +578,7 @@
       labels: {severity: warning}
       annotations:
         summary: "Connector {{ $labels.connector }} has been failing for 10 minutes"
-        description: "Its far side is down or refuses it, or it is a rule on a loop. Messages are queued. quoratectl connector list shows the last error."
+        description: "Its remote system is down or refuses it, or it is a rule on a loop. Messages are queued. quoratectl connector list shows the last error."
     - alert: QuorateGatewayPointsBad
       expr: >-
         max by (CLUSTER, connector) (quorate_connector_points{SELF,quality="bad"}) > 0 unless
@@ -604,7 +604,7 @@
       labels: {severity: warning}
       annotations:
         summary: "Connector {{ $labels.connector }} cannot keep up with the publishers"
-        description: "Its far side takes messages, but the backlog does not shrink. It needs more partitions."
+        description: "Its remote system takes messages, but the backlog does not shrink. It needs more partitions."
     - alert: QuorateConnectorBehind
       expr: >-
         max by (CLUSTER, connector) (quorate_connector_oldest_queued_seconds{SELF}) > 1800
@@ -612,7 +612,7 @@
       labels: {severity: warning}
       annotations:
         summary: "The oldest message of connector {{ $labels.connector }} has waited {{ $value | humanizeDuration }}"
-        description: "The connector is paused or failing, or its far side is slower than the publishers."
+        description: "The connector is paused or failing, or its remote system is slower than the publishers."
     - alert: QuorateConnectorQueueFilling
       expr: >-
         max by (CLUSTER, connector) (quorate_connector_queued_bytes{SELF} /
@@ -629,7 +629,7 @@
       labels: {severity: critical}
       annotations:
         summary: "The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize }} messages"
-        description: "They will not reach the far side."
+        description: "They will not reach the remote system."
     - alert: QuorateConnectorDrops
       expr: >-
         sum by (CLUSTER, connector) (increase(quorate_connector_dropped_total{SELF}[10m])) > 0
@@ -643,7 +643,7 @@
       labels: {severity: warning}
       annotations:
         summary: "Connector {{ $labels.connector }} made {{ $value | humanize }} dead letters"
-        description: "The far side rejected them, they did not fit a template, or an operator skipped them. They can be redriven."
+        description: "The remote system rejected them, they did not fit a template, or an operator skipped them. They can be redriven."
     - alert: QuorateConnectorDeadLetterDrops
       expr: >-
         sum by (CLUSTER, connector)

@@ -78,7 +78,7 @@ class Branch {
 /** @typedef {{element: HTMLElement, branch: Branch}} Row */
 
 export class BrowseTree {
-  element = h("div", { class: "tree browse-tree", role: "tree", "aria-label": "Far side",
+  element = h("div", { class: "tree browse-tree", role: "tree", "aria-label": "Remote system",
     "aria-multiselectable": "true",
     onkeydown: (event) => this.#key(event), onclick: (event) => this.#click(event) });
   #root = new Branch(null, null);

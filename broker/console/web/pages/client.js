@@ -95,7 +95,7 @@ function summary(client, answer) {
     online && ["Connected", dateTime(client.connected_at)],
     !online && client.away_seconds > 0 && ["Offline for", duration(client.away_seconds)],
     sleep > 0 && ["Must wake within", duration(sleep)],
-    ["Session", client.durable ? "Durable" : "Not durable"],
+    ["Session", client.durable ? "Durable" : "Clean"],
     ["Session expires", expiry(client, session)],
     ["Will", answer instanceof Error ? muted("unknown") : session?.will ? "Set" : "None"],
     ...connectionFacts(client),
@@ -200,7 +200,7 @@ export function render(page) {
   }
   const [buttons, details, history] = [h("div", { class: "row" }), region(), region()];
   page.show({ title: literal(id), lead: back, actions: buttons }, details,
-    card({ title: "Recent connects and disconnects" }, history));
+    card({ title: "Connection log" }, history));
   /** @type {() => void} */
   const refresh = () => parts.forEach((part) => part.refresh());
   const parts = [

@@ -161,6 +161,6 @@ export function queueCard(client, entries, actions) {
       ? ["Policy ", h("code", {}, policy), `. ${POLICIES.get(policy) ?? ""}`]
       : "The limits and the policy of this queue are not known."),
     messages,
-    !client.durable && h("p", { class: "muted" }, "The session is not durable, so its queue is " +
+    !client.durable && h("p", { class: "muted" }, "This is a clean session, so its queue is " +
       "in memory and cannot be purged. Messages in flight are not kept."));
 }

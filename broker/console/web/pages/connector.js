@@ -34,8 +34,8 @@ function notices(connector, rows) {
       advice("QuorateConnectorNotRunning")),
     isFailing(connector) && notice("critical", `Last error${at && ` at ${dateTime(at)}`}: `,
       literal(error), " ", !stopped && advice("QuorateConnectorRetrying")),
-    saturated && notice("warning", "This connector cannot keep up although its far side takes " +
-      "messages. Replace it with one that has more partitions. ",
+    saturated && notice("warning", "This connector cannot keep up although its remote system " +
+      "takes messages. Replace it with one that has more partitions. ",
     advice("QuorateConnectorSaturated")),
     state === "running" && connector.points_bad > 0 && notice("warning",
       "This gateway cannot read some of its points. ", advice("QuorateGatewayPointsBad")),
@@ -60,8 +60,8 @@ function figures(connector, partial) {
       connector.kind === "republish"
         ? [stat("Inputs", total(connector.sent), "that gave outputs"),
           stat("Outputs", total(connector.outputs), "published")]
-        : [stat("Sent", total(connector.sent), "to the far side"),
-          stat("Received", total(connector.received), "from the far side")]),
+        : [stat("Sent", total(connector.sent), "to the remote system"),
+          stat("Received", total(connector.received), "from the remote system")]),
     card({ title: "Counters" }, facts([
       ["Retries", total(connector.retries)],
       isGateway(connector) && ["Points", `${count(connector.points_good)} good, ` +

@@ -106,7 +106,7 @@ export function editButton(stored, done) {
       browse],
       command: () => withInput(quoratectl("connector put"), yaml.value),
       previewOnRequest: true,
-      previewHint: "Start a dry run first. It tests the far side, and sends no message.",
+      previewHint: "Start a dry run first. It tests the remote system, and sends no message.",
       preview: async () => {
         const text = yaml.value;
         // What may not be saved is not tested either, but for a gateway that has no points yet:
@@ -137,8 +137,8 @@ export function pauseButton({ name, state }, done) {
   const label = paused ? "Resume" : "Pause";
   const change = (dry_run = false) =>
     call(paused ? "Connectors/ConnectorResume" : "Connectors/ConnectorPause", { name, dry_run });
-  const effect = paused ? "It will reconnect to its far side and send what has been queued."
-    : "It will disconnect from its far side. Its queue goes on filling, up to its limit. " +
+  const effect = paused ? "It will reconnect to its remote system and send what has been queued."
+    : "It will disconnect from its remote system. Its queue goes on filling, up to its limit. " +
       "QoS 0 messages are lost meanwhile, unless it has qos0: persist.";
   return actionButton({ label, role: "operate" }, () => ({
     title: `${label} ${name}`,
@@ -160,7 +160,7 @@ export function testButton(name, show) {
       title: `Test ${name}`,
       confirm: "Test",
       fields: [
-        h("p", {}, "Checks the far side from the node that runs it. No message is sent."),
+        h("p", {}, "Checks the remote system from the node that runs it. No message is sent."),
         h("label", { class: "row" }, all, "From all nodes that may run it")],
       command: () => quoratectl("connector test", [name], { "all-nodes": all.checked }),
       run: async () => {

@@ -23,7 +23,7 @@ export class BrowseBox {
       h("div", { class: "row" }, h("button", { type: "button", "aria-disabled": !allowed && "true",
         title: !allowed && "Needs the role admin",
         onclick: () => allowed && this.#start(definition()) }, "Browse"),
-      h("small", {}, allowed ? "Lists what the far side offers. Nothing is written or stored."
+      h("small", {}, allowed ? "Lists what the remote system offers. Nothing is written or stored."
         : "Needs the role admin.")),
       this.#listed);
   }

@@ -11,7 +11,8 @@ import { muted } from "./client_parts.js";
 import { payloadView, showMessage } from "./client_queue.js";
 
 export const LETTERS_SHOWN = 20;
-const KINDS = new Map([["in", "From the far side"], ["partial", "In part; it cannot be redriven"]]);
+const KINDS = new Map([["in", "From the remote system"],
+  ["partial", "In part; it cannot be redriven"]]);
 
 /** @param {v1.DeadLetterShowReply} reply */
 function letterView({ dead_letter: letter, payload, content_type: type, user_properties: pairs }) {

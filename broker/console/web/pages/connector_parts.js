@@ -87,8 +87,8 @@ export function copyableBlock(text, label) {
 export function untrustedCertificates(results) {
   const senders = new Map(results.map(({ name, untrusted_certificate: pem }) => [pem, name]));
   return [...senders].filter(([pem]) => pem).map(([pem, name]) => h("div", { class: "stack" },
-    h("p", {}, `The far side of ${name} sent this certificate, which is not trusted. Compare its ` +
-      "fingerprint with the one that the server shows, before you save it as the file of " +
-      "security.trust."),
+    h("p", {}, `The remote system of ${name} sent this certificate, which is not trusted. ` +
+      "Compare its fingerprint with the one that the server shows, before you save it as the " +
+      "file of security.trust."),
     copyableBlock(pem, "Copy certificate")));
 }

@@ -90,7 +90,7 @@ class Panel {
 }
 
 export class HistoryCharts {
-  ranges = h("div", { class: "ranges", role: "group", "aria-label": "Range of the charts" });
+  ranges = h("div", { class: "ranges", role: "group", "aria-label": "Range of the recent statistics" });
   #note = region("history-note muted");
   #history = new History();
   #page;
@@ -118,7 +118,9 @@ export class HistoryCharts {
   #show() {
     const kept = this.#history.windowSeconds ?? 0;
     this.#grid.hidden = kept === 0;
-    if (kept === 0) return update(this.#note, "No charts: the option console.history is 0.");
+    if (kept === 0) {
+      return update(this.#note, "No recent statistics are kept: the option console.history is 0.");
+    }
     const offered = [...RANGES.filter((seconds) => seconds < kept), kept];
     const range = offered.find((seconds) => String(seconds) === this.#page.params.get("range")) ??
       Math.min(HOUR, kept);
