@@ -404,8 +404,7 @@ void add_connector_commands(CommandTable& table) {
     table.add_lasting(
         "connector test", test_connectors,
         "Check a connector's remote system, from the node that runs it. No message is sent and "
-        "nothing "
-        "is stored. Exits with 1 if a check fails.",
+        "nothing is stored. Exits with 1 if a check fails.",
         "archive --all-nodes\n-f connectors.yaml",
         Flag{"[NAME]", &to.name, "", "A stored connector, or with --file one of that file",
              check_not_empty},
