@@ -14,6 +14,10 @@ OPERATORS = {ast.LShift: operator.lshift, ast.Mult: operator.mul, ast.Div: opera
 CONFIG = "broker/config/config.h"
 META = "cluster/meta/meta_state.h"
 RECORDS = "cluster/meta/meta_records.h"
+API_CONNECTION = "broker/edge/publish/api_connection.cpp"
+API_GATEWAY = "broker/edge/publish/gateway.cpp"
+BIRTHS = "broker/frontend/sparkplug/birth_cache.cpp"
+LOG = "proto/base/log.cpp"
 SHARD = "cluster/shard/shard_state.h"
 
 
@@ -28,16 +32,25 @@ def find(path, pattern):
     return found[1]
 
 
-def constant(path, name, **known):
-    """The first initializer of `name` in a C++ file. `known` has the names that it refers to."""
+def expression(path, pattern, **known):
+    """The value of what `pattern` captures in a C++ file. `known` has the names that it uses."""
     def value(node):
         if isinstance(node, ast.BinOp):
             return OPERATORS[type(node.op)](value(node.left), value(node.right))
         return known[node.id] if isinstance(node, ast.Name) else node.value
 
-    text = find(path, rf"\b{name} =\s+([^;]+);")
+    text = find(path, pattern)
     text = re.sub(r"\w+::|\w+\{|[}']|(?<=\d)[UL]+", "", text).replace("mib", "(1 << 20) * ")
     return value(ast.parse(text, mode="eval").body)
+
+
+def constant(path, name, **known):
+    """The first initializer of `name` in a C++ file."""
+    return expression(path, rf"\b{name} =\s+([^;]+);", **known)
+
+
+def expressions(path, *patterns):
+    return [expression(path, pattern) for pattern in patterns]
 
 
 def constants(path, *names):
@@ -67,6 +80,8 @@ def rows(page, column):
 
 
 OUTBOX = [constant(CONFIG, "max_outbox_messages"), constant(SHARD, "outbox_bytes_max")]
+MATCH_STEPS = constant("cluster/routes/directory_table.h", "kMatchStepsMax")
+UNREAD = constants("cluster/runtime/cluster.h", "unread_bytes_max")
 LIMITS = {
     "Shards": [highest("cluster.shards")],
     "Event loops of a node": [highest("node.loops")],
@@ -74,22 +89,36 @@ LIMITS = {
     "Nodes": constants(META, "kNodesMax"),
     "Users stored in the cluster": constants(RECORDS, "kUsersMax"),
     "A name, an address, a note or a user's record": constants(RECORDS, "kMetaTextMax"),
+    "A user's groups in the web console or `user set-groups`":
+        constants("broker/auth/user_form.cpp", "kFormGroupsMax", "kFormGroupBytesMax"),
     "ACL lists, and the size of each": constants(RECORDS, "kAclListsMax", "kAclListBytesMax"),
     "Admin changes pending on a node": constants("cluster/node/meta_asker.h", "kAsksMax"),
     "Admin requests pending for other nodes":
         constants("cluster/link/link.h", "question_bytes_max"),
+    "Records that a salvage skips in one shard because they depend on damaged ones":
+        constants("cluster/backup/damaged_state.cpp", "kLoadsMax"),
     "Connections of a listener": constants(CONFIG, "max_connections"),
     "Accepted sockets that wait for their turn": constants("broker/net/listener.h", "waiting_max"),
     "Bytes of a PROXY header": constants("broker/net/stages/proxy_protocol.h", "kHeaderBytesMax"),
+    "MQTT-SN and QUIC errors sent to peers without a connection":
+        constants("broker/edge/udp/udp_limits.h", "kAnswersPerAddress", "kAnswersPerLoop"),
+    "Body of a publish API request": [
+        *expressions(API_GATEWAY, r"max_packet_size} / \d+ \* (\d+)", r"max_packet_size} / (\d+)",
+                     r"max_packet_size}[^+]+\+ ([^,]+),"),
+        constant(API_GATEWAY, "kBodyBytesMax")],
+    # Bytes a millisecond are KB a second.
+    "Time to send a publish API request": [1, constant(API_CONNECTION, "kBodyBytesPerMs")],
+    "Idle time after a publish API request":
+        [expression(API_CONNECTION, r"kIdleTimeout\{([^}]+)\}") / 1000],
     "Sessions of a shard": constants(SHARD, "sessions_max"),
     "Wills that a shard has yet to publish": OUTBOX,
-    "Unanswered commands of a loop for one shard":
+    "Unanswered commands of an event loop for one shard":
         constants("cluster/exchange/lane_client.h", "commands_max", "bytes_max"),
     "Client events that a shard has yet to publish":
         constants(SHARD, "events_pending_max", "events_bytes_max"),
     "Retained messages": constants(CONFIG, "retained_max"),
     "Steps of one [match](architecture.md#cost-of-matching)":
-        constants("cluster/routes/directory_table.h", "kMatchStepsMax"),
+        [MATCH_STEPS, math.log2(MATCH_STEPS) - 1],  # each level can double the steps
     "QoS 2 that a shard has yet to forward": OUTBOX,
     "Backlog of a worker for one shard": [
         constant("cluster/worker/worker_nodes.cpp", "kWaitingMax",
@@ -104,23 +133,40 @@ LIMITS = {
         constants("cluster/shard/shard_replay.cpp", "kHeldMax"),
     "Members that may not read a shared group's message":
         constants("cluster/sessions/denials.h", "kMembersMax"),
-    "QoS 0 that a thread has not read": constants("cluster/runtime/cluster.h", "unread_bytes_max"),
+    "QoS 0 that a thread has not read": UNREAD,
+    "QoS 0 that waits behind a worker's retained writes": UNREAD,  # WorkerMode gives it to Owner
     "QoS 0 that waits for a shard's leader to be confirmed":
         constants("cluster/worker/publish/stream_desk.h", "kQos0BytesMax"),
     "QoS 0 for the offline sessions of a shard": constants(SHARD, "kept_qos0_bytes_max"),
+    "Log lines that wait for a slow output":
+        [expression(LOG, r"< left \+ ([^)]+)\)", kQueuedLines=constant(LOG, "kQueuedLines"))],
     "Log lines that wait for their topics": constants("broker/frontend/log_topics.h", "kBytesMax"),
     "Connectors": constants(META, "kConnectorsMax"),
     "Definitions of all connectors":
         constants("broker/connector/definition/definition.h", "kAllDefinitionsBytesMax"),
+    "Definitions in one `connector put` or `test`; in the web console": [
+        constant("broker/ctl/commands/connector.cpp", "kDefinitionsBytesMax"),
+        constant("broker/console/http.h", "kBodyBytesMax")],
     "Points of a gateway": constants("broker/connector/gateway/keys.h", "kPointsMax"),
     "Partitions of a connector":
         constants("broker/connector/definition/definition.h", "kPartitionsMax"),
     "QoS 0 that a shard has yet to store for connectors": constants(SHARD, "promoted_bytes_max"),
+    "QoS 0 that a bridge has yet to send; if retained": constants(
+        "broker/connector/bridge/core/outbound.cpp", "kLiveBytesMax", "kLiveRetainedBytesMax"),
+    "SCRAM iterations that PostgreSQL asks for":
+        constants("broker/connector/postgres/scram_limit.h", "kIterationsMax"),
     "Timelines of a connector's queue or a history": constants("proto/base/timelines.h", "kMax"),
     "History subscriptions of a connection":
         constants("broker/frontend/history_desk.h", "kPerClientMax"),
-    "Sparkplug births kept for a connection, and for a loop":
+    "Sparkplug births kept for a connection, and for an event loop":
         constants("broker/frontend/sparkplug/birth_cache.h", "kConnectionBytesMax", "kBytesMax"),
+    "Sparkplug names stored with one message":
+        expressions(BIRTHS, r"(\d+) \+ \d+ \* payload.size", r"(\d+) \* payload.size",
+                    r"\* payload.size\(\), ([^)]+)\)"),
+    "A Sparkplug payload to decode; its JSON":
+        constants("proto/sparkplug/decoding.h", "kPayloadBytesMax", "kDecodedBytesMax"),
+    "Sparkplug metrics shown for one topic":
+        constants("broker/admin/tree/values.h", "kValueMetricsMax", "kValueMetricBytesMax"),
 }
 
 
