@@ -135,6 +135,38 @@ class Manual(Sample):
             self.assert_bad(rules.present_manual, {**formats, "docs/a.md": text}, "upgrading.md")
         self.assert_bad(rules.present_manual, {**formats, "README.md": "46a31caa"}, "version")
 
+    def test_a_guide_above_1500_words(self):
+        full = "| a |\n" * 500
+        self.assert_good(rules.manual_length, {"docs/a.md": full})
+        self.assert_bad(rules.manual_length, {"docs/connectors/a.md": full + "more"},
+                        "docs/connectors/a.md: 1,501 words")
+        for path in ("docs/reference/a.md", "docs/runbook.md", "docs/formats.md", "bench/a.md"):
+            self.assert_good(rules.manual_length, {path: full + "more"})
+
+    def test_a_manual_above_100000_words(self):
+        full = {"docs/reference/a.md": "a " * 60_000, "docs/formats.md": "a\n" * 40_000}
+        self.assert_good(rules.manual_length, {**full, "README.md": "more", "docs/a.svg": "more"})
+        self.assert_bad(rules.manual_length, {**full, "docs/a.md": "more"}, "100,001 words")
+
+    def test_a_page_that_the_index_lacks(self):
+        pages = {"docs/a.md": "[x](b/a.md)", "docs/b/a.md": "", "bench/README.md": ""}
+        self.assert_good(rules.manual_index,
+                         {**pages, "docs/README.md": "[x](./a.md), [y](b/a.md#top)"})
+        for index in ("[x](a.md)", "[x](a.md) b/a.md", "[x](a.md) <!-- [y](b/a.md) -->"):
+            self.assert_bad(rules.manual_index, {**pages, "docs/README.md": index}, "docs/b/a.md: ")
+        self.assert_bad(rules.manual_index, {"docs/a.md": ""}, "docs/README.md has no link")
+
+    def test_a_retired_name_in_a_page_for_users(self):
+        for name, instead in (("Far side", "remote system"), ("far\n  sides", "remote system"),
+                              ("memory sessions", "clean"), ("a bound session", "clean"),
+                              ("non-durable", "clean"), ("Fail-over", "failover")):
+            for path in ("README.md", "docs/reference/a.md", "helm/quorate/README.md"):
+                self.assert_bad(rules.retired_names, {path: name}, f'say "{instead}')
+            self.assert_good(rules.retired_names,
+                             {"docs/reading-the-code.md": name, "storage/README.md": name})
+        self.assert_good(rules.retired_names,
+                         {"docs/a.md": "An outbound session can fail over; that is a failover."})
+
 
 class Lengths(Sample):
     def test_a_function_above_70_lines(self):

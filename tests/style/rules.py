@@ -163,6 +163,22 @@ MAY_NAME_LEVELS = ("docs/upgrading.md", "docs/formats.md", "docs/membership.md",
                    "docs/replication-rules.md")
 # A measurement names the commit that it was taken on.
 MAY_NAME_COMMITS = ("docs/formats.md", "docs/performance.md")
+INDEX = "docs/README.md"
+MANUAL_WORDS_MAX = 100_000
+GUIDE_WORDS_MAX = 1_500
+# Pages for those who change the code. They may use the words of its comments.
+INTERNALS = ("docs/architecture.md", "docs/contributing.md", "docs/formats.md",
+             "docs/membership.md", "docs/reading-the-code.md", "docs/replication-rules.md",
+             "docs/testing.md")
+# Pages in which people look something up. Every page that is in neither list is a guide.
+REFERENCES = ("docs/reference/", "docs/guarantees.md", "docs/limits.md", "docs/mosquitto-conf.md",
+              "docs/performance.md", "docs/runbook.md", "docs/upgrading.md")
+# (pattern, the name to use instead)
+RETIRED_NAMES = (
+    (r"far[\s-]+side", "remote system"),
+    (r"(memory|bound)\s+session|non-durable", "clean session"),
+    (r"fail-over", "failover"),
+)
 TOP_LEVEL = {".ci", ".clang-format", ".clang-tidy", ".flake8", ".github", ".gitignore", ".mypy.ini",
              ".shellcheckrc", "CMakeLists.txt", "LICENSE", "README.md", "SECURITY.md", "bench",
              "broker", "cluster", "deploy", "docs", "helm", "proto", "storage", "tests"}
@@ -452,6 +468,48 @@ def present_manual(tree):
     return out
 
 
+def manual_pages(tree):
+    return [path for path in tree.files if path.startswith("docs/") and path.endswith(".md")]
+
+
+def manual_length(tree):
+    """The manual has at most 100,000 words and a guide at most 1,500, as `wc -w` counts them."""
+    words = {path: len(tree.read(path).split()) for path in manual_pages(tree)}
+    out = [f"{path}: {count:,} words; say fewer things, {GUIDE_WORDS_MAX:,} is the most for a guide"
+           for path, count in words.items()
+           if count > GUIDE_WORDS_MAX and not path.startswith(REFERENCES + INTERNALS)]
+    if (total := sum(words.values())) > MANUAL_WORDS_MAX:
+        out.append(f"docs: {total:,} words; cut what stands twice, {MANUAL_WORDS_MAX:,} is the "
+                   "most")
+    return out
+
+
+def manual_index(tree):
+    """The index links to every page of the manual."""
+    index = tree.read(INDEX) if INDEX in tree.files else ""
+    linked = {link_target(INDEX, link)[0] for _, link in markdown_text.relative_links(index)}
+    return [f"{path}: {INDEX} has no link to it; list it under its reader"
+            for path in manual_pages(tree) if path != INDEX and path not in linked]
+
+
+def retired_names(tree):
+    """One thing has one name in the pages for users."""
+    return [f"{path}:{line}: {' '.join(match[0].split())}: say \"{instead}\""
+            for path in tree.files
+            if path.endswith(".md") and path.startswith(("README", "docs/", "helm/"))
+            and path not in INTERNALS
+            for pattern, instead in RETIRED_NAMES
+            for line, match in matches(tree.read(path), rf"(?i)\b(?:{pattern})")]
+
+
+def link_target(path, link):
+    """The file or folder, and the anchor, that a relative link in the page `path` leads to."""
+    name, _, anchor = (urllib.parse.unquote(part) for part in link.partition("#"))
+    if not name:
+        return path, anchor
+    return posixpath.normpath(posixpath.join(posixpath.dirname(path), name)), anchor
+
+
 def markdown_links(tree):
     """Every relative link in a Markdown file leads to a tracked file or folder, and its anchor."""
     known = {"."}
@@ -464,10 +522,7 @@ def markdown_links(tree):
     out = []
     for path, text in pages.items():
         for line, link in markdown_text.relative_links(text):
-            name, _, anchor = (urllib.parse.unquote(part) for part in link.partition("#"))
-            target = path
-            if name:
-                target = posixpath.normpath(posixpath.join(posixpath.dirname(path), name))
+            target, anchor = link_target(path, link)
             if target not in known:
                 out.append(f"{path}:{line}: {link}: git tracks no {target}; fix or remove the link")
                 continue
@@ -507,4 +562,5 @@ def formatted(tree):
 
 RULES = (include_direction, foreign_headers, fmt_headers, header_form, function_length,
          line_length, readme, forbidden_words, sleeps, one_definition, documented_options,
-         documented_defaults, present_manual, markdown_links, catch_shim, top_level, formatted)
+         documented_defaults, present_manual, manual_length, manual_index, retired_names,
+         markdown_links, catch_shim, top_level, formatted)
