@@ -166,6 +166,8 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_arguments()
+    if options.list:  # ends quietly when its reader does, as in `--list | head`
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     # In unit tests the variable means "only this seed", so each job gets the seed in its own way.
     os.environ.pop("QUORATE_SEED", None)
     names, seed = options.names, FIXED_SEED if options.seed is None else options.seed
