@@ -62,11 +62,12 @@ class Install(unittest.TestCase):
         self.assertEqual(set(re.findall(r"--[a-z][a-z-]+", page.replace("\\-", "-"))),
                          set(re.findall(r"--[a-z][a-z-]+", usage)))
 
-    def test_the_links_of_the_readme_lead_to_installed_files(self):
+    def test_the_links_of_the_readme_and_the_index_lead_to_installed_files(self):
         manual = self.prefix / "share/doc/quorate"
-        links = re.findall(r"\]\(([^):#]+)[)#]", (manual / "README.md").read_text())
+        links = [page.parent / link for page in (manual / "README.md", manual / "docs/README.md")
+                 for link in re.findall(r"\]\(([^):#]+)[)#]", page.read_text())]
         self.assertGreater(len(links), 20)
-        self.assertEqual([link for link in links if not (manual / link).exists()], [])
+        self.assertEqual([link for link in links if not link.exists()], [])
 
     def test_bash_completes_flags_and_options(self):
         def complete(*words):

@@ -51,8 +51,8 @@ class Image(unittest.TestCase):
             await_ready()
             step(100)
 
-    def test_the_line_of_the_readme_serves_on_loopback_and_keeps_messages(self):
-        build, line = example("README.md", "docker run").split("\n", 1)
+    def test_the_anonymous_example_serves_on_loopback_and_keeps_messages(self):
+        build, line = example("docs/install.md", "ALLOW_ANONYMOUS").split("\n", 1)
         self.assertEqual(build, f"docker build -f deploy/Dockerfile -t {TAG} .")
         self.assert_survives_its_container(line)
         self.assertEqual(run("docker", "port", NAME), "1883/tcp -> 127.0.0.1:1883\n")

@@ -7,7 +7,8 @@ from lib.case import quorate_only
 from lib.manual import Terminal, commands, why_not
 
 QUICKSTART = "./deploy/quickstart.sh"
-WALK_THROUGH = "Walk-through: three secure nodes"
+THREE_NODES = "docs/three-nodes.md"
+FIRST_MESSAGE = "Add users and send a message"
 SET_PATH = "PATH=$PWD/build/bin:$PATH"
 FASTER = {"QUORATE_CLUSTER__SHARDS": "4"}
 
@@ -40,27 +41,26 @@ class Manual(unittest.TestCase):
     def assert_no_broker_is_left(self):
         self.follow(["grep -x quorate /proc/[0-9]*/comm  # exits with 1"])
 
-    def test_readme(self):
-        start, tests, *steps = commands("README.md")
+    def test_readme_and_install(self):
+        start, tests, *first_message = commands("README.md")
         # The first stays in the foreground, and the second is what runs this test.
         self.assertEqual([each.split("#")[0].strip() for each in (start, tests)],
                          [QUICKSTART, "./tests/run.sh"])
-        first_message = commands("README.md", "A first message")
         self.follow([f"{QUICKSTART} >quickstart.out 2>&1 & foreground=$!"])
         self.terminal.wait_for("grep -q 'quorate is ready' quickstart.out")
         self.follow(first_message)
         self.follow(["curl -fsS http://127.0.0.1:9641/", "kill $foreground; wait $foreground"])
-        self.follow(steps[len(first_message):])
+        self.follow(commands("docs/install.md"))
         self.assert_no_broker_is_left()
 
     def test_cluster(self):
         self.follow(commands("docs/cluster.md"))
         self.assert_no_broker_is_left()
 
-    def test_security(self):
-        steps = commands("docs/security.md")
+    def test_three_nodes(self):
+        steps = commands(THREE_NODES)
         stop = next(at for at, command in enumerate(steps) if command.startswith("kill "))
-        self.assertLessEqual(len(commands("docs/security.md", WALK_THROUGH)), 8)
+        self.assertLessEqual(steps.index(commands(THREE_NODES, FIRST_MESSAGE)[-1]) + 1, 8)
         self.follow([SET_PATH, *steps[:stop]])
         self.replace_ca_with_connected_clients()
         self.follow(steps[stop:])
@@ -81,16 +81,16 @@ class Manual(unittest.TestCase):
                 f"ip netns exec h{n} sh -c 'mount --bind ~/lib{n} /var/lib && cd / && "
                 f"exec quorate --config ~/etc{n}/quorate.yaml' >n{n}.log 2>&1 &"])
         self.follow(step.replace("127.0.0.1", hosts[0]).replace("127.0.0.2", hosts[-1])
-                    for step in commands("docs/security.md", WALK_THROUGH)[3:])
+                    for step in commands(THREE_NODES, FIRST_MESSAGE))
         self.follow([f"quoratectl node list -o name | wc -l  # prints: {len(hosts)}",
                      "quoratectl context test", "test -d ~/lib1/quorate",
                      f"QUORATECTL_CONFIG=none quoratectl --server {hosts[0]}:7401 "
                      "--cacert ca/nodes/ca.crt node list  # exits with 4"])
 
-    def test_security_on_one_host(self):
+    def test_one_production_node(self):
         self.walk_through_on("a.test")
 
-    def test_security_on_separate_machines(self):
+    def test_three_nodes_on_separate_machines(self):
         self.walk_through_on("a.test", "b.test", "192.0.2.3")
 
     def replace_ca_with_connected_clients(self):
