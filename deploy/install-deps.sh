@@ -256,7 +256,7 @@ case "${1:-}" in
         ;;
     --release)
         required=(aardvark-dns buildah busybox-static debootstrap iptables cmd:jq=jq netavark podman
-            podman-compose cmd:runc=runc systemd-container) optional=()
+            podman-compose python3-matplotlib cmd:runc=runc systemd-container) optional=()
         provide_from_conda 'actionlint, Helm and Syft' "$project/build-tools/release" \
             actionlint kubernetes-helm=4.2 syft
         ;;

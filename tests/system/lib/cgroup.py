@@ -114,6 +114,25 @@ class MemoryCgroup:
         wait_until(removed, f"the processes of {self.path} have ended")
 
 
+class DiskCgroup(MemoryCgroup):
+    """Limits the writes to one device instead, as a cloud's volume does. Only in version 1, where
+    a process can be in it and in a MemoryCgroup."""
+
+    controller = "blkio"
+
+    def __init__(self) -> None:
+        super().__init__(0)
+
+    def _set_limits(self) -> None:
+        pass
+
+    def throttle(self, path: str, writes_per_second: int) -> None:
+        """The device that holds `path`; 0 lifts the limit."""
+        device = os.stat(path).st_dev
+        (self.path / "blkio.throttle.write_iops_device").write_text(
+            f"{os.major(device)}:{os.minor(device)} {writes_per_second}")
+
+
 class ThreadCgroup(MemoryCgroup):
     """Limits threads instead, once allow() is called."""
 

@@ -1,0 +1,182 @@
+"""The events of the dress rehearsal. Each uses the manual's commands, and ends when the cluster is
+whole again."""
+
+import contextlib
+import dataclasses
+import shutil
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from lib.sick_disks import flip_bit
+from lib.wait import let_pass
+from rehearsal_load import WORKERS, Load
+from rehearsal_plant import PATIENCE, Plant, await_condition
+from rehearsal_record import Fault, Record
+
+SLOW_WRITES_PER_SECOND = 20
+
+
+@dataclasses.dataclass
+class Scene:
+    plant: Plant
+    load: Load
+    record: Record
+    haste: float  # what a fault's duration is divided by
+
+    def last(self, seconds: float) -> None:
+        let_pass(seconds / self.haste)
+
+    @contextlib.contextmanager
+    def fault(self, *codes: str) -> Iterator[None]:
+        """While it lasts, the overview has to show the first code, and always one of them."""
+        began = self.record.now()
+        yield
+        self.record.faults.append(Fault(list(codes), began, self.record.now()))
+
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        """Only within one may a client be refused or disconnected."""
+        outage = self.load.expect_faults()
+        yield
+        self.load.await_fleet()
+        outage.ended = time.monotonic()
+
+
+def node_killed(scene: Scene) -> None:
+    host = scene.plant.hosts[1]
+    with scene.outage():
+        host.kill()
+        with scene.fault("node_down", "node_unreachable"):
+            scene.last(45)
+        host.start()
+        scene.plant.await_cluster("healthy")
+
+
+def devices_return(scene: Scene) -> None:
+    fleet = scene.load.fleet
+    with scene.outage():
+        fleet.powered = False
+        await_condition(lambda: not fleet.online, "all devices are off")
+        scene.last(15)
+        fleet.powered = True
+
+
+def workers_redeployed(scene: Scene) -> None:
+    scene.load.stop_workers()
+    scene.last(20)
+    scene.load.start_workers(scene.load.pool.readers[WORKERS:])
+
+
+def database_down(scene: Scene) -> None:
+    plant = scene.plant
+    plant.database.stop()
+    with scene.fault("connector_retrying"):
+        scene.last(300)
+    plant.database.start()
+    await_condition(lambda: all(each["code"] != "connector_retrying"
+                                for each in plant.overview()["problems"]), "the connector writes")
+
+
+def slow_disk(scene: Scene) -> None:
+    host = scene.plant.hosts[0]
+    host.disk.throttle(host.volume.path, SLOW_WRITES_PER_SECOND)
+    try:
+        with scene.fault("disk_slow"):
+            scene.last(60)
+    finally:
+        host.disk.throttle(host.volume.path, 0)
+    await_condition(lambda: all(each["code"] != "disk_slow"
+                                for each in scene.plant.overview()["problems"]), "the disk is well")
+
+
+def flipped_bit(scene: Scene) -> None:
+    plant, host = scene.plant, scene.plant.hosts[2]
+    table = max(Path(host.volume.data_dir).glob("**/*.sst"), key=lambda each: each.stat().st_size)
+    with scene.outage():
+        flip_bit(table, table.stat().st_size // 2)
+        code, out, errors = plant.attempt("node", "scrub", "--node", host.name, "--timeout", "5m")
+        if code != 1:
+            raise AssertionError(f"the scrub of {table} exited with {code}: {out}{errors}")
+        with scene.fault("storage_damaged", "groups_under_replicated", "node_not_ready",
+                         "node_unreachable", "node_unresponsive", "node_down"):
+            await_condition(lambda: host.has_logged("storage_repair_completed"), "the repair")
+        plant.await_cluster("settled")
+
+
+def fourth_node(scene: Scene) -> None:
+    plant, first, host = scene.plant, scene.plant.hosts[0], scene.plant.hosts[3]
+    shutil.copytree(first.home, host.home)
+    host.configure(first.config)
+    plant.certify(host)
+    host.start()
+    plant.await_cluster("members=4", "settled")
+    plant.nodes = plant.hosts
+    plant.list_targets()
+    scene.last(30)
+    plant.run("node", "remove", host.name, "--wait", "--yes")
+    host.await_exit()
+    plant.nodes = plant.hosts[:3]
+    plant.list_targets()
+    plant.await_cluster("settled")
+
+
+def certificates_renewed(scene: Scene) -> None:
+    for host in scene.plant.nodes:
+        scene.plant.certify(host)
+        renewed = (host.home / "node.crt").read_text()
+        await_condition(lambda: host.certificate() in renewed, f"{host.name} has its certificate")
+    scene.plant.run("check", "cert")
+
+
+def rolling_restart(scene: Scene) -> None:
+    with scene.outage():
+        for host in scene.plant.nodes:
+            scene.plant.run("node", "restart-safe", host.name, "--wait",
+                            "--timeout", f"{PATIENCE}s")
+            host.terminate()
+            host.await_exit()
+            host.start()
+            scene.plant.await_cluster("healthy")
+
+
+def backup_and_restore(scene: Scene) -> None:
+    plant, (first, *others) = scene.plant, scene.plant.nodes
+    plant.history.backed_up = time.monotonic()
+    backup = plant.run("-o", "name", "backup", "create", "--to", ".").strip()
+    plant.run("backup", "verify", backup)
+    with scene.outage():
+        for host in plant.nodes:
+            host.terminate()
+        for host in plant.nodes:
+            host.await_exit()
+            shutil.rmtree(host.volume.data_dir)
+        plant.history.restored = time.monotonic()
+        plant.run("backup", "restore", "--config", str(first.config), backup)
+        first.start()
+        plant.await_cluster("healthy")
+        for host in others:
+            host.start()
+        plant.await_cluster("members=3", "settled")
+
+
+@dataclasses.dataclass(frozen=True)
+class Event:
+    label: str
+    act: Callable[[Scene], None]
+    reports: tuple[str, ...] = ()  # alerts that say for a while afterwards that it happened
+
+
+EVENTS = {
+    "kill": Event("node killed", node_killed),
+    "return": Event("devices return", devices_return),
+    "workers": Event("workers redeployed", workers_redeployed),
+    "database": Event("database down", database_down),
+    "disk": Event("slow disk", slow_disk),
+    "bit": Event("flipped bit", flipped_bit, ("QuorateStorageRepaired", "QuorateErrorsLogged")),
+    "fourth": Event("fourth node", fourth_node),
+    "certificates": Event("certificates renewed", certificates_renewed),
+    "rolling": Event("rolling restart", rolling_restart),
+    # It is the third start of the node that was killed.
+    "restore": Event("backup and restore", backup_and_restore, ("QuorateRestarts",)),
+}

@@ -1,0 +1,112 @@
+"""The clients of the dress rehearsal: devices, workers, and what reads the three connectors."""
+
+import time
+from typing import Any
+
+from lib.wait import let_pass
+from lib.workload.actor import TICK, Pace
+from lib.workload.connectors import HistoryReader, RuleReader, put_connectors
+from lib.workload.driver import Workload
+from lib.workload.meters import Census, Meters
+from lib.workload.readers import MqttReader
+from lib.workload.receivers import StandingReader
+from lib.workload.specs import Reader, Source, Subscription, shared
+from rehearsal_plant import BACKEND, PATIENCE, Plant, await_condition
+
+FLOW, PERIOD, WORKERS = "devices", 60, 6
+QUEUE = {"bytes": "256MiB"}
+
+
+def of_states(name: str, kind: str) -> Subscription:
+    return Subscription(name, FLOW, kind, (Reader(name, durable=True, qos=1),), levels=("+/state",))
+
+
+class Rule(RuleReader):
+    def definition(self) -> dict[str, Any]:
+        return {"queue": QUEUE, "partitions": 3,
+                "sql": "SELECT payload FROM message WHERE level(3) = 'state'",
+                "republish": {"topic": self.prefix + "${topic}"}}
+
+
+class History(HistoryReader):
+    def definition(self) -> dict[str, Any]:
+        """Short enough to level off within a run."""
+        return {"history": {"age": "10m", "bytes": "1GiB", "readers": {"users": [BACKEND]}}}
+
+
+class Table(StandingReader):
+    """A PostgreSQL connector. Its rows are read when the load has ended."""
+
+    def __init__(self, spec: Reader, subscription: Subscription, plant: Plant) -> None:
+        super().__init__(spec, subscription, plant)
+        self.database, self.pace = plant.database, Pace(5)
+        self.recorded: set[str] = set()
+
+    def step(self) -> None:
+        if not self.settled():
+            self.database.sql("CREATE TABLE readings (id bigint GENERATED ALWAYS AS IDENTITY, "
+                              "topic text, state text); GRANT INSERT ON readings TO quorate")
+            put_connectors(self.site, self.node, {self.name: {
+                "from": [self.filter], "queue": QUEUE, "partitions": 3,
+                "postgres": {"dsn_file": "pg.dsn", "table": "readings",
+                             "columns": {"topic": "${topic}", "state": "${payload}"}}}})
+            self.stay.subscribed = time.monotonic()
+        elif self.stage.ending and self.pace.due():
+            for row in self.database.sql("SELECT * FROM readings ORDER BY id").splitlines():
+                number, topic, state = row.split("|")
+                if number not in self.recorded:
+                    self.recorded.add(number)
+                    self.record(topic, state.encode(), 1)
+        let_pass(10 * TICK)
+
+    def close(self) -> None:
+        pass
+
+
+class Load(Workload):
+    def __init__(self, plant: Plant) -> None:
+        super().__init__(plant, PATIENCE)
+        # As in a Deployment, the workers of each release have client IDs of their own.
+        self.pool = shared("workers", FLOW, [
+            Reader(f"worker-{release}-{number}", durable=True, qos=1, window=32, node=number + 1)
+            for release in "ab" for number in range(WORKERS)])
+        self.history.subscriptions.append(self.pool)
+        self.history.strict_order = False
+        self.workers: list[MqttReader] = []
+
+    def start(self, devices: list[str]) -> None:
+        self.start_workers(self.pool.readers[:WORKERS])
+        self.subscribe(of_states("ruled", "rule"), kind=Rule)
+        self.subscribe(of_states("recent", "history"), kind=History)
+        self.subscribe(of_states("readings", "connector"), kind=Table)
+        self.fleet = Meters(Source("fleet", FLOW), self.site, devices, PERIOD)
+        self.add(self.fleet)
+        self.await_fleet()
+
+    def start_workers(self, specs: tuple[Reader, ...]) -> None:
+        self.workers = self.add(*(MqttReader(each, self.pool, self.site) for each in specs))
+        self.await_all(self.workers, MqttReader.settled, "subscribe")
+
+    def stop_workers(self) -> None:
+        """They neither unsubscribe nor disconnect."""
+        for worker in self.workers:
+            worker.stop()
+            worker.join()
+            self.actors.remove(worker)
+
+    def await_fleet(self) -> None:
+        """Until all devices and readers are connected."""
+        def connected() -> bool:
+            if self.history.faults:
+                raise AssertionError("\n".join(self.history.faults))
+            return self.fleet.online == len(self.fleet.meters) and all(
+                each.settled() for each in self.readers + self.workers)
+        await_condition(connected, "all clients are connected")
+
+    def finish(self) -> list[str]:
+        """Ends the load; the findings of the ledger."""
+        self.drain(PATIENCE, still=10)
+        census, = self.add(Census(Reader("census"), self.site, self.fleet))
+        census.join()
+        self.stop()
+        return list(self.findings())
