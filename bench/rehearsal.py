@@ -34,6 +34,7 @@ from rehearsal_picture import draw
 from rehearsal_plant import Plant
 from rehearsal_record import QUIET, Phase, Record, Sample, findings
 
+MARKER = ".rehearsal"  # in a folder that the next run may empty
 SAMPLE_SECONDS, BUCKET_SECONDS = 2, 5
 QUIET_SECONDS, SETTLING_SECONDS = 45, 2 * PERIOD  # between the events; before and after all
 
@@ -139,8 +140,7 @@ def parse() -> argparse.Namespace:
 def obstacle(options: argparse.Namespace) -> str | None:
     if not options.tarball.is_file():
         return f"there is no file {options.tarball}"
-    if options.out.exists() and any(options.out.iterdir()) and not (
-            options.out / "cluster/ca").is_dir():
+    if any(options.out.glob("*")) and not (options.out / MARKER).exists():
         return f"{options.out} has files that are not from a rehearsal"
     if not shutil.which("prometheus"):
         return "needs prometheus, which deploy/install-deps.sh --tests provides"
@@ -158,6 +158,7 @@ def main() -> int:
             return 2
         shutil.rmtree(options.out, ignore_errors=True)
         options.out.mkdir(parents=True)
+        (options.out / MARKER).touch()
         return subprocess.call([*network.apart(), sys.executable, *sys.argv, "--inside"])
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     gc.disable()  # its pauses would count as latency

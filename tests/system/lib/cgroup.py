@@ -1,15 +1,13 @@
 """A memory cgroup of version 1 or 2, like the one that a container's limit makes. Needs root."""
 
 import errno
-import itertools
 import os
 import re
+import uuid
 from pathlib import Path
 
 from lib.broker import Broker
 from lib.wait import wait_until
-
-_serial = itertools.count(1)
 
 
 class CgroupUnavailable(Exception):
@@ -43,7 +41,8 @@ class MemoryCgroup:
     def __init__(self, limit_bytes: int) -> None:
         parent, self.unified = _parent(self.controller)
         self.limit_bytes = limit_bytes
-        self.path = parent / f"quorate-test-{os.getpid()}-{next(_serial)}"
+        # A process ID is not unique in a PID namespace.
+        self.path = parent / f"quorate-test-{uuid.uuid4().hex[:12]}"
         try:
             self.path.mkdir()
         except OSError as error:

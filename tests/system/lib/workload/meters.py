@@ -16,6 +16,8 @@ from lib.workload.history import NEVER, Message, Stay
 ANSWER_SECONDS = 30  # after which a device gives up its connection
 BACK_OFF_SECONDS = 5, 30  # the longest first delay before a reconnect, and the longest of all
 CENSUS_SECONDS = 60
+# One thread computes every handshake. More at a time would take it longer than a broker waits.
+CONNECTING_MAX = 1000
 PAYLOAD_BYTES = 50  # beside the message's name
 
 
@@ -28,7 +30,7 @@ class Meter:
         self.topic = f"{fleet.spec.flow}/{name}/state"
         self.sock = self.stay = self.proceed = None
         self.buffer, self.open = b"", {}  # messages by packet identifier, in the order sent
-        self.made = self.attempts = self.failures = 0
+        self.made = self.attempts = self.failures = self.phase = 0
         self.subscribed, self.waits_since = False, NEVER
 
     def connected(self):
@@ -97,6 +99,7 @@ class Meter:
     def resume(self, present):
         self.stay.accepted, self.stay.resumed, self.failures = time.monotonic(), present, 0
         self.fleet.online += 1
+        self.fleet.connecting.discard(self)
         if self.subscribed and not present:
             raise AssertionError(f"n{self.stay.node} does not know the session of {self.name}")
         if not self.subscribed:
@@ -130,6 +133,7 @@ class Meter:
     def hang_up(self):
         """With a reset, and without DISCONNECT."""
         self.fleet.online -= self.connected()
+        self.fleet.connecting.discard(self)
         if self.stay and not self.history.closed:
             self.stay.ended = time.monotonic()
         if self.sock:
@@ -149,10 +153,12 @@ class Meters(Actor):
         self.meters = [Meter(self, name) for name in names]
         self.acknowledged, self.failures = [], collections.Counter()  # by cause
         self.online, self.powered, self.was_powered = 0, True, True
+        self.connecting, self.waiting = set(), collections.deque()
         self.timers, self.serial = [], 0
         for number, meter in enumerate(self.meters):
             self.after(period * number / len(names), self.dial, meter)
-            self.after(period * self.random.random(), self.report, meter)
+            meter.phase = period * self.random.random()
+            self.plan_report(meter)
         self.after(1, self.give_up_waiting, None)
 
     def after(self, seconds, action, meter):
@@ -168,6 +174,11 @@ class Meters(Actor):
             for meter in self.meters:
                 meter.hang_up()
                 self.dial(meter)
+        while self.waiting and len(self.connecting) < CONNECTING_MAX:
+            meter = self.waiting.popleft()
+            if self.was_powered and not meter.sock:
+                self.connecting.add(meter)
+                meter.dial()
         for key, _ in self.selector.select(min(TICK, self.timers[0][0] - time.monotonic())):
             self.attempt(key.data, key.data.proceed)
         while self.timers[0][0] <= time.monotonic():
@@ -194,12 +205,15 @@ class Meters(Actor):
         meter.failures = min(meter.failures + 1, 8)
 
     def dial(self, meter):
-        if self.was_powered and not meter.sock:
-            meter.dial()
+        self.waiting.append(meter)
+
+    def plan_report(self, meter):
+        """By the clock, or the reports that one delay held up would come together ever after."""
+        self.after(self.period - (time.monotonic() - meter.phase) % self.period, self.report, meter)
 
     def report(self, meter):
         if not self.stage.ending:
-            self.after(self.period, self.report, meter)
+            self.plan_report(meter)
             self.attempt(meter, meter.report)
 
     def give_up_waiting(self, _):
