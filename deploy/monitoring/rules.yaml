@@ -357,7 +357,8 @@ groups:
       description: Check DNS, network policies and the link certificates.
   - alert: QuorateLinksRefused
     expr: sum by (namespace, job, cluster, pod, instance, reason) (increase(quorate_link_refused_total[3m]))
-      > 0
+      > 0 unless sum by (namespace, job, cluster, pod, instance, reason) (increase(quorate_link_refused_total{
+      reason=~"unknown_node|not_a_member|own_node_id|old_incarnation|old_epoch"}[3m])) < 45
     for: 5m
     labels:
       severity: warning

@@ -339,6 +339,13 @@ class Rules(chart.ChartCase):
                                   plain_rules())
         self.assertEqual(code, 0, out)
 
+    def test_starts_in_a_row_are_no_refused_link_but_a_peer_that_stays_unknown_is(self):
+        unknown = 'quorate_link_refused_total{reason="unknown_node"}'
+        code, out = self.promtool([scenario({unknown: rising(6)}, 10)])
+        self.assertEqual(code, 0, out)
+        out = self.promtool([scenario({unknown: rising(30)}, 10)])[1]
+        self.assertEqual(re.findall(r'alertname="(\w+)"', out), ["QuorateLinksRefused"])
+
     def test_neither_a_large_disk_nor_a_lost_scrape_is_an_emergency(self):
         large = {"quorate_disk_free_bytes": level(1e11), "quorate_disk_used_bytes": level(2e12)}
         code, out = self.promtool([scenario(large, 15)])

@@ -335,9 +335,13 @@
       annotations:
         summary: "Node {{ NODE }} cannot reach all other nodes"
         description: "Check DNS, network policies and the link certificates."
+    # Each start, join and removal brings a few refusals with the second part's reasons. A peer that stays refused tries
+    # again within 2 s.
     - alert: QuorateLinksRefused
       expr: >-
         sum by (NODE, reason) (increase(quorate_link_refused_total{SELF}[3m])) > 0
+        unless sum by (NODE, reason) (increase(quorate_link_refused_total{SELF,
+        reason=~"unknown_node|not_a_member|own_node_id|old_incarnation|old_epoch"}[3m])) < 45
       for: 5m
       labels: {severity: warning}
       annotations:
