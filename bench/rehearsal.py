@@ -92,7 +92,7 @@ def traffic(scene: Scene) -> list[dict[str, float]]:
         bucket = (each.answered - scene.record.start) // BUCKET_SECONDS
         waits[bucket].append((each.answered - each.sent) * 1000)
     rows = []
-    for bucket in range(int(scene.record.phases[-1].ended // BUCKET_SECONDS)):
+    for bucket in range(int(scene.record.samples[-1].at // BUCKET_SECONDS)):
         times = sorted(waits[bucket]) or [float("nan")]
         rows.append({"at": (bucket + 0.5) * BUCKET_SECONDS,
                      "rate": len(waits[bucket]) / BUCKET_SECONDS,
@@ -110,9 +110,13 @@ def rehearse(options: argparse.Namespace, resources: contextlib.ExitStack) -> di
     observer = Observer(scene)
     observer.start()
     resources.callback(observer.stop)
-    play(scene, options.events)
-    observer.stop()
-    found = load.finish() + findings(scene.record)
+    try:
+        play(scene, options.events)
+        observer.stop()
+        found = load.finish()
+    except AssertionError as error:  # what was seen until then still gets its report
+        found = [f"stopped: {error}"]
+    found += findings(scene.record)
     found += [f"node: {each.name} has died; see {each.log}" for each in plant.nodes
               if not each.process or each.process.poll() is not None]
     return {"version": plant.run("--version").strip(), "findings": found,

@@ -51,7 +51,8 @@ class Table(StandingReader):
                 "postgres": {"dsn_file": "pg.dsn", "table": "readings",
                              "columns": {"topic": "${topic}", "state": "${payload}"}}}})
             self.stay.subscribed = time.monotonic()
-        elif self.stage.ending and self.pace.due():
+        elif self.stage.ending and self.pace.due() and len(self.recorded) != int(
+                self.database.sql("SELECT count(*) FROM readings")):
             for row in self.database.sql("SELECT * FROM readings ORDER BY id").splitlines():
                 number, topic, state = row.split("|")
                 if number not in self.recorded:

@@ -92,7 +92,7 @@ class Meter:
             self.subscribed = True
         elif packet.kind == wire.CONNACK and not packet.code:
             self.resume(packet.session_present)
-        else:
+        elif packet.kind != wire.PINGRESP:
             code = packet.codes[0] if packet.kind == wire.SUBACK else packet.code
             raise ConnectionError(f"{wire.NAMES[packet.kind]} 0x{code:02X}")
 
@@ -117,6 +117,10 @@ class Meter:
             self.made += 1
             self.waits_since = min(self.waits_since, time.monotonic())
             self.send(packet_id)
+
+    def ping(self):
+        if self.connected():
+            self.sock.send(wire.pingreq())
 
     def send(self, packet_id, dup=False):
         self.sock.send(wire.publish(self.topic, self.open[packet_id].payload(), qos=1, retain=True,
@@ -212,9 +216,8 @@ class Meters(Actor):
         self.after(self.period - (time.monotonic() - meter.phase) % self.period, self.report, meter)
 
     def report(self, meter):
-        if not self.stage.ending:
-            self.plan_report(meter)
-            self.attempt(meter, meter.report)
+        self.plan_report(meter)
+        self.attempt(meter, meter.ping if self.stage.ending else meter.report)
 
     def give_up_waiting(self, _):
         self.after(1, self.give_up_waiting, None)
