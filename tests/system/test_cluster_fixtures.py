@@ -99,6 +99,10 @@ class ThreeNodesOfLevel15(GatewayChecks, ThreeNodesOfLevel14):
     release = "level15"
 
 
+class ThreeNodesOfEarlyLevel16(ThreeNodesOfLevel15):
+    release = "level16-early"
+
+
 class ThreeNodesOfLevel16(ThreeNodesOfLevel15):
     release = "level16"
 

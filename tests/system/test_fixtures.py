@@ -162,6 +162,14 @@ class BackupOfLevel15WithoutOpcUa(GatewayChecks, BackupOfLevel14):
         node.binary = without_opcua()
 
 
+class OneNodeOfEarlyLevel16(OneNodeOfLevel15):
+    release = "level16-early"
+
+
+class BackupOfEarlyLevel16(GatewayChecks, BackupOfLevel14):
+    release = "level16-early"
+
+
 class OneNodeOfLevel16(OneNodeOfLevel15):
     release = "level16"
 
