@@ -56,6 +56,7 @@ class NodeRoutes {
 
     [[nodiscard]] std::vector<Change> take_changes();
     [[nodiscard]] std::vector<Shown> take_shown();
+    [[nodiscard]] std::size_t filters() const { return filters_.size(); }
 
   private:
     struct Filter {
