@@ -252,7 +252,7 @@ class Healthy(PagesCase):
         self.browser.click("QuorateRestarts")
         self.browser.await_text("The process was killed", ".prose td")
         self.assert_presentable("runbook")
-        self.browser.click("QuorateMemoryHigh")
+        self.browser.click("lack of memory")
         self.browser.await_text("QuorateMemoryHigh", "h2")
 
     def test_a_standalone_node_offers_no_actions(self):
