@@ -109,5 +109,4 @@ class Load(Workload):
         self.drain(PATIENCE, still=10)
         census, = self.add(Census(Reader("census"), self.site, self.fleet))
         census.join()
-        self.stop()
         return list(self.findings())

@@ -81,7 +81,6 @@ class Fleet(unittest.TestCase):
     def finish(self):
         self.load.drain(30, still=0.5)
         self.load.add(Census(Reader("census"), self.load.site, self.fleet))[0].join()
-        self.load.stop()
         return self.load.findings()
 
     def test_messages_wills_and_states_are_accounted_for_through_a_kill(self):
