@@ -114,9 +114,13 @@ class Plant:
 
     async def stop(self) -> None:
         if self.listener:
-            for client in list(self.listener.clients):
-                client.transport.abort()
-            await self.listener.stop()
+            # asyncua waits for every connection, also for one that comes while it stops.
+            stopping = asyncio.ensure_future(self.listener.stop())
+            while not stopping.done():
+                for client in list(self.listener.clients):
+                    client.transport.abort()
+                await asyncio.wait([stopping], timeout=0.1)
+            await stopping
             self.listener = None
         for session in self.sessions():
             await session.close_session(True)
