@@ -54,7 +54,8 @@ TEST_CASE("large packets are presented in their own blocks, however they arrive"
         SizedPackets rig;
         Client client = rig.server.connect();
         std::string all;
-        for (const std::size_t size : {100'000U, 100'000U, 10U, 70'000U, 900'000U, 20U})
+        // Up to 80 KiB can lie whole in the shared buffer, if the kernel joins the pieces.
+        for (const std::size_t size : {100'000U, 100'000U, 10U, 82'000U, 900'000U, 20U})
             all += sized_packet(size, static_cast<char>('a' + all.size() % 26));
         for (std::size_t at = 0; at < all.size(); at += piece)
             rig.send(client, std::string_view(all).substr(at, piece));
