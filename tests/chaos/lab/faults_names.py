@@ -81,8 +81,10 @@ def dns_rolling(scene):
         node.note_end(0)
         come_back_elsewhere(scene, node)
     scene.end()
+    # Each start warns that this cluster has client events without ACL rules.
     warnings = [line for node in scene.members for line in node.lines
-                if re.search(r"Z warn +(link|node|broker):|no quorum", line)]
+                if re.search(r"Z warn +(link|node|broker):|no quorum", line)
+                and "event=client_events_unprotected" not in line]
     if warnings:
         raise AssertionError(f"an ordinary restart logs warnings: {warnings[:3]}")
 
