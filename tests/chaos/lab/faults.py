@@ -10,6 +10,7 @@ import time
 from typing import Callable
 
 from lib.network import ANY, NotInjected
+from lib.wait import wait_until
 
 AMONG = ("kill", "pause", "hiccups", "dns-rolling", "cut-links", "cut-deaf", "power-all",
          "disk-full", "slow-disk", "relay-stall")
@@ -218,18 +219,17 @@ def cut_tables(scene):
 
 
 def leaders_of_tables(scene):
-    """Two nodes: one that leads both stands still until it leads one at most."""
-    for _ in range(10):
+    """Two nodes: one that leads both hands `wildcards` over."""
+    def apart():
         led = scene.members[0].leaders()
         one, other = led["meta"], led["wildcards"]
-        if one and other and one != other:
-            return scene.members[one - 1], scene.members[other - 1]
         if one and one == other:
-            scene.members[one - 1].pause()
-            scene.hold(2.0)
-            scene.members[one - 1].resume()
-        scene.hold(1.0)
-    raise NotInjected("one node leads both tables, again and again")
+            scene.members[0].ctl("raft", "transfer-leader", "wildcards",
+                                 f"n{one % len(scene.members) + 1}")
+        elif one and other:
+            return scene.members[one - 1], scene.members[other - 1]
+        return None
+    return wait_until(apart, "two nodes lead the tables")
 
 
 @fault("cut-ring", "each of five reaches its two neighbours only, for 12 s", count=5, hits=5,
