@@ -9,13 +9,15 @@ None of these loads is among those of public benchmarks, by which a release is j
 
 import argparse
 import os
+import resource
 import signal
 import subprocess
 import sys
 
 from clusters import Quorate, absolute_path, running
 
-DEVICES = "--pubs 800 --window 1 --e2e 4 --persistent --clean-publishers"
+OPEN_FILES = 1024  # what buildah grants a build; the loads have to fit
+DEVICES = "--pubs 600 --window 1 --e2e 4 --persistent --clean-publishers"
 # Most have a rate. Otherwise the cheapest messages would outnumber all others, and the compiler
 # would take the code that runs once per batch for cold.
 LOADS = (
@@ -34,7 +36,7 @@ LOADS = (
     "retained --clients 3000 --subs 5",
     "sessions --clients 200 --messages 100",
     "visits --clients 1500",
-    "conns --clients 800 --subscribe --hold 0",
+    "conns --clients 600 --subscribe --hold 0",
 )
 
 
@@ -67,6 +69,7 @@ def main() -> int:
     parser.add_argument("programs", type=absolute_path, help="the folder of quorate")
     parser.add_argument("--seconds", type=float, default=1.5, help="of each load (default 1.5)")
     chosen = parser.parse_args()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
     try:
         for nodes in (1, 3):
             train(chosen.programs, nodes, chosen.seconds)
