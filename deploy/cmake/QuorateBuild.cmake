@@ -139,8 +139,16 @@ endfunction()
 
 # For the batches that bench/train.py exercises. See deploy/release/optimize.sh.
 function(quorate_profiled)
+    if(NOT QUORATE_PROFILE)
+        return()
+    endif()
+    # A profile names functions by their file. ccache would make the paths relative in the first
+    # build only, since it passes the flags of the second to the compiler as they are.
+    set(launcher ${CMAKE_CXX_COMPILER_LAUNCHER})
+    list(FILTER launcher EXCLUDE REGEX "^CCACHE_BASEDIR=")
     foreach(name IN LISTS ARGN)
         target_compile_options(${name} PRIVATE ${QUORATE_PROFILE_FLAGS})
+        set_target_properties(${name} PROPERTIES CXX_COMPILER_LAUNCHER "${launcher}")
     endforeach()
 endfunction()
 
