@@ -118,8 +118,9 @@ groups:
       description: A member is down or unreachable, or new replicas are not being built.
   - alert: QuorateLeadersFlap
     expr: sum by (namespace, job, cluster, pod, instance) (increase(quorate_raft_leader_changes_total[30m]))
-      > 5 * sum by (namespace, job, cluster, pod, instance) (quorate_raft_groups)
-    for: 5m
+      > 5 * sum by (namespace, job, cluster, pod, instance) (quorate_raft_groups) and sum by (namespace,
+      job, cluster, pod, instance) (increase(quorate_raft_leader_changes_total[5m])) > 0
+    for: 15m
     labels:
       severity: warning
     annotations:
@@ -188,7 +189,7 @@ groups:
         }}'
       description: The node may be partitioned or losing its leadership repeatedly.
   - alert: QuorateSlowCommit
-    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_raft_commit_seconds_bucket[5m])))
+    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_raft_commit_seconds_bucket[2m])))
       > 0.25
     for: 10m
     labels:
@@ -200,7 +201,7 @@ groups:
 - name: quorate-storage
   rules:
   - alert: QuorateSlowDisk
-    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_raft_fsync_seconds_bucket[5m])))
+    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_raft_fsync_seconds_bucket[2m])))
       > 0.1
     for: 10m
     labels:
@@ -334,7 +335,7 @@ groups:
         connection limit
       description: At the limit it closes new connections.
   - alert: QuorateLoopsLate
-    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_event_loop_delay_seconds_bucket[5m])))
+    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_event_loop_delay_seconds_bucket[2m])))
       > 0.1
     for: 10m
     labels:
@@ -376,7 +377,7 @@ groups:
         }} s
       description: This affects the expiry of tokens, bans and certificates. Check NTP.
   - alert: QuorateLinksSlow
-    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_link_rtt_seconds_bucket{class="consensus"}[5m])))
+    expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_link_rtt_seconds_bucket{class="consensus"}[2m])))
       > 0.1
     for: 10m
     labels:

@@ -346,6 +346,25 @@ class Rules(chart.ChartCase):
         out = self.promtool([scenario({unknown: rising(30)}, 10)])[1]
         self.assertEqual(re.findall(r'alertname="(\w+)"', out), ["QuorateLinksRefused"])
 
+    def test_leaders_flap_only_while_they_keep_changing(self):
+        changes = "quorate_raft_leader_changes_total"
+        restarts = {changes: "0x10 200x3 400x100"}
+        code, out = self.promtool([scenario(restarts, minute) for minute in (19, 25, 31, 37)])
+        self.assertEqual(code, 0, out)
+        every_fourth_minute = {changes: " ".join(f"{60 * each}x3" for each in range(25))}
+        self.assertIn('alertname="QuorateLeadersFlap"',
+                      self.promtool([scenario(every_fourth_minute, 60)])[1])
+
+    def test_a_stall_now_and_then_is_nothing_slow(self):
+        fault = {}
+        for name, label in (("raft_commit", ""), ("raft_fsync", ""), ("event_loop_delay", ""),
+                            ("link_rtt", ',class="consensus"')):
+            for bound in "1", "+Inf":
+                fault[f'quorate_{name}_seconds_bucket{{le="{bound}"{label}}}'] = " ".join(
+                    str(600 * minute + 100 * (minute // 4)) for minute in range(MINUTES))
+        code, out = self.promtool([scenario(fault, minute) for minute in range(30, 34)])
+        self.assertEqual(code, 0, out)
+
     def test_neither_a_large_disk_nor_a_lost_scrape_is_an_emergency(self):
         large = {"quorate_disk_free_bytes": level(1e11), "quorate_disk_used_bytes": level(2e12)}
         code, out = self.promtool([scenario(large, 15)])

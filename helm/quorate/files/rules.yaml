@@ -115,11 +115,13 @@
       annotations:
         summary: "{{ $value }} Raft groups are under-replicated"
         description: "A member is down or unreachable, or new replicas are not being built."
+    # Planned work changes as many leaders, but then stops.
     - alert: QuorateLeadersFlap
       expr: >-
         sum by (NODE) (increase(quorate_raft_leader_changes_total{SELF}[30m])) > 5 * sum by (NODE)
-        (quorate_raft_groups{SELF})
-      for: 5m
+        (quorate_raft_groups{SELF}) and sum by (NODE)
+        (increase(quorate_raft_leader_changes_total{SELF}[5m])) > 0
+      for: 15m
       labels: {severity: warning}
       annotations:
         summary: "Shard leaders are changing repeatedly"
@@ -180,10 +182,11 @@
       annotations:
         summary: "{{ $value | humanize }} Raft proposals a second fail on {{ NODE }}"
         description: "The node may be partitioned or losing its leadership repeatedly."
+    # A longer window would stretch two short stalls to the whole `for`, here and below.
     - alert: QuorateSlowCommit
       expr: >-
         histogram_quantile(0.99, sum by (NODE, le)
-        (rate(quorate_raft_commit_seconds_bucket{SELF}[5m]))) > 0.25
+        (rate(quorate_raft_commit_seconds_bucket{SELF}[2m]))) > 0.25
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -194,7 +197,7 @@
     - alert: QuorateSlowDisk
       expr: >-
         histogram_quantile(0.99, sum by (NODE, le)
-        (rate(quorate_raft_fsync_seconds_bucket{SELF}[5m]))) > 0.1
+        (rate(quorate_raft_fsync_seconds_bucket{SELF}[2m]))) > 0.1
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -318,7 +321,7 @@
     - alert: QuorateLoopsLate
       expr: >-
         histogram_quantile(0.99, sum by (NODE, le)
-        (rate(quorate_event_loop_delay_seconds_bucket{SELF}[5m]))) > 0.1
+        (rate(quorate_event_loop_delay_seconds_bucket{SELF}[2m]))) > 0.1
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -358,7 +361,7 @@
     - alert: QuorateLinksSlow
       expr: >-
         histogram_quantile(0.99, sum by (NODE, le)
-        (rate(quorate_link_rtt_seconds_bucket{SELF,class="consensus"}[5m]))) > 0.1
+        (rate(quorate_link_rtt_seconds_bucket{SELF,class="consensus"}[2m]))) > 0.1
       for: 10m
       labels: {severity: warning}
       annotations:
