@@ -151,6 +151,8 @@ def backup_and_restore(scene: Scene) -> None:
         for host in plant.nodes:
             host.await_exit()
             shutil.rmtree(host.volume.data_dir)
+        # A PUBACK that a device reads after this moment counts as one of the restored cluster.
+        await_condition(lambda: not scene.load.fleet.online, "all devices have read to the end")
         plant.history.restored = time.monotonic()
         plant.run("backup", "restore", "--config", str(first.config), backup)
         first.start()
