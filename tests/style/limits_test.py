@@ -246,7 +246,7 @@ class Sizing(unittest.TestCase):
     def test_a_row_that_does_not_fit_is_noticed(self):
         for old, new, name in (("| 600,000 |", "| default |", "max_connections"),
                                ("| 12,000,000 |", "| default |", "retained"),
-                               ("64 GiB | 512 |", "64 GiB | 1,024 |", "Shards"),
+                               ("96 GiB | 512 |", "96 GiB | 1,024 |", "Shards"),
                                ("8 cores, 32 GiB", "8 cores, 16 GiB", "memory")):
             with self.subTest(name):
                 found = exceeded(read("docs/sizing.md").replace(old, new))
