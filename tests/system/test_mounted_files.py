@@ -84,10 +84,13 @@ class PasswordDirectory(UsersCase):
                                                "props": {"will_delay": 500}}, **durable).abort()
         mount(self.secret, {"ann": "a", "bob": "new", "eye": "e"})
         broker.lines_since(0, "config_reloaded")
-        self.attempt(broker, "bob", "new", clean=True)  # ends the session, so the will is due
+        bob = self.attempt(broker, "bob", "new", clean=True)  # ends the session, so the will is due
         broker.lines_since(0, "password has changed")
+        # The log line precedes the commit of the drop; a message on the will's topic follows it.
+        bob.publish("wills", b"back", qos=1)
         broker.restart_after_kill()
-        self.assertEqual(self.attempt(broker, "eye", "e", **durable).message().payload, b"ann")
+        eye = self.attempt(broker, "eye", "e", **durable)
+        self.assertEqual([eye.message().payload for _ in range(2)], [b"back", b"ann"])
 
     def test_a_change_while_the_node_starts_is_not_missed(self):
         nodes = Nodes(3, {"node.watch_files": True})
