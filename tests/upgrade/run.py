@@ -37,8 +37,7 @@ RULES_LEVEL = 14
 SPREAD_SECONDS = 3  # a busy group spreads after two
 KINDS = {"durable": {}, "v4": {"version": 4}, "clean": {"durable": False},
          "retained": {"retained": 1}}
-# At these rates no queue reaches the default limit of an old release. The first source is for the
-# session that is offline throughout.
+# The first source is for the session that is offline throughout.
 SOURCES = [Source("rare", "load", qos=2, rate=10),
            *(Source(f"{kind}{qos}", "load", qos=qos, window=4, node=n, first_topic=n, rate=50,
                     **KINDS[kind])
@@ -65,7 +64,9 @@ class Subscriber(MqttReader):
 class Upgrade:
     def __init__(self, old: Path, new: Path, old_level: int) -> None:
         self.binary, self.ctl = str(new / "quorate"), str(new / "quoratectl")
-        self.nodes = Nodes(3, {"cluster.feature_level": old_level})
+        # The default of 0.1.0 holds 10,000 messages, which is less than the backlog.
+        self.nodes = Nodes(3, {"cluster.feature_level": old_level,
+                               "mqtt.max_queued_messages": 1_000_000})
         for node in self.nodes:
             node.binary = str(old / "quorate")
         self.began = time.monotonic()
@@ -178,7 +179,7 @@ class Upgrade:
         if status := node.terminate():
             raise AssertionError(f"n{node.number} stopped with exit code {status}")
         node.binary = self.binary
-        del node.options["cluster.feature_level"]
+        del node.options["cluster.feature_level"], node.options["mqtt.max_queued_messages"]
         node.options.update(EVENTS_ON)
         self.nodes.await_ready([node.launch()])
         self.site.nodes = list(self.nodes)
