@@ -162,7 +162,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "address is in use, the node logs that and runs without it."),
     OPTION(admin.socket, 0, 0, Restart,
            "Path of a Unix socket for the admin API (`quoratectl --server unix:PATH`). It gives "
-           "full access to root and to the user that runs the broker. Empty: disabled."),
+           "full access to root and to the user that runs the broker. Empty: disabled. The systemd "
+           "service's default is `/run/quorate/admin.sock`."),
     OPTION(admin.tls.cert, 0, 0, Restart, "Certificate file (PEM) of the admin API."),
     OPTION(admin.tls.key, 0, 0, Restart, "Private key file (PEM) for `admin.tls.cert`."),
     OPTION(admin.tls.ca, 0, 0, Restart,

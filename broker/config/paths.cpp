@@ -49,6 +49,13 @@ std::string quoted_path(std::string path) {
     return fmt::format("\"{}\"", path);
 }
 
+std::string value_after(std::string_view prefix, const std::vector<std::string>& environment) {
+    for (const std::string& each : environment) {
+        if (each.starts_with(prefix)) return each.substr(prefix.size());
+    }
+    return {};
+}
+
 // Empty if there is no other place to look than the working directory, as for a pipe.
 std::filesystem::path second_directory(const std::string& config_file) {
     const std::filesystem::path folder = std::filesystem::path(config_file).parent_path();
@@ -296,11 +303,11 @@ std::vector<std::string> reloaded_files(Config config) {
 }
 
 std::string image_data_dir(const std::vector<std::string>& environment) {
-    constexpr std::string_view kVariable = "QUORATE_IMAGE_DATA_DIR=";
-    for (const std::string& each : environment) {
-        if (each.starts_with(kVariable)) return each.substr(kVariable.size());
-    }
-    return {};
+    return value_after("QUORATE_IMAGE_DATA_DIR=", environment);
+}
+
+std::string unit_admin_socket(const std::vector<std::string>& environment) {
+    return value_after("QUORATE_UNIT_ADMIN_SOCKET=", environment);
 }
 
 std::vector<ConfigProblem> keep_image_data(std::string& data_dir, const std::string& image_dir) {

@@ -747,6 +747,8 @@ Result<Config> load_config(const ConfigSources& sources, ConfigPlaces* places,
     const std::string image_dir = image_data_dir(sources.environment);
     std::string& data_dir = loading.config.node.data_dir;
     if (!image_dir.empty() && !loading.places.contains("node.data_dir")) data_dir = image_dir;
+    if (!loading.places.contains("admin.socket"))
+        loading.config.admin.socket = unit_admin_socket(sources.environment);
     const auto times_named = [&] {
         return std::ranges::count(loading.config.given, "node.data_dir");
     };

@@ -189,4 +189,15 @@ TEST_CASE("what an earlier release used under a literal name stays in use", "[co
     CHECK(scene.load("node: {data_dir: '${DIR}'}")->node.data_dir == "/srv");
 }
 
+TEST_CASE("the service has an admin socket unless its configuration says otherwise", "[config]") {
+    const PathScene scene;
+    const auto socket_with = [&](const std::string& yaml) {
+        scene.write("q.yaml", yaml);
+        return load_config({"q.yaml", {}, {"QUORATE_UNIT_ADMIN_SOCKET=/run/q"}})->admin.socket;
+    };
+    CHECK(socket_with("admin: {listen: '127.0.0.1:7402'}") == "/run/q");
+    CHECK(socket_with("admin: {socket: /own}") == "/own");
+    CHECK(socket_with("admin: {socket: ''}").empty());
+}
+
 }  // namespace quorate::broker
