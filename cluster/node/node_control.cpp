@@ -30,6 +30,17 @@ std::vector<link::Member> members_of(const Arrival& arrival) {
     return out;
 }
 
+// The first start of the package's service fixes the layout before anybody has configured it.
+void warn_of_other_layout(const ShardLayout& configured, const ShardLayout& used, const Log& log) {
+    if (configured.shards == used.shards && configured.topic_hash_levels == used.topic_hash_levels)
+        return;
+    log.warn({"layout_ignored",
+              "ignoring cluster.shards and cluster.topic_hash_levels, because the cluster was "
+              "created with other values; to change them, start all nodes with empty data "
+              "directories"},
+             {{"shards", used.shards}, {"topic_hash_levels", used.topic_hash_levels}});
+}
+
 }  // namespace
 
 NodeControl::NodeControl(NodeControlOptions options, GroupHost& host, link::LinkHost& links,
@@ -92,6 +103,7 @@ Result<Identity> NodeControl::enter() {
         name.layout = stored->layout;
     }
     if (Status same = check_name(name); !same.ok()) return same.error();
+    warn_of_other_layout(options_.bootstrap.layout, name.layout, log_);
     identity_ = Identity{entered.cluster_id, entered.node, name.layout};
     LogMessage entry{"cluster_resuming", "node is resuming its cluster membership"};
     if (arrival_.admitted) entry = {"cluster_joining", "node is joining an existing cluster"};

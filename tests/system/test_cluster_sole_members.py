@@ -62,6 +62,16 @@ class SoleMembers(unittest.TestCase):
         for node in self.nodes:
             node.launch()
         self.assert_one_cluster()
+        self.assertNotIn("layout_ignored", "".join(node.output() for node in self.nodes))
+
+    def test_a_number_of_shards_that_comes_too_late_is_warned_of(self):
+        self.configure_seeds()
+        for node in self.nodes:
+            node.options["cluster.shards"] = 256
+            node.launch()
+        self.assert_one_cluster()
+        for node in self.nodes:
+            self.assertRegex(node.output(), "event=layout_ignored .*shards=64")
 
     def test_an_unused_node_that_serves_joins_a_later_one_with_data(self):
         keep_session(self.nodes[1])
