@@ -119,8 +119,8 @@ groups:
   - alert: QuorateLeadersFlap
     expr: sum by (namespace, job, cluster, pod, instance) (increase(quorate_raft_leader_changes_total[30m]))
       > 5 * sum by (namespace, job, cluster, pod, instance) (quorate_raft_groups) and sum by (namespace,
-      job, cluster, pod, instance) (increase(quorate_raft_leader_changes_total[5m])) > 0
-    for: 15m
+      job, cluster, pod, instance) (increase(quorate_raft_leader_changes_total[10m])) > 0
+    for: 20m
     labels:
       severity: warning
     annotations:

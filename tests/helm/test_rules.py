@@ -351,9 +351,9 @@ class Rules(chart.ChartCase):
         restarts = {changes: "0x10 200x3 400x100"}
         code, out = self.promtool([scenario(restarts, minute) for minute in (19, 25, 31, 37)])
         self.assertEqual(code, 0, out)
-        every_fourth_minute = {changes: " ".join(f"{60 * each}x3" for each in range(25))}
+        every_eighth_minute = {changes: " ".join(f"{150 * each}x7" for each in range(13))}
         self.assertIn('alertname="QuorateLeadersFlap"',
-                      self.promtool([scenario(every_fourth_minute, 60)])[1])
+                      self.promtool([scenario(every_eighth_minute, 60)])[1])
 
     def test_a_stall_now_and_then_is_nothing_slow(self):
         fault = {}

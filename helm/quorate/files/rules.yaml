@@ -120,8 +120,8 @@
       expr: >-
         sum by (NODE) (increase(quorate_raft_leader_changes_total{SELF}[30m])) > 5 * sum by (NODE)
         (quorate_raft_groups{SELF}) and sum by (NODE)
-        (increase(quorate_raft_leader_changes_total{SELF}[5m])) > 0
-      for: 15m
+        (increase(quorate_raft_leader_changes_total{SELF}[10m])) > 0
+      for: 20m
       labels: {severity: warning}
       annotations:
         summary: "Shard leaders are changing repeatedly"
