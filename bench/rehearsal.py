@@ -48,11 +48,10 @@ class Observer(threading.Thread):
         plant, record = self.scene.plant, self.scene.record
         try:
             while not self.ended.wait(SAMPLE_SECONDS):
-                at, overview = record.now(), plant.overview()
+                at, problems = record.now(), plant.problems()
                 hosts = [each for each in plant.hosts if each.process]
                 record.samples.append(Sample(
-                    at, [each["code"] for each in overview["problems"]] if overview else None,
-                    plant.prometheus.firing(), self.scene.load.fleet.online,
+                    at, problems, plant.prometheus.firing(), self.scene.load.fleet.online,
                     {each.name: each.memory.unreclaimable_bytes() for each in hosts},
                     {each.name: each.volume.used() for each in hosts}))
         except Exception:
@@ -66,9 +65,10 @@ class Observer(threading.Thread):
 def play(scene: Scene, names: list[str]) -> None:
     record = scene.record
 
-    def ended(label: str, reports: tuple[str, ...] = ()) -> None:
+    def ended(label: str, reports: tuple[str, ...] = (), restarts_all: bool = False) -> None:
         began = record.phases[-1].ended if record.phases else 0
-        record.phases.append(Phase(label, began, record.now(), list(reports)))
+        errors = [line for host in scene.plant.hosts for line in host.new_errors()]
+        record.phases.append(Phase(label, began, record.now(), list(reports), restarts_all, errors))
         seen = record.between(began, record.now())
         shown = sorted({code for each in seen for code in each.alerts + (each.problems or [])})
         print(f"{began / 60:5.1f} min  {label}, {record.now() - began:.0f} s  {' '.join(shown)}",
@@ -78,7 +78,7 @@ def play(scene: Scene, names: list[str]) -> None:
     ended(QUIET)
     for name in names:
         EVENTS[name].act(scene)
-        ended(EVENTS[name].label, EVENTS[name].reports)
+        ended(EVENTS[name].label, EVENTS[name].reports, EVENTS[name].restarts_all)
         # Each device has to report again after a restore, however short the run.
         let_pass(max(SETTLING_SECONDS / scene.haste, PERIOD) if name == names[-1]
                  else QUIET_SECONDS / scene.haste)
@@ -114,8 +114,8 @@ def rehearse(options: argparse.Namespace, resources: contextlib.ExitStack) -> di
         play(scene, options.events)
         observer.stop()
         found = load.finish()
-    except AssertionError as error:  # what was seen until then still gets its report
-        found = [f"stopped: {error}"]
+    except Exception:  # what was seen until then still gets its report
+        found = [f"stopped: {traceback.format_exc()}"]
     found += findings(scene.record)
     found += [f"node: {each.name} has died; see {each.log}" for each in plant.nodes
               if not each.process or each.process.poll() is not None]

@@ -74,8 +74,7 @@ def database_down(scene: Scene) -> None:
     with scene.fault("connector_retrying"):
         scene.last(300)
     plant.database.start()
-    await_condition(lambda: all(each["code"] != "connector_retrying"
-                                for each in plant.overview()["problems"]), "the connector writes")
+    plant.await_end_of("connector_retrying")
 
 
 def slow_disk(scene: Scene) -> None:
@@ -86,13 +85,13 @@ def slow_disk(scene: Scene) -> None:
             scene.last(60)
     finally:
         host.disk.throttle(host.volume.path, 0)
-    await_condition(lambda: all(each["code"] != "disk_slow"
-                                for each in scene.plant.overview()["problems"]), "the disk is well")
+    scene.plant.await_end_of("disk_slow")
 
 
 def flipped_bit(scene: Scene) -> None:
     plant, host = scene.plant, scene.plant.hosts[2]
     table = max(Path(host.volume.data_dir).glob("**/*.sst"), key=lambda each: each.stat().st_size)
+    starts = host.times_logged("server_ready")
     with scene.outage():
         flip_bit(table, table.stat().st_size // 2)
         code, out, errors = plant.attempt("node", "scrub", "--node", host.name, "--timeout", "5m")
@@ -100,7 +99,8 @@ def flipped_bit(scene: Scene) -> None:
             raise AssertionError(f"the scrub of {table} exited with {code}: {out}{errors}")
         with scene.fault("storage_damaged", "groups_under_replicated", "node_not_ready",
                          "node_unreachable", "node_unresponsive", "node_down"):
-            await_condition(lambda: host.has_logged("storage_repair_completed"), "the repair")
+            await_condition(lambda: host.times_logged("server_ready") > starts, "it serves again")
+        await_condition(lambda: host.times_logged("storage_repair_completed"), "the repair")
         plant.await_cluster("settled")
 
 
@@ -141,7 +141,11 @@ def rolling_restart(scene: Scene) -> None:
 
 
 def backup_and_restore(scene: Scene) -> None:
-    plant, (first, *others) = scene.plant, scene.plant.nodes
+    """Workers and devices stay away, so that only the backup can hold their queue and states."""
+    plant, load, (first, *others) = scene.plant, scene.load, scene.plant.nodes
+    workers = tuple(each.spec for each in load.workers)
+    load.stop_workers()
+    scene.last(20)
     plant.history.backed_up = time.monotonic()
     backup = plant.run("-o", "name", "backup", "create", "--to", ".").strip()
     plant.run("backup", "verify", backup)
@@ -152,7 +156,8 @@ def backup_and_restore(scene: Scene) -> None:
             host.await_exit()
             shutil.rmtree(host.volume.data_dir)
         # A PUBACK that a device reads after this moment counts as one of the restored cluster.
-        await_condition(lambda: not scene.load.fleet.online, "all devices have read to the end")
+        await_condition(lambda: not load.fleet.online, "all devices have read to the end")
+        load.fleet.powered = False
         plant.history.restored = time.monotonic()
         plant.run("backup", "restore", "--config", str(first.config), backup)
         first.start()
@@ -160,6 +165,9 @@ def backup_and_restore(scene: Scene) -> None:
         for host in others:
             host.start()
         plant.await_cluster("members=3", "settled")
+        load.read_states("census-restored")
+        load.start_workers(workers)
+        load.fleet.powered = True
 
 
 @dataclasses.dataclass(frozen=True)
@@ -167,6 +175,7 @@ class Event:
     label: str
     act: Callable[[Scene], None]
     reports: tuple[str, ...] = ()  # alerts that say for a while afterwards that it happened
+    restarts_all: bool = False
 
 
 EVENTS = {
@@ -178,7 +187,8 @@ EVENTS = {
     "bit": Event("flipped bit", flipped_bit, ("QuorateStorageRepaired", "QuorateErrorsLogged")),
     "fourth": Event("fourth node", fourth_node),
     "certificates": Event("certificates renewed", certificates_renewed),
-    "rolling": Event("rolling restart", rolling_restart),
+    "rolling": Event("rolling restart", rolling_restart, restarts_all=True),
     # It is the third start of the node that was killed.
-    "restore": Event("backup and restore", backup_and_restore, ("QuorateRestarts",)),
+    "restore": Event("backup and restore", backup_and_restore, ("QuorateRestarts",),
+                     restarts_all=True),
 }

@@ -5,6 +5,7 @@ from typing import Any
 
 from lib.wait import let_pass
 from lib.workload.actor import TICK, Pace
+from lib.workload.checker import some
 from lib.workload.connectors import HistoryReader, RuleReader, put_connectors
 from lib.workload.driver import Workload
 from lib.workload.meters import Census, Meters
@@ -104,9 +105,25 @@ class Load(Workload):
                 each.settled() for each in self.readers + self.workers)
         await_condition(connected, "all clients are connected")
 
+    def read_states(self, name: str) -> None:
+        """The ledger judges the values, but during an outage it would excuse a missing one."""
+        census = Census(Reader(name), self.site, self.fleet)
+        self.add(census)
+        census.join()
+        if census.unread:
+            raise AssertionError(f"{len(census.unread)} devices have no retained state")
+
+    def unrestored_history(self) -> list[str]:
+        """Its reader had these messages before the restore, which satisfies the ledger."""
+        history = self.history
+        again = {each.message for stay in history.stays["recent"] for each in stay.deliveries
+                 if each.at > history.restored}
+        lost = [each for each in self.fleet.acknowledged if each not in again
+                and history.backed_up - 2 * PERIOD < each.answered < history.backed_up]
+        return [f"lost: the restored history lacks {len(lost)}: {some(lost)}"] if lost else []
+
     def finish(self) -> list[str]:
         """Ends the load; the findings of the ledger."""
         self.drain(PATIENCE, still=10)
-        census, = self.add(Census(Reader("census"), self.site, self.fleet))
-        census.join()
-        return list(self.findings())
+        self.read_states("census")
+        return [*self.findings(), *self.unrestored_history()]

@@ -4,12 +4,12 @@ import contextlib
 import csv
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import yaml  # type: ignore[import]
 
@@ -56,6 +56,7 @@ class Host:
         plant.resources.callback(self.disk.remove)
         plant.resources.callback(self.kill)
         self.process: subprocess.Popen[bytes] | None = None
+        self.errors_known = 0
 
     def configure(self, template: Path) -> None:
         """Changes only what differs between machines, and opens the metrics to Prometheus."""
@@ -88,8 +89,15 @@ class Host:
             self.process.wait()
             self.process = None
 
-    def has_logged(self, event: str) -> bool:
-        return f"event={event}" in self.log.read_text(errors="replace")
+    def times_logged(self, event: str) -> int:
+        return self.log.read_text(errors="replace").count(f"event={event}")
+
+    def new_errors(self) -> list[str]:
+        """The lines since the last call."""
+        text = self.log.read_text(errors="replace") if self.log.exists() else ""
+        errors = [f"{self.name}: {line}" for line in re.findall(r"^\S+ error .*", text, re.M)]
+        known, self.errors_known = self.errors_known, len(errors)
+        return errors[known:]
 
     def certificate(self) -> str:
         """The one that a new client gets."""
@@ -144,10 +152,14 @@ class Plant(Site):
             raise AssertionError(f"quoratectl {' '.join(arguments)} exited with {code}: {errors}")
         return out
 
-    def overview(self) -> dict[str, Any]:
-        """Empty if no node answers."""
+    def problems(self) -> list[str] | None:
+        """The codes in the overview; None if no node answers."""
         out = self.attempt("-o", "json", "cluster", "overview")[1]
-        return json.loads(out) if out.startswith("{") else {}
+        return [each["code"] for each in json.loads(out)["problems"]] if out[:1] == "{" else None
+
+    def await_end_of(self, problem: str) -> None:
+        await_condition(lambda: (codes := self.problems()) is not None and problem not in codes,
+                        f"the overview no longer shows {problem}")
 
     def await_cluster(self, *goals: str) -> None:
         for goal in goals:

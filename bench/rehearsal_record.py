@@ -2,6 +2,8 @@
 since its start."""
 
 import dataclasses
+import itertools
+import statistics
 import time
 from collections.abc import Iterator
 
@@ -17,6 +19,8 @@ class Phase:
     began: float
     ended: float
     reports: list[str]  # see Event
+    restarts_all: bool = False
+    errors: list[str] = dataclasses.field(default_factory=list)  # that the nodes logged
 
 
 @dataclasses.dataclass
@@ -70,16 +74,30 @@ def false_alerts(record: Record) -> Iterator[str]:
             yield f"alert: {', '.join(sorted(fired))} in the quiet phase at {phase.began:.0f} s"
 
 
+def logged_errors(record: Record) -> Iterator[str]:
+    """Their alert goes on for a while, and would hide a later one."""
+    for phase in record.phases:
+        if phase.errors and "QuorateErrorsLogged" not in phase.reports:
+            yield f"log: {len(phase.errors)} errors in {phase.label}, such as {phase.errors[0]}"
+
+
 def growth(record: Record) -> Iterator[str]:
-    """In its last third, a run may need little more than any node did before."""
-    end = record.samples[-1].at
+    """The last third may need little more than the first. A restart would hide a leak, and an
+    event's peak would excuse one. Clients move between nodes, so it takes their mean."""
+    phases = itertools.takewhile(lambda each: not each.restarts_all, record.phases)
+    samples = [each for phase in phases if phase.label == QUIET
+               for each in record.between(phase.began, phase.ended)]
+    if not samples:
+        return
+    end = samples[-1].at
+    thirds = ([each for each in samples if each.at <= max(end / 3, samples[0].at)],
+              [each for each in samples if each.at >= end * 2 / 3])
     for resource in "memory", "disk":
-        before, after = (max(used for each in record.between(*span)
-                             for used in getattr(each, resource).values())
-                         for span in ((0, end * 2 / 3), (end * 2 / 3, end)))
+        before, after = (max(int(statistics.mean(getattr(each, resource).values()))
+                             for each in third) for third in thirds)
         if after > before * GROWTH_MAX + SLACK_BYTES:
-            yield f"{resource}: the peak grew from {before >> 20} to {after >> 20} MiB"
+            yield f"{resource}: a node's share grew from {before >> 20} to {after >> 20} MiB"
 
 
 def findings(record: Record) -> list[str]:
-    return [*unnamed_faults(record), *false_alerts(record), *growth(record)]
+    return [*unnamed_faults(record), *false_alerts(record), *logged_errors(record), *growth(record)]

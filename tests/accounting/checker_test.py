@@ -3,7 +3,7 @@
 import unittest
 
 from lib.workload.checker import GUARANTEES, Checker, listed_reasons
-from lib.workload.history import NEVER, Delivery, History, Message, Outage, Stay
+from lib.workload.history import NEVER, Delivery, History, Message, Outage, Request, Stay
 from lib.workload.specs import Reader, Subscription
 
 SUBSCRIBED, SENT, ARRIVED, EVENT, RELEASED, END = 1, 10, 20, 30, 50, 100
@@ -230,6 +230,17 @@ class Forged(unittest.TestCase):
         for answered in ARRIVED - 1, EVENT + 1:
             message.answered = answered
             self.expect("durable", "lost")
+
+    def test_a_restore_may_take_back_only_a_retained_message_from_after_its_backup(self):
+        self.reader(qos=0)
+        old, = self.publish(1, retain=True, answered=SENT + 1)
+        new, = self.publish(1, retain=True, sent=SENT + 2, answered=ARRIVED + 1)
+        self.history.requests.append(Request("read", ["f/0"], 1, RELEASED, END, value=old))
+        self.expect("clean", "retained")
+        self.history.backed_up, self.history.restored = ARRIVED, EVENT
+        self.expect("clean")
+        new.answered = ARRIVED - 1
+        self.expect("clean", "retained")
 
     def test_a_restore_may_repeat_only_what_was_sent_before_it(self):
         for sent, times, rules in ((SENT, (ARRIVED, RELEASED), []),

@@ -54,8 +54,21 @@ class Rules(unittest.TestCase):
     def test_memory_and_disk_have_to_level_off(self):
         for each in self.samples:
             each.memory["n1"] = each.disk["n1"] = (100 + 5 * each.at) * MIB
-        self.assertEqual(findings(self.record), ["memory: the peak grew from 400 to 550 MiB",
-                                                 "disk: the peak grew from 400 to 550 MiB"])
+        self.assertEqual(findings(self.record), ["memory: a node's share grew from 245 to 550 MiB",
+                                                 "disk: a node's share grew from 245 to 550 MiB"])
+
+    def test_neither_a_peak_nor_a_restart_hides_a_leak(self):
+        self.record.phases[2:] = [Phase(QUIET, 61, 70, []), Phase("rolling", 71, 75, [], True),
+                                  Phase(QUIET, 76, 90, [])]
+        for each in self.samples:
+            each.memory["n1"] = (400 + 3 * (each.at % 71)) * MIB
+        self.samples[40].memory["n1"] = 2000 * MIB
+        self.assertEqual(findings(self.record), ["memory: a node's share grew from 469 to 610 MiB"])
+
+    def test_only_an_event_that_expects_errors_may_log_them(self):
+        self.record.phases[1].reports.append("QuorateErrorsLogged")
+        self.record.phases[1].errors, self.record.phases[2].errors = ["damage"], ["other"]
+        self.assertEqual(findings(self.record), ["log: 1 errors in quiet, such as other"])
 
 
 @quorate_only

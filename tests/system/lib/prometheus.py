@@ -67,5 +67,6 @@ class Prometheus:
 
     def firing(self):
         """Names of the alerts that fire."""
-        return sorted(each["labels"]["alertname"] for each in self.ask("/api/v1/alerts")["alerts"]
+        answer = wait_until(lambda: self.ask("/api/v1/alerts"), "Prometheus answers", 60)
+        return sorted(each["labels"]["alertname"] for each in answer["alerts"]
                       if each["state"] == "firing")

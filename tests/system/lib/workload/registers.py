@@ -59,7 +59,11 @@ def first_misfit(steps):
 
 
 def retained(history):
-    """A write that was refused or not answered may take effect at any later time."""
+    """A write that was refused or not answered may take effect at any later time, and a restore
+    may have taken one back."""
+    def held(write):
+        return write.acknowledged and not history.undone(write)
+
     reads = collections.defaultdict(list)
     for each in history.requests:
         if each.value:
@@ -68,9 +72,8 @@ def retained(history):
             yield f"n{each.node} had nothing at {each.filters[0]}"
     for topic, steps in reads.items():
         seen = {step.value for step in steps}
-        steps += [Operation("write", each, each.sent, each.answered if each.acknowledged else None)
-                  for each in history.topics[topic]
-                  if each.retain and (each.acknowledged or each in seen)]
+        steps += [Operation("write", each, each.sent, each.answered if held(each) else None)
+                  for each in history.topics[topic] if each.retain and (held(each) or each in seen)]
         try:
             if not linearizable(steps, None):
                 yield f"{topic} is no register: {first_misfit(steps)}"
