@@ -116,6 +116,8 @@ LIMITS = {
         constants("cluster/exchange/lane_client.h", "commands_max", "bytes_max"),
     "Client events that a shard has yet to publish":
         constants(SHARD, "events_pending_max", "events_bytes_max"),
+    "A packet": constants(CONFIG, "max_packet_size"),
+    "A queue": constants(CONFIG, "max_queued_messages", "max_queued_bytes"),
     "Retained messages": constants(CONFIG, "retained_max"),
     "Steps of one [match](architecture.md#cost-of-matching)":
         [MATCH_STEPS, math.log2(MATCH_STEPS) - 1],  # each level can double the steps
@@ -247,7 +249,7 @@ class Sizing(unittest.TestCase):
         for old, new, name in (("| 600,000 |", "| default |", "max_connections"),
                                ("| 12,000,000 |", "| default |", "retained"),
                                ("96 GiB | 512 |", "96 GiB | 1,024 |", "Shards"),
-                               ("8 cores, 32 GiB", "8 cores, 16 GiB", "memory")):
+                               ("8 cores, 48 GiB", "8 cores, 16 GiB", "memory")):
             with self.subTest(name):
                 found = exceeded(read("docs/sizing.md").replace(old, new))
                 self.assertIn(f", {name}:", "\n".join(found))
