@@ -36,8 +36,7 @@ void warn_of_other_layout(const ShardLayout& configured, const ShardLayout& used
         return;
     log.warn({"layout_ignored",
               "ignoring cluster.shards and cluster.topic_hash_levels, because the cluster was "
-              "created with other values; to change them, start all nodes with empty data "
-              "directories"},
+              "created with other values; only a new cluster can change them"},
              {{"shards", used.shards}, {"topic_hash_levels", used.topic_hash_levels}});
 }
 

@@ -71,7 +71,7 @@ class SoleMembers(unittest.TestCase):
             node.launch()
         self.assert_one_cluster()
         for node in self.nodes:
-            self.assertRegex(node.output(), "event=layout_ignored .*shards=64")
+            self.assertRegex(node.output(), "shards=64 .*event=layout_ignored")
 
     def test_an_unused_node_that_serves_joins_a_later_one_with_data(self):
         keep_session(self.nodes[1])
