@@ -308,6 +308,8 @@ class PressureCases(Beside):
         calls = [("cluster", "status"), ("client", "list"), ("connector", "test", "web"),
                  ("queue", "purge", "idle", "--yes"), ("config", "reload"), ("connector", "list"),
                  ("client", "ban", "c{}")]
+        # The callers stand for other machines, and must not take the nodes' processors.
+        node.ctl_command = lambda plain=node.ctl_command: ["nice", "-n", "19", *plain()]
         with concurrent.futures.ThreadPoolExecutor(50) as pool:
             results = pool.map(lambda number: node.ctl("--timeout", "60s", *(
                 word.format(number) for word in calls[number % len(calls)])), range(105))
