@@ -243,13 +243,14 @@ bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) 
     return verdict;
 }
 
+// GCC keeps a const `Stop` on the stack instead of in registers.
 PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
-    if (const Stop stop = check_message(client, publish)) return *stop;
-    if (const Stop stop = await_turn(client, publish)) return *stop;
+    if (Stop stop = check_message(client, publish)) return *stop;
+    if (Stop stop = await_turn(client, publish)) return *stop;
     const std::size_t bytes = publish_bytes(publish.message);
-    if (const Stop stop = admit(client, publish, bytes)) return *stop;
+    if (Stop stop = admit(client, publish, bytes)) return *stop;
     Rewritten rewritten{publish, {}, {}};
-    if (const Stop stop = check_content(client, publish, rewritten)) return *stop;
+    if (Stop stop = check_content(client, publish, rewritten)) return *stop;
     stamp(client, rewritten.publish.message);
     return route(client, rewritten.publish, bytes);
 }
