@@ -31,8 +31,9 @@ void check_field(const Value& value, postgres::ColumnType type) {
     const std::string read = unescaped(field);
     ASSERT(fits || field.empty(), "a refused value leaves bytes");
     if (!fits) return;
-    ASSERT(type.array || type.scalar != postgres::ScalarType::Other || read == value.text,
-           "a text has changed");
+    const std::string text = value.text.substr(0, value.text.find_last_not_of('\0') + 1);
+    ASSERT(type.array || type.scalar != postgres::ScalarType::Other || read == text,
+           "a text has lost more than its final NULs");
     const auto fields = postgres::split_row(field + "\n");
     ASSERT(fields.size() == 1 && fields[0] == read, "a parameter differs from its field");
 }
