@@ -343,6 +343,11 @@ class Parser {
 
 // What the command line and the environment leave open. False: there is no such context.
 bool complete_endpoint(Endpoint& endpoint, const std::string& chosen, const Contexts& contexts) {
+    // An admin socket has no TLS, whatever the current context needs.
+    const auto is_socket = [](const std::string& server) { return server.starts_with("unix:"); };
+    if (chosen.empty() && !endpoint.servers.empty() &&
+        std::ranges::all_of(endpoint.servers, is_socket))
+        return true;
     const std::string& name = chosen.empty() ? contexts.current : chosen;
     const auto context = contexts.by_name.find(name);
     if (context != contexts.by_name.end()) {

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-from lib.broker import command_line
+from lib.broker import Broker, command_line
 from lib.case import quorate_only
 from lib.ctl_case import CONFLICT, FAILURE, OK, USAGE
 from lib.nodes import BARE_ENVIRONMENT, CTL
@@ -41,6 +41,16 @@ class ClusterInit(unittest.TestCase):
             saved = json.loads(self.contexts.read_text())
             self.assertEqual((saved["current"], saved["contexts"][folder]["servers"]),
                              (folder, servers))
+
+    def test_an_admin_socket_works_while_the_new_context_is_the_current_one(self):
+        self.init("a.test")
+        broker = Broker({"admin.socket": f"{self.home}/admin.sock"})
+        self.addCleanup(broker.stop)
+        broker.start()
+        done = subprocess.run([CTL, "--server", f"unix:{self.home}/admin.sock", "node", "list"],
+                              env={**BARE_ENVIRONMENT, "QUORATECTL_CONFIG": str(self.contexts)},
+                              capture_output=True, text=True, timeout=60, check=False)
+        self.assertEqual(done.returncode, OK, done.stderr)
 
     def test_keys_are_private_and_a_node_gets_only_its_own(self):
         self.init("a", "b")
