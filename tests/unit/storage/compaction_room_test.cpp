@@ -23,9 +23,11 @@
 #include "tests/sim/faulty_file_system.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/storage/temp_dir.h"
+#include "tests/unit/storage/wait.h"
 
 using namespace quorate;
 using namespace quorate::storage;
+using quorate::test::comes_true;
 
 namespace {
 
@@ -61,14 +63,6 @@ struct SlowState final : rocksdb::FileSystemWrapper {
     std::atomic<bool> released{false};
     std::atomic<int> log_tables{0};
 };
-
-template <typename Condition>
-bool comes_true(Condition condition) {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-    while (!condition() && std::chrono::steady_clock::now() < deadline)
-        std::this_thread::yield();
-    return condition();
-}
 
 }  // namespace
 

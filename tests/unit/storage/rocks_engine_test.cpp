@@ -1,5 +1,6 @@
 #include "storage/rocks_engine.h"
 
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -18,9 +19,11 @@
 #include "tests/sim/faulty_file_system.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/storage/temp_dir.h"
+#include "tests/unit/storage/wait.h"
 
 using namespace quorate;
 using namespace quorate::storage;
+using quorate::test::comes_true;
 
 namespace {
 
@@ -188,12 +191,9 @@ TEST_CASE("a damaged durable mark stops the start") {
 
 TEST_CASE("damage that a compaction meets is counted, and the state goes on") {
     const quorate::test::TempDir dir;
-    std::promise<void> failed;
-    std::once_flag once;
+    std::atomic<int> failed = 0;
     StorageOptions options = in(dir.path());
-    options.on_compaction = [&](bool ok, auto) {
-        if (!ok) std::call_once(once, [&failed] { failed.set_value(); });
-    };
+    options.on_compaction = [&](bool ok, auto) { failed += ok ? 0 : 1; };
     auto engine = RocksEngine::open(options);
     REQUIRE(engine.ok());
     for (int flush = 0; flush < 4; ++flush) {
@@ -212,13 +212,13 @@ TEST_CASE("damage that a compaction meets is counted, and the state goes on") {
             table.put('y');
         }
     }
-    REQUIRE(failed.get_future().wait_for(std::chrono::seconds(60)) == std::future_status::ready);
+    REQUIRE(comes_true([&] { return (*engine)->counts().blocked_compactions() > 0; }));
+    CHECK(failed > 0);
     StateBatch later;
     later.set_prefix(state_prefix(GroupId(20), Generation(1)));
     later.put("key", "value");
     CHECK((*engine)->state().write(later).ok());
     CHECK((*engine)->state().flush().ok());
-    CHECK((*engine)->counts().blocked_compactions() > 0);
 }
 
 TEST_CASE("the space of what is dropped comes back with the next flush, and nothing else goes") {
