@@ -6,7 +6,7 @@ import time
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.attack import AttackCase, counted
+from lib.attack import SMALL_STORES, AttackCase, counted
 
 
 class SlowReaders(AttackCase):
@@ -308,7 +308,7 @@ class DropNewest(AttackCase):
 
 
 class Reject(AttackCase):
-    options = {"mqtt.max_queued_messages": 20, "mqtt.queue_full": "reject"}
+    options = {**SMALL_STORES, "mqtt.max_queued_messages": 20, "mqtt.queue_full": "reject"}
 
     @counted("publish_dropped", reason="queue_messages")
     def test_the_publisher_is_told_0x97_until_the_queue_has_room(self):
