@@ -10,7 +10,7 @@ import unittest
 from typing import Any
 
 from lib import broadcast
-from lib.broker import SANITIZED, Broker
+from lib.broker import Broker
 from lib.case import quorate_only
 from lib.cgroup import CgroupUnavailable
 from lib.wait import let_pass
@@ -21,7 +21,6 @@ RESIDENT_BYTES_MAX = broadcast.POD_BYTES * 0.75 * 0.7
 
 
 @quorate_only
-@unittest.skipIf(SANITIZED, "a sanitizer fills the memory limit by itself")
 class Broadcast(unittest.TestCase):
     def reaches_all(self, rate: int = 2_000_000, readers: int = READERS, **load: Any) -> None:
         try:

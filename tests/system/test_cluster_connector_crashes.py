@@ -3,12 +3,10 @@
 import unittest
 
 from lib import neighbour_cases as cases
-from lib.broker import SANITIZED
 from lib.case import quorate_only
 
 
 @quorate_only
-@unittest.skipIf(SANITIZED, "a sanitizer reports the injected crash")
 class Crash(cases.CrashCases, unittest.TestCase):
     count = 3
 

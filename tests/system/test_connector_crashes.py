@@ -10,7 +10,6 @@ import unittest
 from pathlib import Path
 
 from lib import neighbour_cases as cases
-from lib.broker import SANITIZED
 from lib.case import quorate_only
 from lib.cgroup import CgroupUnavailable, ThreadCgroup
 from lib.neighbours import Bystander, Neighbourhood, send_all, sink
@@ -18,7 +17,6 @@ from lib.wait import DEADLINE, wait_until
 
 
 @quorate_only
-@unittest.skipIf(SANITIZED, "a sanitizer reports the injected crash")
 class Crash(cases.CrashCases, unittest.TestCase):
     count = 1
 

@@ -6,7 +6,6 @@ import tempfile
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.broker import SANITIZED
 from lib.case import quorate_only
 from lib.cgroup import CgroupUnavailable, MemoryCgroup
 from lib.default_node import DefaultNode
@@ -33,7 +32,6 @@ class NodeOnCores(DefaultNode):
 
 
 @quorate_only
-@unittest.skipIf(SANITIZED, "a sanitizer's own memory exceeds the limit")
 class SmallMachines(unittest.TestCase):
     def start(self, count, mib, cores):
         folder = self.enterContext(tempfile.TemporaryDirectory())
