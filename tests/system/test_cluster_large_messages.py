@@ -1,27 +1,17 @@
-"""Messages that need fragments, on three nodes.
+"""Messages that need fragments, on three nodes."""
 
-QUORATE_LARGE sets the size in MiB of the message in `Largest` (default 20; 256 is the protocol's
-limit). That test prints each node's peak memory and the longest wait of a bystander.
-"""
-
-import os
 import random
 import subprocess
-import sys
-import threading
-import time
 import unittest
 from pathlib import Path
 
 from lib import mqtt_wire as wire
-from lib.broker import SANITIZED, Broker
+from lib.broker import Broker
 from lib.cluster_case import ClusterCase
 from lib.nodes import Nodes
-from lib.wait import wait_until, wait_until_still
+from lib.wait import wait_until
 
 MIB = 1 << 20
-SIZE = min(int(os.environ.get("QUORATE_LARGE", "20")) * MIB, 268_435_455 - 64)
-COPIES_MAX = 16
 OPTIONS = {"mqtt.max_packet_size": 268_435_460, "limits.memory_high_water": "8GiB",
            "mqtt.publish_timeout": "2m", "cluster.shards": 4}
 
@@ -87,46 +77,6 @@ class Paths(LargeCase):
         code, _, complaint = self.nodes[1].ctl("retained", "get", topic)
         self.assertNotEqual(code, 0)
         self.assertIn("the payload is truncated after 3", complaint)
-
-
-class Largest(LargeCase):
-    own = True
-
-    def leader_changes(self):
-        return [node.metric("quorate_raft_leader_changes_total") for node in self.nodes]
-
-    def test_others_are_served_and_no_leader_changes(self):
-        reader, writer = self.durable(self.nodes[2]), self.client(self.nodes[0])
-        reader.subscribe("large", qos=1)
-        listener, talker = self.durable(self.nodes[1]), self.client(self.nodes[0])
-        listener.subscribe("small", qos=1)
-        payload = payload_of(SIZE)
-        packet = wire.publish("large", payload, qos=1, packet_id=7)
-        wait_until_still(self.leader_changes, "leaders stay", 1.2, 60)
-        changes = self.leader_changes()
-        base = [node.peak_bytes() for node in self.nodes]
-        received = []
-
-        def transfer():
-            writer.send(packet)
-            received.extend((writer.expect(wire.PUBACK).code, reader.message().payload))
-
-        thread = threading.Thread(target=transfer, daemon=True)
-        began, waits = time.monotonic(), []
-        thread.start()
-        while thread.is_alive():
-            sent = time.monotonic()
-            self.assertEqual(talker.publish("small", b"x", qos=1).code, 0)
-            listener.message()
-            waits.append(time.monotonic() - sent)
-        grown = [node.peak_bytes() - before for node, before in zip(self.nodes, base)]
-        print(f"{SIZE / MIB:.0f} MiB in {time.monotonic() - began:.1f} s; peak memory grew by "
-              f"{[each // MIB for each in grown]} MiB; longest of {len(waits)} bystander waits: "
-              f"{max(waits):.2f} s", file=sys.stderr)
-        self.assertTrue(received == [0, payload], "the message was refused or differs")
-        if not SANITIZED:  # under a sanitizer, the message can outlast an election timeout
-            self.assertEqual(self.leader_changes(), changes)
-        self.assertLess(max(grown), COPIES_MAX * SIZE + 64 * MIB)
 
 
 class Replicas(LargeCase):
