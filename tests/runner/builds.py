@@ -18,6 +18,8 @@ PROGRAMS = ("quorate", "quoratectl", "quorate-bench", "quorate-volatile")
 # As a target of a job: it runs ninja itself, so it must wait until the directory is not in use.
 DIRECTORY = "build.ninja"
 BUILD_SECONDS_MAX = 3 * 3600
+# With jemalloc and huge pages, clang takes a sixth less time and gcc a twentieth.
+COMPILER_ENV = {"LD_PRELOAD": "libjemalloc.so.2", "MALLOC_CONF": "thp:always,metadata_thp:always"}
 
 
 class ConfigureError(Exception):
@@ -54,7 +56,7 @@ def with_builds(jobs: list[Job]) -> list[Job]:
             targets = dict.fromkeys(target for job in users for target in job.targets)
             build = Job(f"build/{configuration.name}-{stage}",
                         ("ninja", "-C", str(configuration.directory), "-j", str(CORES), *targets),
-                        Kind.BUILD, from_build, seconds_max=BUILD_SECONDS_MAX)
+                        Kind.BUILD, from_build, COMPILER_ENV, seconds_max=BUILD_SECONDS_MAX)
             builds.append(build)
             ordered += [dataclasses.replace(job, after=(*job.after, build.name)) for job in users]
     return builds + ordered

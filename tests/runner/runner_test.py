@@ -27,6 +27,9 @@ from schedule import Schedule
 from tally import Tally
 
 PART_SECONDS_MAX = 30 * 60
+QUICK_SECONDS_MAX, CI_SECONDS_MAX = 15 * 60, 40 * 60
+COLD_CI_SECONDS_MAX = 85 * 60  # CI is stopped after 90 minutes
+COLD_LINT_CPU_SECONDS = 900  # times.txt has the time with a warm cache
 BUILDS = ("build", "*/build-*")
 
 
@@ -257,6 +260,25 @@ class Plans(unittest.TestCase):
             jobs = [shell(name, "", kind=kind_of(name)) for name in self.names
                     if part.has(name) and not matches(name, ["clean-root"])]
             self.assertLess(Schedule(jobs, costs, 2).seconds_left(), PART_SECONDS_MAX, title)
+
+    def jobs_of(self, plan):
+        return [shell(name, "", kind=kind_of(name)) for name in self.names if plan.has(name)]
+
+    def test_the_quick_command_and_ci_fit_into_their_times(self):
+        costs = Costs(HERE / "times.txt")
+        quick, rest = (Schedule(self.jobs_of(plan), costs, 2).seconds_left()
+                       for plan in (plans.QUICK, plans.CI))
+        self.assertLess(quick, QUICK_SECONDS_MAX)
+        self.assertLess(quick + rest, CI_SECONDS_MAX)
+
+    def test_ci_ends_in_time_with_empty_caches(self):
+        """The compilers then keep both cores busy, so only CPU time counts."""
+        costs = Costs(HERE / "times.txt")
+        jobs = [*self.jobs_of(plans.QUICK), *self.jobs_of(plans.CI),
+                *(shell(f"build/{name}-{stage}", "") for name in ("release", "asan")
+                  for stage in ("programs", "tests"))]
+        cpu_seconds = COLD_LINT_CPU_SECONDS + sum(costs.of(job).cpu_seconds for job in jobs)
+        self.assertLess(cpu_seconds / 2, COLD_CI_SECONDS_MAX)
 
     def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
         for name in self.names:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 
 import cases
 from builds import ASAN, BUILD_SECONDS_MAX, DIRECTORY, FUZZ, MUTANTS, PROGRAMS, RELEASE, TSAN
-from builds import configure, test_sources
+from builds import COMPILER_ENV, configure, test_sources
 from jobs import BUILD, CORES, HERE, LOGS, PYTHON, ROOT, Configuration, Job, Kind
 from jobs import matches, read_list
 from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip, from_unittest
@@ -58,9 +58,10 @@ def environment(configuration: Configuration) -> dict[str, str]:
 
 def script(name: str, *arguments: str, configuration: Configuration | None = None,
            targets: tuple[str, ...] = (DIRECTORY,)) -> Job:
-    """A Python program that computes, and ends with the closing line."""
-    return Job(name, (PYTHON, *arguments), Kind.BATCH, configuration=configuration,
-               targets=targets, seconds_max=BATCH_SECONDS_MAX)
+    """A Python program that computes, and ends with the closing line. One that has a
+    configuration runs a compiler with its flags."""
+    return Job(name, (PYTHON, *arguments), Kind.BATCH, env=COMPILER_ENV if configuration else {},
+               configuration=configuration, targets=targets, seconds_max=BATCH_SECONDS_MAX)
 
 
 def simulations(seed: int) -> Iterator[Job]:
