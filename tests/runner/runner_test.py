@@ -28,7 +28,7 @@ from tally import Tally
 
 PART_SECONDS_MAX = 30 * 60
 QUICK_SECONDS_MAX, CI_SECONDS_MAX = 15 * 60, 40 * 60
-COLD_CI_SECONDS_MAX = 85 * 60  # CI is stopped after 90 minutes
+COLD_CI_SECONDS_MAX = 80 * 60  # CI is stopped after 90 minutes, and CPU time leaves out the waits
 COLD_LINT_CPU_SECONDS = 900  # times.txt has the time with a warm cache
 BUILDS = ("build", "*/build-*")
 
