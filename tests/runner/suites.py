@@ -14,7 +14,7 @@ from jobs import matches, read_list
 from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip, from_unittest
 
 FIXED_SEED = 1
-PREVIOUS_RELEASES = ("cdd5ea1", "46a31caa", "4bb3b92d")
+PREVIOUS_RELEASES = ("cdd5ea1", "46a31caa", "4bb3b92d", "a7d2f1b7")
 # Work at idle priority can wait long for a processor.
 BATCH_SECONDS_MAX = 3600
 SANITIZER_SLOWDOWN = 3  # of the longest files of system tests, and so of their time limit
