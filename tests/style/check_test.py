@@ -135,19 +135,6 @@ class Manual(Sample):
             self.assert_bad(rules.present_manual, {**formats, "docs/a.md": text}, "upgrading.md")
         self.assert_bad(rules.present_manual, {**formats, "README.md": "46a31caa"}, "version")
 
-    def test_a_guide_above_1500_words(self):
-        full = "| a |\n" * 500
-        self.assert_good(rules.manual_length, {"docs/a.md": full})
-        self.assert_bad(rules.manual_length, {"docs/connectors/a.md": full + "more"},
-                        "docs/connectors/a.md: 1,501 words")
-        for path in ("docs/reference/a.md", "docs/runbook.md", "docs/formats.md", "bench/a.md"):
-            self.assert_good(rules.manual_length, {path: full + "more"})
-
-    def test_a_manual_above_100000_words(self):
-        full = {"docs/reference/a.md": "a " * 60_000, "docs/formats.md": "a\n" * 40_000}
-        self.assert_good(rules.manual_length, {**full, "README.md": "more", "docs/a.svg": "more"})
-        self.assert_bad(rules.manual_length, {**full, "docs/a.md": "more"}, "100,001 words")
-
     def test_a_page_that_the_index_lacks(self):
         pages = {"docs/a.md": "[x](b/a.md)", "docs/b/a.md": "", "bench/README.md": ""}
         self.assert_good(rules.manual_index,

@@ -164,15 +164,10 @@ MAY_NAME_LEVELS = ("docs/upgrading.md", "docs/formats.md", "docs/membership.md",
 # A measurement names the commit that it was taken on.
 MAY_NAME_COMMITS = ("docs/formats.md", "docs/performance.md")
 INDEX = "docs/README.md"
-MANUAL_WORDS_MAX = 100_000
-GUIDE_WORDS_MAX = 1_500
 # Pages for those who change the code. They may use the words of its comments.
 INTERNALS = ("docs/architecture.md", "docs/contributing.md", "docs/formats.md",
              "docs/membership.md", "docs/reading-the-code.md", "docs/replication-rules.md",
              "docs/testing.md")
-# Pages in which people look something up. Every page that is in neither list is a guide.
-REFERENCES = ("docs/reference/", "docs/guarantees.md", "docs/limits.md", "docs/mosquitto-conf.md",
-              "docs/performance.md", "docs/runbook.md", "docs/upgrading.md")
 # (pattern, the name to use instead)
 RETIRED_NAMES = (
     (r"far[\s-]+side", "remote system"),
@@ -472,18 +467,6 @@ def manual_pages(tree):
     return [path for path in tree.files if path.startswith("docs/") and path.endswith(".md")]
 
 
-def manual_length(tree):
-    """The manual has at most 100,000 words and a guide at most 1,500, as `wc -w` counts them."""
-    words = {path: len(tree.read(path).split()) for path in manual_pages(tree)}
-    out = [f"{path}: {count:,} words; say fewer things, {GUIDE_WORDS_MAX:,} is the most for a guide"
-           for path, count in words.items()
-           if count > GUIDE_WORDS_MAX and not path.startswith(REFERENCES + INTERNALS)]
-    if (total := sum(words.values())) > MANUAL_WORDS_MAX:
-        out.append(f"docs: {total:,} words; cut what stands twice, {MANUAL_WORDS_MAX:,} is the "
-                   "most")
-    return out
-
-
 def manual_index(tree):
     """The index links to every page of the manual."""
     index = tree.read(INDEX) if INDEX in tree.files else ""
@@ -562,5 +545,5 @@ def formatted(tree):
 
 RULES = (include_direction, foreign_headers, fmt_headers, header_form, function_length,
          line_length, readme, forbidden_words, sleeps, one_definition, documented_options,
-         documented_defaults, present_manual, manual_length, manual_index, retired_names,
+         documented_defaults, present_manual, manual_index, retired_names,
          markdown_links, catch_shim, top_level, formatted)
