@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 
+import changes
 import compile_commands
 import javascript
 import tidy
@@ -55,7 +56,8 @@ def run_tool(root, command, paths):
     return findings or [(path, done.stdout.strip()) for path in paths]
 
 
-def check(root, build, paths, jobs):
+def check(root, build, paths, jobs, wanted):
+    """`wanted` are the C++ files that clang-tidy must check, with the rest of their units."""
     cpp, scripts, python, shell = ([path for path in paths if language_of(path) == language]
                                    for language in ("c++", "javascript", "python", "shell"))
     runs = [([sys.executable, "-m", "flake8"], python),
@@ -66,7 +68,7 @@ def check(root, build, paths, jobs):
               [path for path in typed if os.path.dirname(path) == folder])
              for folder in {os.path.dirname(path) for path in typed}]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        findings = tidy.check(root, build, cpp, pool) if cpp else []
+        findings = tidy.check(root, build, cpp, wanted, pool) if cpp else []
         findings += javascript.check(root, scripts) if scripts else []
         for found in pool.map(lambda run: run_tool(root, *run), [run for run in runs if run[1]]):
             findings += found
@@ -80,6 +82,10 @@ def parse_arguments():
                         help="the project (default: the one of this script)")
     parser.add_argument("--build", default=os.environ.get("QUORATE_BUILD_DIR", "build"),
                         help="a configured build directory, relative to the project")
+    parser.add_argument("--only", choices=("c++", "scripts"))
+    parser.add_argument("--since", metavar="COMMIT",
+                        help="run clang-tidy only on the units that differ from this commit, or "
+                             "include a header that does")
     parser.add_argument("files", nargs="*", type=os.path.realpath)
     arguments = parser.parse_args()
     for path in arguments.files:
@@ -93,12 +99,18 @@ def main():
     root = arguments.root
     exempt = exempt_files(root)
     files = arguments.files or [os.path.join(root, name) for name in list_files(root)]
-    paths = [path for path in files if path not in exempt and language_of(path)]
+    paths = [path for path in files if path not in exempt and language_of(path)
+             and arguments.only in (None, "c++" if language_of(path) == "c++" else "scripts")]
+    wanted = changes.affected(root, arguments.since) if arguments.since else None
+    if arguments.since and wanted is None:
+        print(f"clang-tidy checks every unit: this clone lacks {arguments.since}, or "
+              f"{changes.SETTINGS} differs from it")
     skipped = [path for path in arguments.files if path not in paths]
     for path in skipped:
         print(f"{os.path.relpath(path, root)}: skipped, exempt or not source code")
     try:
-        findings = check(root, os.path.join(root, arguments.build), paths, arguments.j)
+        findings = check(root, os.path.join(root, arguments.build), paths, arguments.j,
+                         set(paths) if wanted is None else wanted)
     except compile_commands.BuildError as error:
         print(f"ERROR: {error}")
         return 2
@@ -110,7 +122,12 @@ def main():
     for path in sorted(failed):
         print(f"FAIL: {os.path.relpath(path, root)}")
         print(*dict.fromkeys(message for where, message in findings if where == path), sep="\n")
-    print(f"{len(set(paths) - failed)} passed, {len(failed)} failed, {len(skipped)} skipped")
+    checked = {path for path in paths
+               if wanted is None or path in wanted or language_of(path) != "c++"}
+    passed = len(checked - failed)
+    if wanted is not None and not failed:
+        passed += 1  # The check that a target lists every source passes even if nothing changed.
+    print(f"{passed} passed, {len(failed)} failed, {len(skipped)} skipped")
     return 1 if failed else 0
 
 

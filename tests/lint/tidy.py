@@ -85,17 +85,20 @@ def check_group(program, cache, root, unit, group, paths):
     return findings
 
 
-def check(root, build, paths, pool):
-    """(path, message) of each finding in these C++ files. Paths are absolute."""
+def check(root, build, paths, wanted, pool):
+    """(path, message) of each finding in these C++ files, from the units that have one of the
+    `wanted` files. Paths are absolute."""
     program = next(filter(shutil.which, PROGRAMS), None)
     if program is None:
         return [(path, "clang-tidy 16 or later is required; run deploy/install-deps.sh --tests")
                 for path in paths]
     groups = plan(root, paths, compile_commands.load(build))
     findings = [(path, "no CMake target lists this source") for path in groups.pop(None, [])]
+    chosen = [unit for unit, group in groups.items() if not wanted.isdisjoint(group)]
+    print(f"clang-tidy checks {len(chosen)} of {len(groups)} units", flush=True)
     cache = tidy_cache.Cache(root, [shutil.which(program), os.path.join(root, ".clang-tidy"),
                                     __file__])
     for found in pool.map(lambda unit: check_group(program, cache, root, unit, groups[unit], paths),
-                          groups):
+                          chosen):
         findings += found
     return findings
