@@ -37,11 +37,15 @@ set_source_files_properties(raft/main.cpp PROPERTIES
 quorate_executable(link_bench SOURCES link/link_bench.cpp
                    DEPS quorate_cluster quorate_jemalloc fmt::fmt CLI11::CLI11)
 
+# What the tests of the benchmarks start.
+add_custom_target(bench_programs)
+add_dependencies(bench_programs quorate-bench)
+
 # The server of opcua.py.
 if(TARGET quorate_open62541)
     quorate_executable(opcua_load_server SOURCES opcua_server/main.cpp
                        DEPS quorate_proto quorate_open62541)
-    add_dependencies(quorate-bench opcua_load_server)  # the tests build only the programs
+    add_dependencies(bench_programs opcua_load_server)
 endif()
 
 quorate_optimize(2 quorate_bench_load link_bench)

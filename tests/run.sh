@@ -3,7 +3,7 @@
 # `N passed, N failed, N skipped`; the exit code is 0 only if none failed.
 #
 #   tests/run.sh                    style, unit tests, simulations, system and cluster tests
-#   tests/run.sh ci                 what .ci/run runs after that
+#   tests/run.sh ci [PART]          what .ci/run runs after that, or its part plain or sanitized
 #   tests/run.sh sample [NAME ...]  jobs that CI omits, drawn by the seed; all suites, or these
 #   tests/run.sh all [PART ...]     everything with new seeds, or these parts of it
 #   tests/run.sh NAME ...           these suites or jobs: unit asan/cluster 'system/test_auth*'
@@ -13,6 +13,7 @@
 #   --minutes N      how long the jobs of `sample` take, after their builds; default 45
 #   --repeat N       run each job N times
 #   --strict         fail for a compiler warning, or a skip that runner/skips.txt does not list
+#   --no-repeats     leave out the jobs that `ci` runs under ASan
 #   --record-times   write the jobs' times to tests/runner/times.txt
 #
 # Each job's output is in build/test-logs/. docs/testing.md lists the suites and the variables.
@@ -20,7 +21,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 case "${1:-}" in
     -h | --help)
-        sed -n '2,18s/^# \{0,1\}//p' "$0"
+        sed -n '2,19s/^# \{0,1\}//p' "$0"
         exit 0
         ;;
 esac

@@ -36,8 +36,9 @@ quorate_fuzzers(quorate_proto audit backup mqtt_packet mqtt_property mqtt_topic 
     sparkplug_payload text_file)
 quorate_fuzzers(quorate_cluster fragment group group_peers link node parcel raft shard
     storage_records)
-quorate_fuzzers(quorate_config config mosquitto_conf yaml_document)
-quorate_fuzzers(quorate_ctl ctl_duration)
+quorate_fuzzers(quorate_config config ctl_duration mosquitto_conf yaml_document)
+# With the library instead, CI would compile all of quoratectl under ASan for this one file.
+quorate_fuzzer_sources(ctl_duration_fuzz ../../broker/ctl/durations.cpp)
 quorate_fuzzers(quorate_broker access auth_password_file auth_scram auth_token ban_file bridge
     channel client_cursor connector_condition connector_definition connector_record
     connector_template connector_values console dtls dynamic_security go_auth_acl history_filter

@@ -13,8 +13,10 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILD = ROOT / os.environ.get("QUORATE_BUILD_DIR", "build")
 LOGS = BUILD / "test-logs"
+COSTS_LOG = "costs.txt"  # Each run appends the times of its jobs and builds to this file in LOGS.
 CORES = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or len(os.sched_getaffinity(0)))
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorate")
+TIMES, COLD_TIMES, LOCAL_TIMES = HERE / "times.txt", HERE / "cold_times.txt", CACHE / "times.txt"
 PYTHON = "/usr/bin/python3"
 
 
@@ -52,6 +54,7 @@ class Job:
     directory: Path = ROOT
     configuration: Configuration | None = None
     targets: tuple[str, ...] = ()  # of that configuration
+    tools: tuple[str, ...] = ()  # targets of the release configuration, beside those
     after: tuple[str, ...] = ()  # jobs that must pass first
     seconds_max: float = 900
 
@@ -87,16 +90,17 @@ def read_list(path: Path) -> dict[str, str]:
 class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
-    HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times; builds, with a "
-              "cold cache, clean roots, kubernetes, search and upgrade are estimates.\n")
+    HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times and by cold.py. "
+              "Only builds, clean roots, kubernetes, search and upgrade have estimates, where CI "
+              "does not run them.\n")
     UNKNOWN = Cost(20, 10)
     CPU_FACTORS = {"asan": 2, "tsan": 4}
 
     def __init__(self, *paths: Path) -> None:
         """A later file overrides an earlier one, and `record` writes the last."""
         self._path = paths[-1]
-        self._known = {name: Cost(*map(float, rest.split())) for path in paths if path.exists()
-                       for name, rest in read_list(path).items()}
+        self._known = {name: Cost(*map(float, rest.split()[:2]))
+                       for path in paths if path.exists() for name, rest in read_list(path).items()}
 
     def of(self, job: Job) -> Cost:
         """A job that was never measured is taken to cost what its plain variant does, and under

@@ -13,7 +13,8 @@ from pathlib import Path
 import plans
 import sample
 from builds import ConfigureError, with_builds
-from jobs import CACHE, CORES, HERE, LOGS, Cost, Costs, Job, Kind, matches, read_list
+from jobs import COLD_TIMES, CORES, COSTS_LOG, HERE, LOCAL_TIMES, LOGS, TIMES
+from jobs import Cost, Costs, Job, Kind, matches, read_list
 from load import LoadMeter
 from process import GRACE_SECONDS, Outcome, Process
 from report import Report, minutes
@@ -21,7 +22,6 @@ from schedule import Schedule
 from suites import FIXED_SEED
 from tally import Tally
 
-TIMES, LOCAL_TIMES = HERE / "times.txt", CACHE / "times.txt"
 POLL_SECONDS = 0.5
 SAMPLE_MINUTES = 45
 # For all failed jobs together, so that a run in which everything fails does not take twice as long.
@@ -113,7 +113,7 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
         if job not in left_out and any(each.name in job.after for each in left_out):
             left_out.append(job)
     jobs = with_builds([job for job in chosen if job not in left_out])
-    costs = Costs(TIMES, LOCAL_TIMES)
+    costs = Costs(COLD_TIMES, TIMES, LOCAL_TIMES)
     announce(title, jobs, costs)
     if options.list:
         print(*(f"  {job.name}" for job in jobs), sep="\n")
@@ -137,12 +137,15 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
         Costs(LOCAL_TIMES).record(measured)
     if options.record_times:
         Costs(TIMES).record(measured)
+    with (logs / COSTS_LOG).open("a", encoding="utf-8") as log:
+        log.writelines(f"{each.job.name} {each.cost.seconds:.1f} {each.cost.cpu_seconds:.1f}\n"
+                       for each in report.outcomes if each.log and not each.tally.failed)
     return total
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/run.sh", add_help=False)
-    for flag in ("--list", "--strict", "--record-times"):
+    for flag in ("--list", "--strict", "--no-repeats", "--record-times"):
         parser.add_argument(flag, action="store_true")
     parser.add_argument("--seed", type=int, default=os.environ.get("QUORATE_SEED"))
     parser.add_argument("--repeat", type=int, default=1)
@@ -158,9 +161,12 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--minutes applies only to tests/run.sh sample")
     if options.seed is not None and not 0 <= options.seed < 2 ** 32:
         parser.error(f"the seed is {options.seed}; expected 0 to {2 ** 32 - 1}")
-    for part in options.names[1:] if options.names[:1] == ["all"] else ():
-        if part not in plans.PARTS:
-            parser.error(f"{part} is not a part of all; the parts are {' '.join(plans.PARTS)}")
+    if options.no_repeats and options.names:
+        parser.error("--no-repeats applies only to tests/run.sh without names")
+    for command, parts in ("all", plans.PARTS), ("ci", plans.CI_PARTS):
+        for part in options.names[1:] if options.names[:1] == [command] else ():
+            if part not in parts:
+                parser.error(f"{part} is not a part of {command}; the parts are {' '.join(parts)}")
     return options
 
 
@@ -181,8 +187,12 @@ def main() -> int:
         chosen = {"sample": plans.Plan(tuple(names[1:] or ["*"]), beyond_ci=True)}
     elif names == ["ci"]:
         chosen = {"the rest of CI": plans.CI}
+    elif names[:1] == ["ci"]:
+        chosen = {f"ci {name}": plans.CI_PARTS[name] for name in names[1:]}
+    elif names:
+        chosen = {"tests": plans.Plan(tuple(names))}
     else:
-        chosen = {"tests": plans.Plan(tuple(names)) if names else plans.QUICK}
+        chosen = {"tests": plans.QUICK_IN_CI if options.no_repeats else plans.QUICK}
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _frame: sys.exit(128 + received))
     total = Tally()

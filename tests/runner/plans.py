@@ -18,6 +18,7 @@ class Plan:
     take: tuple[str, ...]
     leave: tuple[str, ...] = ()
     beyond_ci: bool = False  # also leaves out what CI runs
+    for_ci: bool = False  # see Suites
 
     def has(self, name: str) -> bool:
         return (matches(name, self.take) and not matches(name, self.leave)
@@ -33,10 +34,21 @@ MORE_SEEDS = ("sim/s?/[!1]", "sim/s?/??*")
 CI_ONLY = tuple(read_list(HERE / "ci_only.txt"))
 ALL_ONLY = tuple(read_list(HERE / "all_only.txt"))
 QUICK = Plan(QUICK_SUITES, CI_ONLY + ALL_ONLY + MORE_SEEDS)
-# What .ci/run runs after QUICK.
-CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "compile/release",
-           "cluster-conformance", "quic-conformance", "interop", "helm", "asan/seeds",
-           "chaos/selftest", "chaos/kill", "accounting/selftest", "accounting/fixed"), ALL_ONLY)
+SANITIZED = tuple(read_list(HERE / "ci_sanitized.txt"))
+# CI runs these jobs under ASan, so it does not run them against the release build as well.
+REPEATS = tuple(name for name in (each.removeprefix("asan/") for each in SANITIZED)
+                if not matches(name, read_list(HERE / "ci_twice.txt")))
+# .ci/run runs this plan, and then CI.
+QUICK_IN_CI = Plan(QUICK.take, QUICK.leave + REPEATS)
+# The two parts of CI can run on two machines. Only the first needs the test programs of the
+# release build, and only the second needs the sanitized build.
+CI_PARTS = {
+    "plain": Plan((*CI_ONLY, "cluster-conformance", "quic-conformance", "interop", "helm",
+                   "chaos/selftest", "chaos/kill", "accounting/selftest", "accounting/fixed"),
+                  ALL_ONLY + REPEATS, for_ci=True),
+    "sanitized": Plan((*SANITIZED, "asan/seeds", "lint"), for_ci=True),
+}
+CI = Plan(CI_PARTS["plain"].take + CI_PARTS["sanitized"].take, CI_PARTS["plain"].leave, for_ci=True)
 
 PARTS = {
     "system": plan("style lint unit seeds compile system interop helm upgrade"),
@@ -70,12 +82,12 @@ PARTS = {
 
 
 def in_ci(name: str) -> bool:
-    return QUICK.has(name) or CI.has(name)
+    return QUICK_IN_CI.has(name) or CI.has(name)
 
 
 def select(chosen: Plan, seed: int) -> list[Job]:
     """The jobs of a plan, and those that they come after."""
-    suites = Suites(seed)
+    suites = Suites(seed, chosen.for_ci)
     wanted = [pattern.split("/")[0] for pattern in chosen.take]
     known = [job for name, suite in SUITES.items() if matches(name, wanted)
              for job in suite(suites)]

@@ -267,14 +267,14 @@ class Plans(unittest.TestCase):
     def test_the_quick_command_and_ci_fit_into_their_times(self):
         costs = Costs(HERE / "times.txt")
         quick, rest = (Schedule(self.jobs_of(plan), costs, 2).seconds_left()
-                       for plan in (plans.QUICK, plans.CI))
+                       for plan in (plans.QUICK_IN_CI, plans.CI))
         self.assertLess(quick, QUICK_SECONDS_MAX)
         self.assertLess(quick + rest, CI_SECONDS_MAX)
 
     def test_ci_ends_in_time_with_empty_caches(self):
         """The compilers then keep both cores busy, so only CPU time counts."""
         costs = Costs(HERE / "times.txt")
-        jobs = [*self.jobs_of(plans.QUICK), *self.jobs_of(plans.CI),
+        jobs = [*self.jobs_of(plans.QUICK_IN_CI), *self.jobs_of(plans.CI),
                 *(shell(f"build/{name}-{stage}", "") for name in ("release", "asan")
                   for stage in ("programs", "tests"))]
         cpu_seconds = COLD_LINT_CPU_SECONDS + sum(costs.of(job).cpu_seconds for job in jobs)
@@ -285,7 +285,10 @@ class Plans(unittest.TestCase):
             if matches(name, plans.ALL_ONLY):
                 self.assertFalse(plans.QUICK.has(name) or plans.CI.has(name), name)
             elif matches(name, plans.QUICK_SUITES) and not matches(name, plans.MORE_SEEDS):
-                self.assertNotEqual(plans.QUICK.has(name), plans.CI.has(name), name)
+                runs = [plans.QUICK_IN_CI.has(name), plans.CI.has(name),
+                        plans.CI.has(f"asan/{name}")]
+                twice = runs[2] and matches(name, read_list(HERE / "ci_twice.txt"))
+                self.assertEqual(sum(runs), 1 + twice, name)
 
     def test_the_lists_name_python_files_that_exist(self):
         for listing in ("all_only", "ci_only", "ci_sanitized", "exclusive",

@@ -27,6 +27,8 @@ KUBERNETES_SMOKE = ["install", "helm-test", "pod-deletion"]
 # Where the list of the other scenarios is cut into jobs.
 KUBERNETES_CUTS = {"scaling": "scale", "installs": "restore", "platforms": "many-users",
                    "upgrade": "upgrade-from-previous"}
+# What only some files of system tests need, with the pattern of those files.
+FURTHER_TARGETS = {DIRECTORY: "test_quickstart", "bench_programs": "test_bench_*"}
 FUZZ_SECONDS = os.environ.get("FUZZ_SECONDS", "60")
 SANITIZER_EXCLUSIONS = read_list(HERE / "sanitizer_exclusions.txt")
 EXCLUSIVE = read_list(HERE / "exclusive.txt")
@@ -87,8 +89,10 @@ def simulations(seed: int) -> Iterator[Job]:
 class Suites:
     """Each public method is a suite, named with - for _."""
 
-    def __init__(self, seed: int) -> None:
-        self._seed = seed
+    def __init__(self, seed: int, for_ci: bool = False) -> None:
+        """CI saves time in two ways: clang-tidy checks only what has changed since the last
+        release, and sanitized servers are administered with the release build's quoratectl."""
+        self._seed, self._for_ci = seed, for_ci
 
     def style(self) -> Iterator[Job]:
         yield script("style/rules", "tests/style/check.py")
@@ -98,8 +102,10 @@ class Suites:
         yield Job("style/runner_test", (PYTHON, "tests/runner/runner_test.py"))
 
     def lint(self) -> Iterator[Job]:
-        yield script("lint/files", "tests/lint/lint.py", "-j", str(CORES), "--build", str(BUILD),
-                     configuration=RELEASE)
+        lint = ("tests/lint/lint.py", "-j", str(CORES), "--build", str(BUILD))
+        since = ("--since", PREVIOUS_RELEASES[-1]) if self._for_ci else ()
+        yield script("lint/clang-tidy", *lint, "--only", "c++", *since, configuration=RELEASE)
+        yield script("lint/scripts", *lint, "--only", "scripts")
         yield script("lint/lint_test", "tests/lint/lint_test.py")
 
     def unit(self) -> Iterator[Job]:
@@ -124,7 +130,7 @@ class Suites:
     def compile(self) -> Iterator[Job]:
         """That every target builds, and that the sanitizers' configurations would."""
         yield Job("compile/release", ("true",), Kind.BATCH, from_exit_code, configuration=RELEASE,
-                  targets=("all",))
+                  targets=("all", "fuzz_replay"))
         syntax = ("tests/lint/syntax.py", "-j", str(CORES))
         yield script("compile/asan", *syntax, str(ASAN.directory), configuration=ASAN)
         # The rest of this configuration is what the release build compiles with the same compiler.
@@ -326,12 +332,16 @@ class Suites:
                     if "." in entry and matches(job, [entry.partition(".")[0]])]
         if configuration is not RELEASE:
             seconds_max *= SANITIZER_SLOWDOWN
+        env = {**self._server(configuration), **(env or {})}
+        tools = ("quoratectl",) if self._for_ci and configuration is not RELEASE else ()
+        if tools:
+            env["QUORATE_CTL_BIN"] = RELEASE.program("quoratectl")
+        targets = [*(each for each in PROGRAMS if each not in tools),
+                   *(each for each, users in FURTHER_TARGETS.items() if matches(name, [users]))]
         return Job(job, (PYTHON, "run.py", "--folder", str(ROOT / folder), "--one", name,
                          *(f"--exclude={each}" for each in excluded)),
-                   self._kind(job, kind), from_unittest,
-                   {**self._server(configuration), **(env or {})}, ROOT / "tests/system",
-                   configuration, (*PROGRAMS, DIRECTORY) if name == "test_quickstart" else PROGRAMS,
-                   after, seconds_max)
+                   self._kind(job, kind), from_unittest, env, ROOT / "tests/system", configuration,
+                   tuple(targets), tools, after, seconds_max)
 
     def _server(self, configuration: Configuration) -> dict[str, str]:
         sanitized = {} if configuration is RELEASE else {"QUORATE_SANITIZED": "1",

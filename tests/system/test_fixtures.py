@@ -58,68 +58,12 @@ class Backup(fixture_case.FixtureCase):
         cls.nodes = [node.start()]
 
 
-class OneNodeOfLevel4(OneNode):
-    release = "level4"
-
-
-class BackupOfLevel4(Backup):
-    release = "level4"
-
-
-class OneNodeOfLevel5(OneNode):
-    release = "level5"
-
-
-class BackupOfLevel5(Backup):
-    release = "level5"
-
-
-class OneNodeOfLevel6(OneNode):
-    release = "level6"
-
-
-class BackupOfLevel6(Backup):
-    release = "level6"
-
-
-class OneNodeOfLevel7(ConnectorChecks, OneNode):
-    release = "level7"
-
-
-class BackupOfLevel7(ConnectorChecks, Backup):
-    release = "level7"
-
-
 class OneNodeOfLevel8(EdgeChecks, ConnectorChecks, OneNode):
     release = "level8"
 
 
 class BackupOfLevel8(EdgeChecks, ConnectorChecks, Backup):
     release = "level8"
-
-
-class OneNodeOfLevel9(EdgeChecks, ConnectorChecks, OneNode):
-    release = "level9"
-
-
-class BackupOfLevel9(EdgeChecks, ConnectorChecks, Backup):
-    release = "level9"
-
-
-class OneNodeOfLevel10(EdgeChecks, ConnectorChecks, OneNode):
-    release = "level10"
-
-
-class BackupOfLevel10(EdgeChecks, ConnectorChecks, Backup):
-    release = "level10"
-
-
-class OneNodeOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, OneNode):
-    release = "level11"
-
-
-class BackupOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, Backup):
-    release = "level11"
 
 
 class OneNodeOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, OneNode):
@@ -131,50 +75,26 @@ class BackupOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChe
     release = "level12"
 
 
-class OneNodeOfLevel13(EventChecks, OneNodeOfLevel12):
-    release = "level13"
-    has_origins = True
-
-
-class BackupOfLevel13(EventChecks, BackupOfLevel12):
-    release = "level13"
-    has_origins = True
-
-
-class OneNodeOfLevel14(HistoryChecks, OneNodeOfLevel13):
-    release = "level14"
-
-
-class BackupOfLevel14(HistoryChecks, BackupOfLevel13):
-    release = "level14"
-
-
-class OneNodeOfLevel15(GatewayChecks, OneNodeOfLevel14):
+class OneNodeOfLevel15(GatewayChecks, HistoryChecks, EventChecks, OneNodeOfLevel12):
     release = "level15"
+    has_origins = True
 
 
-class BackupOfLevel15WithoutOpcUa(GatewayChecks, BackupOfLevel14):
+class BackupOfLevel16(GatewayChecks, HistoryChecks, EventChecks, BackupOfLevel12):
+    release = "level16"
+    has_origins = True
+
+
+class BackupOfLevel15WithoutOpcUa(BackupOfLevel16):
     release = "level15"
 
     @staticmethod
     def configure(node: Broker) -> None:
-        BackupOfLevel14.configure(node)
+        BackupOfLevel16.configure(node)
         node.binary = without_opcua()
 
 
-class OneNodeOfEarlyLevel16(OneNodeOfLevel15):
-    release = "level16-early"
-
-
-class BackupOfEarlyLevel16(GatewayChecks, BackupOfLevel14):
-    release = "level16-early"
-
-
 class OneNodeOfLevel16(OneNodeOfLevel15):
-    release = "level16"
-
-
-class BackupOfLevel16(GatewayChecks, BackupOfLevel14):
     release = "level16"
 
 

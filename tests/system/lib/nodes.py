@@ -8,8 +8,9 @@ import subprocess
 from lib.broker import BINARY, Broker
 from lib.wait import wait_until
 
-# The administration tool beside the server under test.
-CTL = os.path.join(os.path.dirname(os.path.abspath(BINARY)), "quoratectl")
+# The administration tool, by default the one beside the server under test.
+CTL = os.environ.get("QUORATE_CTL_BIN") or os.path.join(os.path.dirname(os.path.abspath(BINARY)),
+                                                        "quoratectl")
 
 # For a program that must not see the test's variables: the path and a sanitizer's options.
 BARE_ENVIRONMENT = {

@@ -1,0 +1,97 @@
+#!/usr/bin/python3
+"""The files of the feature levels between the releases open whole on one node."""
+
+import unittest
+
+import test_fixtures
+from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
+from lib.fixture_events import EventChecks
+from lib.fixture_history import HistoryChecks
+
+
+class OneNodeOfLevel4(test_fixtures.OneNode):
+    release = "level4"
+
+
+class BackupOfLevel4(test_fixtures.Backup):
+    release = "level4"
+
+
+class OneNodeOfLevel5(test_fixtures.OneNode):
+    release = "level5"
+
+
+class BackupOfLevel5(test_fixtures.Backup):
+    release = "level5"
+
+
+class OneNodeOfLevel6(test_fixtures.OneNode):
+    release = "level6"
+
+
+class BackupOfLevel6(test_fixtures.Backup):
+    release = "level6"
+
+
+class OneNodeOfLevel7(ConnectorChecks, test_fixtures.OneNode):
+    release = "level7"
+
+
+class BackupOfLevel7(ConnectorChecks, test_fixtures.Backup):
+    release = "level7"
+
+
+class OneNodeOfLevel9(test_fixtures.OneNodeOfLevel8):
+    release = "level9"
+
+
+class BackupOfLevel9(test_fixtures.BackupOfLevel8):
+    release = "level9"
+
+
+class OneNodeOfLevel10(test_fixtures.OneNodeOfLevel8):
+    release = "level10"
+
+
+class BackupOfLevel10(test_fixtures.BackupOfLevel8):
+    release = "level10"
+
+
+class OneNodeOfLevel11(DeadLetterChecks, test_fixtures.OneNodeOfLevel8):
+    release = "level11"
+
+
+class BackupOfLevel11(DeadLetterChecks, test_fixtures.BackupOfLevel8):
+    release = "level11"
+
+
+class OneNodeOfLevel13(EventChecks, test_fixtures.OneNodeOfLevel12):
+    release = "level13"
+    has_origins = True
+
+
+class BackupOfLevel13(EventChecks, test_fixtures.BackupOfLevel12):
+    release = "level13"
+    has_origins = True
+
+
+class OneNodeOfLevel14(HistoryChecks, EventChecks, test_fixtures.OneNodeOfLevel12):
+    release = "level14"
+    has_origins = True
+
+
+class BackupOfLevel14(HistoryChecks, EventChecks, test_fixtures.BackupOfLevel12):
+    release = "level14"
+    has_origins = True
+
+
+class OneNodeOfEarlyLevel16(test_fixtures.OneNodeOfLevel16):
+    release = "level16-early"
+
+
+class BackupOfEarlyLevel16(test_fixtures.BackupOfLevel16):
+    release = "level16-early"
+
+
+if __name__ == "__main__":
+    unittest.main()
