@@ -80,6 +80,7 @@ class BeforeConnect(AttackCase):
 
     def test_tls_and_http_take_their_time_from_that_for_connect(self):
         clients = {transport: self.open(transport) for transport in self.transports}
+        silent = self.open("tcp")
         self.let_pass(2)  # of four seconds
         context = self.broker.certificates.client_context()
         for transport, client in clients.items():
@@ -89,6 +90,8 @@ class BeforeConnect(AttackCase):
             if transport in ("ws", "wss"):
                 client.stream = WebSocket(client.stream)
         self.let_pass(3.3)
+        # A broker that was held up may read a CONNECT before it looks at its timers.
+        self.assertTrue(self.swallow(silent), "not closed")
         for transport, client in clients.items():
             with self.subTest(transport=transport):
                 try:
@@ -167,6 +170,8 @@ class Takeovers(AttackCase):
         count = self.attack(step, 10)
         self.wait_for(lambda: taken() >= 5 or step(count), "it is obeyed")
         self.assertLess(taken(), 20 + (time.monotonic() - began) / 6)
+        self.wait_for(lambda: self.broker.metric("quorate_throttled_total", limit="takeover_rate")
+                      or step(count), "it is slowed")
         for client in held:
             client.close()
 

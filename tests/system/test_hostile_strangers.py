@@ -1,5 +1,7 @@
 """Attacks by who guesses, keeps silent, or knocks where only others may, beside an honest pair."""
 
+import base64
+import hashlib
 import os
 import ssl
 import struct
@@ -13,8 +15,8 @@ from lib.attack import AttackCase, counted
 from lib.case import quorate_only
 from lib.certs import make_authority, make_leaf
 from lib.client import Closed
+from lib.file_broker import FileBroker
 from lib.ports import free_port
-from lib.users import hashed
 from lib.wait import DEADLINE
 
 
@@ -24,8 +26,11 @@ class Guessing(AttackCase):
         folder = tempfile.TemporaryDirectory()
         cls.addClassCleanup(folder.cleanup)
         users = os.path.join(folder.name, "users")
-        with open(users, "w", encoding="utf-8") as out:
-            out.write(hashed("alice", "a"))
+        # Guesses have to outrun the refill of their bucket, so the hash is a cheap one.
+        salt = b"twelve bytes"
+        key = hashlib.pbkdf2_hmac("sha512", b"a", salt, 101)
+        with open(users, "wb") as out:
+            out.write(b"alice:$7$101$%s$%s\n" % (base64.b64encode(salt), base64.b64encode(key)))
         cls.options = {"auth.password_file": users, "auth.allow_anonymous": True}
         super().setUpClass()
 
@@ -112,7 +117,13 @@ class Frames(AttackCase):
 @quorate_only
 class Handshakes(AttackCase):
     transports = ("tcp", "tls")
-    options = {"limits.max_tls_handshakes": 16, "limits.connect_timeout": "2s"}
+    options = {"limits.max_tls_handshakes": 16}
+
+    @classmethod
+    def setUpClass(cls):
+        cls.broker = FileBroker(cls.options, cls.transports)
+        cls.addClassCleanup(cls.broker.stop)
+        cls.broker.start()
 
     @counted("tls_handshake_failures")
     def test_a_flood_of_hellos_that_each_cost_a_signature_holds_up_nobody(self):
@@ -133,15 +144,14 @@ class Handshakes(AttackCase):
 
     @counted("throttled", limit="max_tls_handshakes")
     def test_handshakes_that_nobody_ends_keep_others_out_for_their_time_alone(self):
+        # The short time is set only here, because honest clients have to meet it too.
+        self.addCleanup(self.broker.reload, limits__connect_timeout="10s")
+        self.broker.reload(limits__connect_timeout="2s")
         held = []
-
-        def step(n):
-            if n >= 32:
-                self.let_pair_go_on(1)
-                return
+        for _ in range(32):
             held.append(transport.open_tcp("127.0.0.1", self.broker.ports["tls"]))
             held[-1].send(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")
-        self.attack(step)
+        self.attack(lambda _: self.let_pair_go_on(1))
         self.client(transport_name="tls").ping()
         for stream in held:
             stream.close()

@@ -1,5 +1,6 @@
 """MQTT-SN on one node: the protocol, its limits, and datagrams that are not welcome."""
 
+import contextlib
 import random
 import unittest
 
@@ -129,12 +130,15 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
     def test_the_publish_rate_applies(self):
         self.addCleanup(self.node().reload, limits__publish_rate="off")
         self.node().reload(limits__publish_rate="5/s")
-        paced = self.grows("quorate_throttled_total", limit="publish_rate")
-        device = self.device()
-        for _ in range(6):
-            device.publish(Short("pr"), b"x")
-        self.assertEqual(device.publish(Short("pr"), b"x", qos=1), ACCEPTED)
-        paced()
+        device, before = self.device(), self.metric("quorate_throttled_total", limit="publish_rate")
+
+        def paced():
+            for _ in range(6):
+                device.publish(Short("pr"), b"x")
+            self.assertEqual(device.publish(Short("pr"), b"x", qos=1), ACCEPTED)
+            return self.metric("quorate_throttled_total", limit="publish_rate") > before
+
+        wait_until(paced, "a burst outruns the refill")
 
     def test_clients_and_bytes_are_counted(self):
         counted = [self.grows("quorate_bytes_received_total", 100, transport="mqttsn"),
@@ -236,16 +240,20 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         for link, probe in zip(links, probes, strict=True):
             self.addCleanup(link.close)
             link.send(probe)
+        totals = [0] * len(links)
+
+        def collect_answers():
+            for number, link in enumerate(links):
+                with contextlib.suppress(Timeout):
+                    while True:
+                        totals[number] += len(link.receive(0))
+            return sum(total > 0 for total in totals)
+
+        wait_until(lambda: collect_answers() > 10, "more than ten probes are answered")
         let_pass(0.5)  # longer than the gateway would repeat a message
-        answered = 0
-        for link, probe in zip(links, probes, strict=True):
-            total = 0
-            with self.assertRaises(Timeout):
-                while True:
-                    total += len(link.receive(0))
+        collect_answers()
+        for total, probe in zip(totals, probes, strict=True):
             self.assertLessEqual(total, len(probe), probe)
-            answered += total > 0
-        self.assertGreater(answered, 10)
 
     def test_answers_to_an_unknown_address_have_a_rate(self):
         flooder = self.stranger(link=self.link(source="127.0.0.4"))

@@ -52,13 +52,19 @@ class Takeovers(BrokerCase):
     def test_a_client_id_is_taken_over_as_often_on_all_loops_together(self):
         client_id, began = self.new_id(), time.monotonic()
         clients = [self.client(client_id=client_id)]  # which takes nobody's place
+        holder_spoke, silences = began, []
         while not self.broker.metric("quorate_throttled_total", limit="takeover_rate"):
+            asked = time.monotonic()
             clients.append(self.raw())
             clients[-1].connect(client_id)
+            silences.append(time.monotonic() - holder_spoke)
+            holder_spoke = asked
+        # The rate does not count the takeover of a connection that was silent for 0.5 s.
+        uncounted = sum(seconds >= 0.5 for seconds in silences[:-1])
         # The last one was slowed down, perhaps for too long; another is allowed each 12 seconds.
         at_once, later = len(clients) - 2, (time.monotonic() - began) // 12
         self.assertGreaterEqual(at_once, 5)
-        self.assertLessEqual(at_once, 5 + later)
+        self.assertLessEqual(at_once, 5 + later + uncounted)
 
 
 @quorate_only
