@@ -146,8 +146,15 @@ class OneNode(HistoryAdminCase):
         self.record(60)
         self.offline("away", "in/#")
         replay = ("history", "replay", "h", "--to", "away", "--yes", "--timeout", "1s")
-        self.assert_refused(UNAVAILABLE, "above half", *replay)
-        self.assert_refused(UNAVAILABLE, "--after", *replay)
+
+        def refusal():
+            """The timeout also bounds the first request, so a slow run may not reach the queue."""
+            code, _, err = self.nodes[0].ctl(*replay)
+            self.assertEqual(code, UNAVAILABLE, err)
+            return err if "above half" in err else None
+
+        wait_until(refusal, "a replay fills half of the queue")
+        self.assertIn("--after", wait_until(refusal, "a replay finds no room"))
 
     def test_a_replay_that_has_only_waited_notices_a_purge(self):
         self.offline("full", "in/#")

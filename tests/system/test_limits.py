@@ -300,11 +300,13 @@ class QueuedQos0(BrokerCase):
         writer = self.client()
         writer.publish(topic, b"short", props={"message_expiry": 1})
         writer.publish(topic, b"long", props={"message_expiry": 600})
+        writer.publish(topic, b"last", qos=1)  # Its PUBACK shows that the others are queued.
         self.let_pass(1.5)
         back = self.durable(client_id=away.client_id)
         message = back.message()
         self.assertEqual(message.payload, b"long")
         self.assertLess(message.props["message_expiry"], 600)
+        self.assertEqual(back.message().payload, b"last")
         back.silence()
 
 

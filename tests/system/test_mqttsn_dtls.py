@@ -153,6 +153,7 @@ class Dtls(SnCase):
 
     def test_a_sleeper_keeps_its_association_and_a_wrong_key_times_out(self):
         device = self.device(link=DtlsLink(self.link("lossy"), PSK).handshake(), retry=30)
+        writer = self.mqtt()  # It connects before the time for that is cut.
         self.addCleanup(self.node().reload, limits__connect_timeout="10s")
         self.node().reload(limits__connect_timeout="1s")
         device.subscribe("ok", qos=1)
@@ -162,7 +163,7 @@ class Dtls(SnCase):
             self.stranger(link=DtlsLink(self.link("psk"), (PSK[0], b"wrong"))).link.handshake()
         failed()
         let_pass(0.2)  # beyond connect_timeout and retry, after which an unused one is closed
-        self.mqtt().publish("ok", b"x", qos=1)
+        writer.publish("ok", b"x", qos=1)
         self.assertEqual({each.payload for each in device.wake()}, {b"x"})
 
     def test_only_its_own_user_wakes_a_sleeper_after_a_new_handshake(self):

@@ -18,7 +18,7 @@ from lib.ports import free_port
 from lib.publish_cases import (ANN, SECRET, ApiCase, Shared, basic, needs_grpc, raw_request,
                                read_bytes, read_response)
 from lib.tokens import jwt
-from lib.wait import let_pass, wait_until
+from lib.wait import in_time, let_pass, wait_until
 
 BODY = b'{"topic":"a"}'
 
@@ -118,9 +118,16 @@ class OneNode(Shared, ApiCase):
                          ssl.PEM_cert_to_DER_cert(read_bytes(cert).decode()))
 
 
+def shorten(case, option):
+    """To a second, for one test only, since a slow but honest request would run into it too."""
+    case.addCleanup(case.node.ctl, "config", "unset", option)
+    code, _, errors = case.node.ctl("config", "set", f"{option}=1s")
+    case.assertEqual(code, 0, errors)
+
+
 class Limits(ApiCase):
     options = {"limits.publish_rate": "5/h", "limits.publish_rate_exceeded": "disconnect",
-               "limits.connect_timeout": "1s", "limits.auth_failure_rate": "3/h",
+               "limits.auth_failure_rate": "3/h",
                "mqtt.max_queued_messages": 1, "mqtt.queue_full": "reject",
                "auth.deny_action": "disconnect"}
 
@@ -148,23 +155,33 @@ class Limits(ApiCase):
                          [401, 401, 401, 429])
 
     def test_slow_requests_and_silent_connections_end_and_so_do_tokens(self):
-        expires, kept = int(time.time()) + 2, self.connection()
-        self.assertEqual(self.status("a", self.token("brief", expires), kept), 200)
-        silent, header, body, later = (self.socket() for _ in range(4))
-        header[0].sendall(b"POST /v1/pub")
-        body[0].sendall(raw_request(BODY, login=self.token("slow"))[:-1])
-        later[0].sendall(raw_request(BODY, login=self.token("slow")) + b"POST")
+        def use_a_brief_token():
+            expires, kept = int(time.time()) + 2, self.connection()
+            token = self.token(f"brief{expires}", expires)
+            return expires, kept, token, self.status("a", token, kept)
+
+        def begin(data):
+            sock, stream = self.socket()
+            sock.sendall(data)
+            return sock, stream
+
+        expires, kept, token, status = in_time(1, use_a_brief_token)
+        self.assertEqual(status, 200)
+        shorten(self, "limits.connect_timeout")
+        whole = raw_request(BODY, login=self.token("slow"))
+        silent = self.socket()
+        header, body, later = map(begin, (b"POST /v1/pub", whole[:-1], whole + b"POST"))
         self.assertEqual(read_response(later[1])[0], 200)
         for _, stream in (header, body, later):
             self.assertEqual((read_response(stream)[0], stream.read()), (408, b""))
         self.assertEqual(silent[1].read(), b"")
         let_pass(max(0, expires - time.time()))
-        wait_until(lambda: self.status("a", self.token("brief", expires), kept) == 401, "expiry")
+        wait_until(lambda: self.status("a", token, kept) == 401, "expiry")
 
 
 class Waiting(ApiCase):
     options = {"limits.publish_rate": "20/s", "limits.publish_bytes_per_user": "1KiB/s",
-               "mqtt.publish_timeout": "1s", "limits.flapping_rate": "2/h",
+               "limits.flapping_rate": "2/h",
                "limits.connect_rate_per_user": "2/h", "limits.connect_rate_per_listener": "2/h",
                "limits.connect_rate_per_address": "2/h"}
 
@@ -175,6 +192,7 @@ class Waiting(ApiCase):
         self.assertGreater(time.monotonic() - began, 0.35)
 
     def test_what_waits_too_long_for_the_rate_of_its_user_gets_429(self):
+        shorten(self, "mqtt.publish_timeout")
         response = self.post([{"topic": "a", "payload": "x" * 20_000}] * 3, Limits.token("big"))
         self.assertEqual([each["status"] for each in response.json["results"]], [200, 429, 429])
 

@@ -74,6 +74,7 @@ class Retry(OwnBrokerCase):
             sock.recv(65536)
         wait_until(lambda: broker.metric("quorate_tls_handshake_failures_total",
                                          reason="timeout") == 4, "the handshakes time out")
+        broker.reload(limits__connect_timeout="10s")  # An honest handshake may need over a second.
         self.device()
 
 

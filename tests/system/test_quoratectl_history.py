@@ -216,8 +216,14 @@ class Histories(CommandCase):
                            "republish": {"topic": "copied"}}, "copies": history("copied")})
         self.output("connector", "pause", "copy")
         replay = ("history", "replay", "plant", "--to-connector", "copy", "--yes")
-        code, out, err = self.run_ctl(*replay, "--since", "1h", "--timeout", "1s", "-o", "json")
-        self.assertEqual(code, UNAVAILABLE, err)
+
+        def begun():
+            """The timeout also bounds the first request, so a slow run may replay nothing."""
+            code, out, err = self.run_ctl(*replay, "--since", "1h", "--timeout", "1s", "-o", "json")
+            self.assertEqual(code, UNAVAILABLE, err)
+            return (out, err) if out else None
+
+        out, err = wait_until(begun, "the replay begins")
         flags = re.search(r"--since \d{4}-.*", err)[0].split()
         self.assertEqual(flags[flags.index("--after") + 1], json.loads(out)["next"])
         self.writer.publish("plant/late", b"30", qos=1)

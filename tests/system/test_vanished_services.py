@@ -12,8 +12,6 @@ from lib.otlp import SpanReceiver
 from lib.relay import LoopbackRelay
 from lib.wait import wait_until
 
-NOTICED_WITHIN = 15
-
 
 class Site:
     """A broker with a relay in front of each of its two services."""
@@ -24,7 +22,10 @@ class Site:
         for relay in self.relays:
             case.addCleanup(relay.stop)
         hook, tracing = (relay.addresses[0] for relay in self.relays)
+        # The first login has to connect while other brokers start, which may take more than the
+        # default of 2 s. A login on a silent connection still fails before that is replaced.
         self.broker = Broker({"cluster.shards": 4, "auth.hook.target": hook,
+                              "auth.hook.timeout": "7s",
                               "tracing.target": tracing, "tracing.begin_one_in": 1})
         case.addCleanup(self.broker.stop)
         self.broker.launch()
@@ -73,8 +74,7 @@ class Vanished(unittest.TestCase):
             self.addCleanup(waiting.close)
             waiting.send(wire.connect("waiting", username="waiting", password=b"right"))
         wait_until(lambda: all(site.connections() == [2, 2] for site in cases.values()),
-                   lambda: str({name: site.connections() for name, site in cases.items()}),
-                   NOTICED_WITHIN)
+                   lambda: str({name: site.connections() for name, site in cases.items()}))
         for name, site in {"sound": sound, **cases}.items():
             self.assertEqual(site.log_in("second"), 0, name)
             site.await_span(site.publish(f"after/{name}"))
