@@ -12,7 +12,7 @@ from lib.case import quorate_only
 from lib.certs import make_authority, make_expiring, make_leaf
 from lib.nodes import MOVE_DEADLINE, Nodes
 from lib.renewal import (CRITICAL, OK, WARNING, Secret, fingerprint_of, logged, quoratectl, served)
-from lib.wait import wait_until
+from lib.wait import in_time, wait_until
 
 
 def problems(node):
@@ -82,8 +82,10 @@ class LinkCertificates(unittest.TestCase):
         self.await_check(second, OK)
 
     def test_every_node_names_the_certificate_that_expired_in_use(self):
-        self.secrets[1].swap(self.issue("n2", "--valid-for", "5s"), self.authority)
-        self.assertEqual(self.nodes[1].ctl("tls", "reload", "--node", "n2")[0], OK)
+        def load():
+            self.secrets[1].swap(self.issue("n2", "--valid-for", "5s"), self.authority)
+            return self.nodes[1].ctl("tls", "reload", "--node", "n2")[0]
+        self.assertEqual(in_time(4, load), OK)  # a certificate's end is in whole seconds
         for node in self.nodes:
             self.await_check(node, CRITICAL, "the link certificate of n2 expired at")
             found = problems(node)

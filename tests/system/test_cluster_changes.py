@@ -20,8 +20,9 @@ POINTS = 40
 def plant(device, name):
     """A gateway, a rule and a history, each before the one that it feeds."""
     points = [{"name": f"p{number}", "holding": number} for number in range(POINTS)]
-    return {f"{name}-gateway": {"to": name,
-                                "modbus": {"address": device.address, "points": points}},
+    # After a time-out the gateway would publish every point again.
+    modbus = {"address": device.address, "timeout": "30s", "points": points}
+    return {f"{name}-gateway": {"to": name, "modbus": modbus},
             f"{name}-rule": {"from": [f"{name}/{each['name']}" for each in points],
                              "queue": {"bytes": "16MiB"}, "republish": {"topic": "ruled/${topic}"}},
             name: history(f"ruled/{name}/#")}

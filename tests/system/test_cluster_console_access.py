@@ -399,8 +399,9 @@ class Access(ConsoleCase):
         ctl(self.nodes[0], "user", "put", given=fast_line(user))
         clients = {name: self.nodes[1].client() for name in ("f" * 33, "billing-worker-1")}
         for name, client in clients.items():
+            self.addCleanup(self.nodes[0].ctl, "session", "delete", "--yes", name)
             self.addCleanup(client.close)
-            client.connect(name, username=user, password=b"right", props={"session_expiry": 30})
+            client.connect(name, username=user, password=b"right", props={"session_expiry": 3600})
         client.subscribe("$share/billing/orders/#", "orders/x", qos=1)
         client.disconnect()
         wait_until(lambda: not self.ctl("session", "show", name)["node"], "it is offline")

@@ -18,7 +18,6 @@ REFUSED = (0x83, 0x97)
 
 class Forming(ClusterCase):
     own = True
-    options = {"mqtt.publish_timeout": "3s"}
 
     def keep(self, node, text):
         """An acknowledged message in a durable session, to be found later."""
@@ -74,6 +73,8 @@ class Forming(ClusterCase):
         reader = self.durable(last)
         reader.subscribe(topic, qos=1)
         old = self.client(last, version=4)
+        # Only the refusals get a short time-out, because an election can outlast it.
+        self.assertEqual(last.ctl("config", "set", "mqtt.publish_timeout=3s", "--node", "n3")[0], 0)
         for node in self.nodes.others(last):
             node.kill()
         wait_until(lambda: not last.readiness()[0], "the minority is not ready", MOVE_DEADLINE)
@@ -101,7 +102,7 @@ class Waiting(unittest.TestCase):
         nodes[0].launch()
         _, reason = wait_until(
             lambda: ("starting:" in nodes[0].readiness()[1]) and nodes[0].readiness(),
-            lambda: "the node says what it waits for: " + nodes.why_not([nodes[0]]), 20)
+            lambda: "the node says what it waits for: " + nodes.why_not([nodes[0]]))
         self.assertGreater(len(reason), len("starting: "))
         self.assertEqual(nodes[0].terminate(), 0)
 
@@ -112,7 +113,7 @@ class Waiting(unittest.TestCase):
             taken.bind(("127.0.0.1", nodes[0].link_port))
             taken.listen()
             nodes[0].launch()
-            wait_until(lambda: not nodes[0].is_running(), "it ends", 20)
+            wait_until(lambda: not nodes[0].is_running(), "it ends")
             nodes[0].join()
         self.assertEqual(nodes[0].process.returncode, 1)
         self.assertIn("in use", nodes[0].output())
@@ -155,7 +156,7 @@ class Waiting(unittest.TestCase):
         self.assertEqual(first.terminate(), 0)
         first.options.update(alone)
         first.launch()
-        wait_until(lambda: not first.is_running(), "it does not run alone any more", 20)
+        wait_until(lambda: not first.is_running(), "it does not run alone any more")
         first.join()
         self.assertNotEqual(first.process.returncode, 0)
         self.assertIn("cluster", first.lines[-1])

@@ -4,6 +4,7 @@
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 import unittest
@@ -38,6 +39,16 @@ def helm_test(node, replicas):
              "REPLICAS": str(replicas), "SETTLE_SECONDS": "1", "USERS_FOLDER": node.home + "/none",
              "QUORATECTL_SERVER": f"127.0.0.1:{node.admin_port}"})
     return done.returncode, done.stdout
+
+
+def await_helm_test(node, replicas, code, pattern=""):
+    """Each of its commands has one second, so a slow answer makes it fail for another reason."""
+    last = []
+
+    def reached():
+        last[:] = helm_test(node, replicas)
+        return last[0] == code and re.search(pattern, last[1])
+    wait_until(reached, lambda: f"helm test ends with {code} and {pattern!r}: {last}")
 
 
 @quorate_only
@@ -147,10 +158,8 @@ class MajorityLost(HealthCase):
 class PartialOutage(HealthCase):
     def test_one_dead_node_fails_the_checks_that_it_concerns_until_it_is_back(self):
         first, second, last = self.start(self.cluster(3, {"mqtt.sys_interval": "1s"}))
-        wait_until(lambda: helm_test(first, 3)[0] == 0, lambda: helm_test(first, 3))
-        code, out = helm_test(first, 4)
-        self.assertEqual(code, 1)
-        self.assertIn("expected 4 active nodes", out)
+        await_helm_test(first, 3, 0)
+        await_helm_test(first, 4, 1, "expected 4 active nodes")
         self.await_check(first, "lag --warn 20 --crit 20", OK)
         self.await_sys(first, {"n3/stale": b"0", "n1/cluster/nodes/running": b"3"})
 
@@ -158,9 +167,7 @@ class PartialOutage(HealthCase):
         self.await_check(first, "quorum", WARNING, "unreachable: n3")
         self.await_check(first, "leader", OK)
         self.assert_check(first, "replicas", CRITICAL, "has 2 of 3", "unreachable: n3")
-        code, out = helm_test(first, 3)
-        self.assertEqual(code, 1)
-        self.assertRegex(out, "CRITICAL - .* lack replicas.*unreachable: n3")
+        await_helm_test(first, 3, 1, "CRITICAL - .* lack replicas.*unreachable: n3")
         self.await_sys(second, {"n3/stale": b"1", "n2/stale": b"0",
                                 "n1/cluster/nodes/unreachable": b"1"})
         with first.client() as writer:

@@ -126,14 +126,16 @@ class Replicas(LargeCase):
         self.assert_stored(nodes[2])
 
     def test_a_packet_without_memory_is_refused_after_the_timeout(self):
-        nodes = self.make({"limits.memory_high_water": "512MiB", "mqtt.max_packet_size": "16MiB",
-                           "mqtt.publish_timeout": "1s"}).start()
+        nodes = self.make({"limits.memory_high_water": "512MiB",
+                           "mqtt.max_packet_size": "16MiB"}).start()
         packet = wire.publish("t", payload_of(16 * MIB - 100), qos=1, packet_id=1)
         # Incomplete packets take the memory that the whole one would need.
         for number in range(14):
             self.client(nodes[0], f"holder{number}").send(packet[:-1])
         wait_until(lambda: nodes[0].peak_bytes() > 224 * MIB, "the packets are read")
         writer = self.client(nodes[0], "writer")
+        # It is set this late because it also limits each CONNECT.
+        self.assertEqual(nodes[0].ctl("config", "set", "mqtt.publish_timeout=1s")[0], 0)
         writer.send(packet)
         self.assertEqual(writer.expect(wire.DISCONNECT).code, 0x97)
 

@@ -163,7 +163,7 @@ class RetainedAtItsLimit(ClusterCase):
         before = proposals()
         for _ in range(200):
             self.assertEqual(writer.publish(self.topic("b"), "x", 1, True).code, QUOTA_EXCEEDED)
-        wait_until(lambda: proposals() >= before + 200, "a later owner would know of them", 10)
+        wait_until(lambda: proposals() >= before + 200, "a later owner would know of them")
         reader.subscribe(self.topic("+"), qos=1)
         self.assertEqual(reader.message().payload, b"kept")
         reader.silence()
@@ -192,7 +192,7 @@ class Shared(ClusterCase):
                         while member.inbox:
                             seen.append(member.message().payload.decode())
                     return len(seen) >= 30
-                wait_until(all_there, lambda: f"30 messages, {seen}", 20)
+                wait_until(all_there, lambda: f"30 messages, {seen}")
                 self.assertEqual(sorted(seen), sorted(str(n) for n in range(30)))
 
 

@@ -107,7 +107,8 @@ class Names(unittest.TestCase):
         nodes.add("n1")
         nodes.await_ready()
         self.await_replicas(nodes[0])
-        self.assertEqual(sorted(names(nodes[0])), ["n1", "n2", "n3"])
+        # The lost node is recorded as gone only after its replicas have moved.
+        wait_until(lambda: sorted(names(nodes[0])) == ["n1", "n2", "n3"], lambda: names(nodes[0]))
         self.assertEqual(nodes[0].ctl("-o", "name", "node", "list")[1].split().count("n1"), 2)
         table = nodes[0].ctl("--no-headers", "node", "list")[1]
         self.assertEqual(sorted(line.split()[1:3] for line in table.splitlines()),

@@ -73,6 +73,10 @@ class WithoutQuorum(ClusterCase):
                 n in line and "not yet published" in line and "mqtt.publish_timeout" in line
                 for line in node.lines), "the log names the client and the option")
 
+        # "Online" waits for the will, which now only needs time to get through.
+        code, _, err = node.ctl("config", "set", "mqtt.publish_timeout=1m",
+                                "--node", f"n{node.number}")
+        self.assertEqual(code, 0, err)
         self.nodes.await_ready([victim.launch() for victim in victims])
         for name, topic in wills.items():
             client = self.connect_when_possible(node, name)

@@ -2,6 +2,7 @@
 """`quoratectl cluster overview` and `cluster history` on three nodes, while they fail."""
 
 import json
+import re
 import signal
 import unittest
 
@@ -9,6 +10,7 @@ from lib.case import quorate_only
 from lib.ctl_case import OK
 from lib.nodes import Nodes
 from lib.overview_case import OverviewCase, codes
+from lib.wait import wait_until
 
 OPTIONS = {"cluster.shards": 4, "node.loops": 1, "node.workers": 1,
            "storage.disk_high_water": 100, "storage.disk_stop": 100}
@@ -16,6 +18,10 @@ OPTIONS = {"cluster.shards": 4, "node.loops": 1, "node.workers": 1,
 
 def missing(reply):
     return sorted(each["node"] for each in reply["missing"])
+
+
+def acks(history):
+    return sum(each["acks"] for each in history["samples"])
 
 
 @quorate_only
@@ -36,10 +42,11 @@ class ThreeNodes(OverviewCase):
         nodes.await_ready().await_spread()
         self.await_overview(first, [])
         self.check_that_each_thing_counts_once(nodes)
+        # A sample may end between the last queued message and the last retained one.
         before = self.await_reply(first, "history", lambda reply: any(
             (each["connections"], each["queued"], each["missing"]) == (3, 1213, [])
-            for each in reply["samples"]))
-        self.assertEqual(sum(each["acks"] for each in before["samples"]), 1213 + 13)
+            for each in reply["samples"]) and acks(reply) >= 1213 + 13)
+        self.assertEqual(acks(before), 1213 + 13)
 
         third.kill()
         overview = self.await_overview(
@@ -48,7 +55,10 @@ class ThreeNodes(OverviewCase):
         self.assertEqual(codes(overview), ["node_down", "groups_under_replicated"])
         self.assertEqual((overview["partial"], missing(overview)), (True, [ids[2]]))
         self.assert_tolerates(first, 0)
-        self.assertRegex(first.ctl("cluster", "overview")[1], r"(?s)at least 1213\n.*n3 +down +-")
+        # An overview leaves out a node whose report is late.
+        wait_until(lambda: re.search(r"(?s)at least 1213\n.*n3 +down +-",
+                                     first.ctl("cluster", "overview")[1]),
+                   lambda: first.ctl("cluster", "overview"))
         after = self.await_reply(first, "history",
                                  lambda reply: reply["samples"][-1]["missing"] == [ids[2]])
         self.assertEqual(missing(after), [ids[2]])

@@ -8,7 +8,6 @@ from lib.wait import wait_until
 
 class ThreeNodes(Shared, ApiCase):
     count = 3
-    options = {"mqtt.publish_timeout": "4s"}
 
     def test_a_drained_node_answers_503(self):
         self.assertEqual(self.node.ctl("node", "drain", "n1")[0], 0)
@@ -21,6 +20,8 @@ class ThreeNodes(Shared, ApiCase):
     def test_without_a_quorum_the_answer_is_503(self):
         client = self.grpc()
         self.assertEqual(client.publish(topic="a"), "OK")
+        # This test sorts last. The others keep the default, which outlasts a change of leaders.
+        self.assertEqual(self.node.ctl("config", "set", "mqtt.publish_timeout=4s")[0], 0)
         self.addCleanup(self.start_nodes)
         for node in self.nodes.others(self.node):
             node.kill()

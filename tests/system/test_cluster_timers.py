@@ -5,7 +5,7 @@ import time
 import unittest
 
 from lib.ctl_case import CtlCase
-from lib.wait import let_pass
+from lib.wait import let_pass, wait_until
 
 DELAY = 7  # seconds, of the will, the short session and the short message
 KILL_AFTER = 4
@@ -38,6 +38,10 @@ class Timers(CtlCase):
             self.assertEqual(answer.code, 0)
         lost = time.monotonic()
         testator.abort()
+        # The timer begins between `lost` and `stored`, however long the cluster takes to store it.
+        wait_until(lambda: not self.asked("session", "show", testator.client_id)["node"],
+                   "the session is offline")
+        stored = time.monotonic()
         let_pass(KILL_AFTER)
 
         killed = time.monotonic()
@@ -45,9 +49,9 @@ class Timers(CtlCase):
         self.connect_when_possible(other, self.new_id())
         leaderless = time.monotonic() - killed
         self.assertEqual(witness.message().payload, b"lost")
-        took = time.monotonic() - lost
-        self.assertGreaterEqual(took, DELAY)
-        self.assertLess(took, DELAY + leaderless + LATE_MAX)
+        came = time.monotonic()
+        self.assertGreaterEqual(came - lost, DELAY)
+        self.assertLess(came - stored, DELAY + leaderless + LATE_MAX)
 
         self.assertFalse(self.durable(other, short.client_id).connack.session_present)
         kept = self.durable(other, long.client_id).message()

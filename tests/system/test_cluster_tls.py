@@ -61,7 +61,7 @@ class MutualTls(unittest.TestCase):
         wait_until(lambda: any(refused(node) for node in others), "refused for its name",
                    MOVE_DEADLINE)
         wait_until(lambda: any("not issued for node 3" in line
-                               for node in others for line in node.lines), "said so", 20)
+                               for node in others for line in node.lines), "said so")
         self.assertFalse(impostor.readiness()[0])
         impostor.kill()
         # The right name, by somebody whom nobody trusts.
@@ -70,7 +70,7 @@ class MutualTls(unittest.TestCase):
         self.certify(impostor, "n3", make_authority(stranger, "stranger"))
         impostor.launch()
         wait_until(lambda: any("event=link_open_failed" in line or "event=startup_waiting" in line
-                               for line in impostor.lines), "it does not get through", 20)
+                               for line in impostor.lines), "it does not get through")
         self.nodes.await_ready(others, MOVE_DEADLINE)
         self.assertFalse(impostor.readiness()[0])
         impostor.kill()

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """Nodes of one cluster that are not configured alike, as in the middle of a rolling change."""
 
+import json
 import unittest
 
-from lib.ctl_case import CONFLICT, CtlCase
+from lib.ctl_case import CONFLICT, OK, CtlCase
 from lib.nodes import FORM_DEADLINE, Nodes
 from lib.wait import wait_until
 
@@ -43,9 +44,14 @@ class Unlike(CtlCase):
         writer, sent = self.client(self.nodes[1]), [str(number) for number in range(40)]
         for payload in sent:
             self.assertEqual(writer.publish(self.topic(), payload, 1).code, 0)
-        self.assertEqual([(each["result"], each["nodes"])
-                          for each in self.asked("raft", "hash")["groups"]],
-                         [("same", [1, 2, 3])] * 5)
+
+        def compared():
+            """The command waits only 2 s for a replica that is behind."""
+            code, out, _ = self.nodes[0].ctl("-o", "json", "raft", "hash")
+            found = [(each["result"], each["nodes"]) for each in json.loads(out)["groups"]]
+            return all(result != "unknown" for result, _ in found) and (code, found)
+        self.assertEqual(wait_until(compared, "all replicas are compared"),
+                         (OK, [("same", [1, 2, 3])] * 5))
         for limit, name in by_limit.items():
             reader = self.durable(self.nodes[2], name)
             self.assertEqual(self.payloads(reader.until(sent[-1])), sent[-limit:-1])
