@@ -2,11 +2,14 @@
 // cluster; the test's thread drives it.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/frontend/front_end.h"
@@ -15,16 +18,30 @@
 
 namespace quorate::broker::test {
 
-// The system's clock, and what the test adds.
+// The system's clock, and what the test adds. It leaves out the machine's stalls, which would
+// otherwise end a wait of the front-end while a test checks that it still lasts.
 class SkippingClock final : public Clock {
   public:
-    [[nodiscard]] std::chrono::nanoseconds now() const override { return system_.now() + skipped_; }
+    [[nodiscard]] std::chrono::nanoseconds now() const override {
+        const std::lock_guard lock(mutex_);
+        const std::chrono::nanoseconds real = system_.now();
+        time_ += std::min(real - std::exchange(read_at_, real), kStepMax);
+        return time_;
+    }
     [[nodiscard]] std::chrono::milliseconds wall() const override { return system_.wall(); }
-    void skip(std::chrono::nanoseconds time) { skipped_ += time; }
+    void skip(std::chrono::nanoseconds time) {
+        const std::lock_guard lock(mutex_);
+        time_ += time;
+    }
 
   private:
+    // A loop that the rig turns reads the clock more often than this.
+    static constexpr std::chrono::nanoseconds kStepMax = std::chrono::milliseconds(20);
+
     SystemClock system_;
-    std::chrono::nanoseconds skipped_{0};
+    mutable std::mutex mutex_;
+    mutable std::chrono::nanoseconds read_at_ = system_.now();
+    mutable std::chrono::nanoseconds time_ = read_at_;
 };
 
 class FrontEndRig {
