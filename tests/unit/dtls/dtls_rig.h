@@ -58,6 +58,8 @@ class DtlsClient {
             SSL_use_certificate_file(ssl, options_.certificate_file.c_str(), SSL_FILETYPE_PEM);
             SSL_use_PrivateKey_file(ssl, options_.key_file.c_str(), SSL_FILETYPE_PEM);
         }
+        // OpenSSL would repeat a flight after a second of real time, so after any stall.
+        DTLS_set_timer_cb(ssl, ten_minutes_us);
         SSL_set_connect_state(ssl);
     }
     ~DtlsClient() { SSL_free(ssl); }
@@ -97,6 +99,7 @@ class DtlsClient {
     bool closed = false;
 
   private:
+    static unsigned ten_minutes_us(SSL*, unsigned) { return 600'000'000U; }
     static unsigned give_key(SSL* self, const char*, char* identity, unsigned, unsigned char* key,
                              unsigned) {
         const auto& given = *static_cast<const DtlsClientOptions*>(SSL_get_app_data(self));

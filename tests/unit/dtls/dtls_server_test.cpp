@@ -324,6 +324,7 @@ TEST_CASE("DTLS: a new handshake replaces an association only when it has finish
 TEST_CASE("DTLS: lost flights are sent again", "[dtls]") {
     DtlsRig rig(psk_context());
     DtlsClient client(1);
+    DTLS_set_timer_cb(client.ssl, nullptr);  // This client has OpenSSL's own timer.
     REQUIRE_FALSE(rig.turn(1, rig.verified_hello(client)).empty());
     const Datagrams finished = client.receive(await_retransmission([&] {
         rig.time += std::chrono::milliseconds(10);

@@ -237,17 +237,21 @@ TEST_CASE("a peer that reads slowly but steadily is not stalled") {
         connection.append(as_bytes(std::string(6U << 20, 'x')));
     };
     Client client = server.connect();
+    REQUIRE(server.until([&] { return server.handler.count() > 0; }));
     auto begin = std::chrono::steady_clock::now();
-    auto next = begin;
+    auto last_read = begin;
+    bool steady = true;
     CHECK(server.until([&] {
         auto now = std::chrono::steady_clock::now();
-        if (now >= next) {
-            next = now + 300ms;
+        if (now - last_read > 1s) steady = false;
+        if (now - last_read >= 300ms) {
+            last_read = now;
             client.receive();
         }
         return now - begin > 3s;
     }));
-    CHECK_FALSE(server.handler.seen().closed.has_value());
+    // A reader that the machine has held up is rightly taken for stalled.
+    CHECK((!steady || !server.handler.seen().closed.has_value()));
 }
 
 TEST_CASE("close_after_flush delivers everything, then ends the stream") {

@@ -121,6 +121,7 @@ TEST_CASE("the tick turns an idle loop, so that a watchdog sees it alive") {
         loop.run_once(1s);
     CHECK(hooks.ticks >= 2);
     CHECK(loop.last_turn() - began >= 150ms);
+    loop.run_once(0ms);  // A turn counts when it has ended, and a late call can hold both ticks.
     CHECK(loop.take_times().turns >= 2);
 }
 

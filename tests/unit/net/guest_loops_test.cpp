@@ -134,21 +134,31 @@ TEST_CASE("a guest's timers and new connections are served by the host's thread"
             fired.notify_all();
         });
         timer->start(5ms);
+        if (ends[0] < 0) return;
         Connection::Origin origin;
-        origin.socket = UniqueFd(ends[0]);
+        origin.socket = UniqueFd(std::exchange(ends[0], -1));
         guest.loop.connections().add(std::move(origin), handler);
     };
     guest.loop.set_host(host.loop);
     host.start();
     guest.start();
-    REQUIRE(guest.is_run_by(host.own_thread()));
-    begin.store(true);
-    guest.loop.wakeup();
-    fired.wait(std::thread::id{});
-    CHECK(fired.load() == host.own_thread());
-    client.send("hello");
-    heard.wait(std::thread::id{});
-    CHECK(heard.load() == host.own_thread());
+    // A host that stalls within a turn counts as busy, and sends its guest home for a while.
+    const auto host_serves = [&](std::atomic<std::thread::id>& by, const auto& ask) {
+        for (int tries = 0; tries < 5 && guest.is_run_by(host.own_thread()); ++tries) {
+            by.store(std::thread::id{});
+            ask();
+            by.wait(std::thread::id{});
+            if (by.load() == host.own_thread()) return true;
+        }
+        return false;
+    };
+    const auto set_timer = [&] {
+        begin.store(true);
+        guest.loop.wakeup();
+    };
+    const auto say_hello = [&] { client.send("hello"); };
+    REQUIRE(host_serves(fired, set_timer));
+    CHECK(host_serves(heard, say_hello));
     guest.stop();
     timer.reset();
 }

@@ -159,13 +159,14 @@ TEST_CASE("connects above the loop's rate wait") {
     ListenerOptions options = plain();
     options.connect_limits = {20, 0};
     Server server(options);
+    const auto began = server.clock.now();
     std::vector<Client> clients;
     for (int i = 0; i < 25; ++i)
         clients.push_back(server.connect());
-    server.turn(3);
-    CHECK(server.handler.count() < 25);
-    CHECK(server.group->counts().paused_rate >= 1);
     CHECK(server.until([&] { return server.handler.count() == 25; }));
+    // The last five have waited for a token each.
+    CHECK(server.clock.now() - began >= std::chrono::milliseconds(250));
+    CHECK(server.group->counts().paused_rate >= 1);
     CHECK(server.group->counts().refused_rate == 0);
 }
 

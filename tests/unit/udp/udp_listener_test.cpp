@@ -49,11 +49,12 @@ class UdpRig {
 
     bool until(const std::function<bool()>& done) {
         const auto deadline = clock.now() + std::chrono::seconds(10);
-        while (!done() && clock.now() < deadline) {
+        while (!done()) {
+            if (clock.now() > deadline) return false;
             for (const auto& side : sides_)
                 side->loop.run_once(milliseconds(1));
         }
-        return done();
+        return true;
     }
     [[nodiscard]] EventLoop& loop(std::size_t number) { return sides_[number]->loop; }
     [[nodiscard]] PeerAddress address() const { return udp_address("127.0.0.1", group->port()); }
