@@ -92,13 +92,18 @@ class PlainJobs(unittest.TestCase):
                  for rule in group["rules"]]
         self.assertEqual([rule["lastError"] for rule in rules if rule.get("lastError")], [])
 
-    def check_dashboards(self) -> None:
-        """With the variables that Grafana would choose for the manual's job."""
+    def queries_with_each_node(self) -> int:
+        """Checks the dashboards with the variables that Grafana would choose for the manual's job.
+        A scrape that takes more than a second hides its node until the next one."""
         chosen = {"$job": "mqtt", "$namespace": "", "$cluster": "", "$__rate_interval": "1m",
                   "$node": "|".join(map(address, self.nodes))}
 
         def filled(text: str) -> str:
             return re.sub(r"\$\w+", lambda word: chosen[word[0]], text)
+
+        def await_nodes(query: str, name: str) -> None:
+            wait_until(lambda: {each[name] for each in self.server.series(query)}
+                       == set(map(address, self.nodes)), f"{query} lists the nodes", DEADLINE)
 
         per_node = 0
         for path in glob.glob(os.path.join(MONITORING, "dashboards", "*.json")):
@@ -106,8 +111,7 @@ class PlainJobs(unittest.TestCase):
                 dashboard = json.load(file)
             selector, label = re.findall(r"label_values\((.*), (\w+)\)",
                                          dashboard["templating"]["list"][-1]["definition"])[0]
-            self.assertEqual({each[label] for each in self.server.series(filled(selector))},
-                             set(map(address, self.nodes)))
+            await_nodes(filled(selector), label)
             for target in (each for panel in dashboard["panels"]
                            for each in panel.get("targets", [])):
                 named = set(re.findall(r"{{(\w+)}}", target["legendFormat"]))
@@ -115,12 +119,14 @@ class PlainJobs(unittest.TestCase):
                 for labels in found if label in named else []:
                     self.assertLessEqual(named, set(labels), target["expr"])
                 per_node += len({each.get(label) for each in found}) == 3
-        self.assertGreater(per_node, 25)
+        return per_node
 
     def test_alerts_follow_each_cluster_through_its_failures(self) -> None:
         self.server.await_value("count(count_over_time(quorate:up[1m]) >= 4)", 6)
         self.await_alerts(set())
-        self.check_dashboards()
+        wait_until(lambda: self.queries_with_each_node() > 25,
+                   lambda: f"over 25 queries show each node: {self.queries_with_each_node()}",
+                   DEADLINE)
 
         first, second, third = self.nodes
         for node in (third, self.edge, self.east):

@@ -119,15 +119,14 @@ def properties(place, _):
         ["mosquitto_sub", *place, "-t", topic, "-C", "1", "-W", str(DEADLINE), "-q", "1", "-F",
          "%P|%C|%R|%D|%F|%E|%S|%p", "-D", "subscribe", "subscription-identifier", "12"],
         stdout=subprocess.PIPE, text=True)
-    probe = Subscriber(place, "-t", topic).ready()
-    while reader.poll() is None and not probe.lines.qsize():
+    # It does not say when it has subscribed, but it ends with its first message.
+    while reader.poll() is None:
         publish(place, topic, "text", "-q", "1", "-D", "publish", "user-property", "k", "v",
                 "-D", "publish", "content-type", "plain", "-D", "publish", "response-topic", "r",
                 "-D", "publish", "correlation-data", "cd", "-D", "publish",
                 "payload-format-indicator", "1", "-D", "publish", "message-expiry-interval", "99")
     line = reader.communicate(timeout=DEADLINE)[0].strip()
     check(line in (f"k:v|plain|r|cd|1|{n}|12|text" for n in range(100 - DEADLINE, 100)), line)
-    probe.stop()
 
 
 def bulk(place, _):
