@@ -30,7 +30,7 @@ class Lists(unittest.TestCase):
     def await_verdict(self, code, *question):
         for node in self.nodes:
             wait_until(lambda at=node: ctl(at, "acl", "test", *question)[0] == code,
-                       f"node {node.number} judges by the list", 20)
+                       f"node {node.number} judges by the list")
 
     def client(self, node, client_id):
         client = node.client()
@@ -69,7 +69,7 @@ class Lists(unittest.TestCase):
     def test_a_node_that_stood_still_acts_by_no_older_rules(self):
         first, _, third = self.nodes
         client = self.client(third, "still")
-        third.process.send_signal(signal.SIGSTOP)
+        third.freeze()
         try:
             client.send(wire.publish("other", b"x", qos=1, packet_id=9))
             code, _, err = ctl(first, "--timeout", "40", "acl", "put", "plant", given=OPEN)

@@ -49,7 +49,7 @@ class Authors(UsersCase):
         reader.subscribe("#", qos=1)
         self.assertEqual(self.code(self.broker, user, password), 0)
         if topic:
-            self.assertEqual(reader.message(10).topic, topic)
+            self.assertEqual(reader.message().topic, topic)
         else:
             reader.silence()
             self.wait_for(lambda: denied(self.broker) == before + 1, "the will is denied")

@@ -62,14 +62,18 @@ class OneNode(MessageCases, unittest.TestCase):
             return process
         connects = self.broker.metric("quorate_connects_total")
         trace = started("trace", "tail", "--topic", "seen/#", "--timeout", "60s")
-        watch = started("topic", "tree", "seen", "--watch", "2s", "-o", "json")
-        self.assertIn("watching for 2s", watch.stderr.readline())
 
-        def both_have_printed():
-            self.reply("topic", "publish", "seen/1", "live")
-            return watch.poll() is not None and select.select([trace.stdout], [], [], 0)[0]
-        wait_until(both_have_printed, "the watch has ended and the trace has a line", 30)
-        self.assertEqual(json.loads(watch.stdout.read())["entries"][0]["live"]["text"], "live")
+        def watched():
+            """Its entries. On a busy machine a watch can end before the first message."""
+            watch = started("topic", "tree", "seen", "--watch", "2s", "-o", "json")
+            self.assertIn("watching for 2s", watch.stderr.readline())
+
+            def both_have_printed():
+                self.reply("topic", "publish", "seen/1", "live")
+                return watch.poll() is not None and select.select([trace.stdout], [], [], 0)[0]
+            wait_until(both_have_printed, "the watch has ended and the trace has a line")
+            return json.loads(watch.stdout.read())["entries"]
+        self.assertEqual(wait_until(watched, "a watch sees it")[0]["live"]["text"], "live")
         self.assertTrue(any("$admin" in line and "seen/1" in line for line in trace.stdout))
         for noun in ("client", "session"):
             self.assertNotIn("$admin", ctl(self.broker, noun, "list")[1])

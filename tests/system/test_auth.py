@@ -221,7 +221,7 @@ class Bans(UsersCase):
         self.assertEqual(self.code(broker, "alice", "a"), 0x8A)
 
     def test_a_client_that_comes_and_goes_too_often_has_to_wait(self):
-        broker = FileBroker({"limits.flapping_rate": "3/min"})
+        broker = FileBroker({"limits.flapping_rate": "3/h"})
         self.addCleanup(broker.stop)
         broker.start()
         codes = [self.code(broker, client_id="loose-plug") for _ in range(5)]

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The service of the operator's that says who may connect: its answers, and none."""
 
+import os
 import signal
 import unittest
 
@@ -18,6 +19,7 @@ class Answers(UsersCase):
         service = AuthService()
         self.addCleanup(service.stop)
         return service, self.start(hashed("alice", "a"), {"auth.hook.target": service.target,
+                                                          "auth.hook.timeout": "30s",
                                                           **(options or {})})
 
     def test_it_decides_about_whom_no_other_method_knows(self):
@@ -41,8 +43,10 @@ class Answers(UsersCase):
     def test_whom_it_let_in_is_remembered_while_it_stands_still_or_has_gone(self):
         service, broker = self.start_with({"auth.hook.timeout": "500ms",
                                            "auth.hook.remember": "1h"})
-        self.assertEqual(self.code(broker, "bob", "right"), 0)
+        # On a busy machine a running service can miss the short timeout, too.
+        self.wait_for(lambda: self.code(broker, "bob", "right") == 0, "it answers")
         service.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, service.process.pid, os.WSTOPPED)
         for gone in (False, True):
             self.assertEqual(self.code(broker, "bob", "right"), 0)
             self.assertEqual(self.code(broker, "bob", "wrong"), 0x88)

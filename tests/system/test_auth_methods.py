@@ -15,6 +15,7 @@ from lib.file_broker import FileBroker
 from lib.scram import Scram
 from lib.tokens import jwt, key_set, url64
 from lib.users import UsersCase, ctl, hashed
+from lib.wait import in_time
 
 
 @quorate_only
@@ -140,8 +141,8 @@ class Tokens(UsersCase):
 
     def test_the_connection_ends_with_its_token(self):
         broker = self.start_with()
-        brief = self.attempt(broker, "x", jwt(self.secret, sub="a", exp=time.time() + 4),
-                             client_id="brief")
+        brief = in_time(3, lambda: self.attempt(
+            broker, "x", jwt(self.secret, sub="a", exp=time.time() + 4), client_id="brief"))
         lasting = self.attempt(broker, "x", jwt(self.secret, sub="b", exp=time.time() + 600),
                                client_id="lasting")
         self.assertEqual((brief.connack.code, lasting.connack.code), (0, 0))
@@ -283,7 +284,7 @@ class EnhancedAuthentication(UsersCase):
         self.assertEqual(client.read_packet().code, 0x8C)
 
     def test_guesses_by_scram_are_bounded_like_others(self):
-        broker = self.start(hashed("alice", "a", *self.form), {"limits.auth_failure_rate": "2/min"})
+        broker = self.start(hashed("alice", "a", *self.form), {"limits.auth_failure_rate": "2/h"})
         for password, code in (("b", 0x87), ("c", 0x87)):
             exchange = Scram("alice", password)
             self.assertEqual(self.answer(self.begin(broker, exchange), exchange).code, code)

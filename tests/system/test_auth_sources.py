@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
@@ -65,6 +66,7 @@ class Fetches(IdentityCases, unittest.TestCase):
         provider = self.provider(secure=False)
         broker = self.start(provider.url + "/keys")
         good, new, stray = (key.token() for key in (self.key, self.new, self.stray))
+        began = time.monotonic()
         self.assertEqual(self.code(broker, "x", stray), 0x86)
         self.assertEqual(len(provider.requests), 2)
         provider.publish(self.key.jwk, self.new.jwk)
@@ -76,7 +78,8 @@ class Fetches(IdentityCases, unittest.TestCase):
             provider.awake.set()
             self.assertEqual(list(codes), [0x86] * 8 + [0])
         self.assertLessEqual(len(provider.requests), 4)
-        self.assertGreater(provider.requests[2][1] - provider.requests[1][1], 2)
+        # The pause counts from the start of a fetch, which the provider may see much later.
+        self.assertGreaterEqual(provider.requests[2][1] - began, 3)
 
     def test_an_unknown_key_is_no_wrong_password_while_the_provider_fails(self):
         provider = self.provider(secure=False)

@@ -7,6 +7,7 @@ readers (default 500). bench/broadcast.py runs all combinations with 5,000 and j
 
 import os
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from lib import broadcast
@@ -80,12 +81,21 @@ class SlowReader(unittest.TestCase):
             reader.connect("reader")
             reader.subscribe("firmware", qos=1)
             writer.connect("writer")
-            for _ in range(4):
-                writer.publish("firmware", bytes(3_000_000), qos=1)
-            # Too slow to make the socket writable within the timeout.
-            for _ in range(80):
+
+            def sip() -> None:
                 reader.buffer += reader.stream.sock.recv(10_000)
                 let_pass(0.05)
+
+            # The timeout runs from the first message on, however long the others take.
+            with ThreadPoolExecutor(1) as pool:
+                sent = [pool.submit(writer.publish, "firmware", bytes(3_000_000), qos=1)
+                        for _ in range(4)]
+                while not sent[-1].done():
+                    sip()
+            self.assertEqual([each.result().code for each in sent], [0] * 4)
+            # Too slow to make the socket writable within the timeout.
+            for _ in range(80):
+                sip()
             for _ in range(4):
                 self.assertEqual(len(reader.next_publish().payload), 3_000_000)
 

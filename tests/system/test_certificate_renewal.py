@@ -12,7 +12,7 @@ from lib.broker import Broker, command_line, free_port
 from lib.case import quorate_only
 from lib.certs import Certificates, make_expiring, make_leaf, revoke
 from lib.renewal import (CRITICAL, OK, WARNING, Secret, fingerprint_of, logged, quoratectl, served)
-from lib.wait import wait_until
+from lib.wait import in_time, wait_until
 
 STALE = "quorate_security_file_stale"
 
@@ -133,10 +133,14 @@ class Renewal(unittest.TestCase):
     def test_a_certificate_that_is_not_valid_yet_is_taken_once_it_is(self):
         broker = self.start()
         made = broker.certificates
-        early = make_expiring(made.folder, "early", made.authority, time.time() + 86400,
-                              start=time.time() + 6)
-        broker.secret.swap(early, made.authority)
-        self.assertIn("is not valid before", broker.ctl("tls", "reload")[1])
+
+        def offer():
+            early = make_expiring(made.folder, "early", made.authority, time.time() + 86400,
+                                  start=time.time() + 6)
+            broker.secret.swap(early, made.authority)
+            return early, broker.ctl("tls", "reload")[1]
+        early, answer = in_time(5, offer)
+        self.assertIn("is not valid before", answer)
         broker.await_served(early[0])
 
     def test_a_renewed_revocation_list_disconnects_without_a_signal(self):

@@ -2,6 +2,7 @@
 
 import itertools
 import unittest
+from unittest import mock
 
 from lib import mqtt_wire as wire
 from lib.broker import Broker
@@ -85,6 +86,9 @@ class Waiting(unittest.TestCase):
             wait_until(lambda: False, lambda: str(1 + 2), 0)
 
     def test_still_is_what_has_not_changed_for_a_time(self):
+        # Only sleeping moves this clock, so a stall cannot pass for stillness.
+        clock = self.enterContext(mock.patch("lib.wait.time"))
+        clock.monotonic = lambda: sum(call.args[0] for call in clock.sleep.call_args_list)
         readings = itertools.chain([1, 1, 2, 2, 3], itertools.repeat(4))
         wait_until_still(lambda: next(readings), "still", 0.1, 10)
         self.assertEqual(next(readings), 4)

@@ -232,8 +232,18 @@ class Sender(BrokerCase):
         topic, client_id = self.topic(), self.new_id()
         reader = self.durable(client_id=client_id)
         reader.subscribe(topic, qos=2)
-        self.client().publish(topic, b"x", qos=2, props={"message_expiry": 1})
-        number = reader.next_publish().packet_id
+        writer = self.client()
+
+        def sent():
+            """Its packet identifier, or None if it expired before it could be sent."""
+            writer.publish(topic, b"x", qos=2, props={"message_expiry": 1})
+            writer.publish(topic, b"later", qos=2)
+            first = reader.next_publish()
+            if first.payload == b"x":
+                return first.packet_id
+            reader.acknowledge(first)
+            return None
+        number = self.wait_for(sent, "the message is sent before its expiry")
         reader.abort()
         self.let_pass(1.6)
         reader = self.durable(client_id=client_id)

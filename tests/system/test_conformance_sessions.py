@@ -15,11 +15,14 @@ class Resuming(BrokerCase):
             for how in ("disconnect", "abort"):
                 with self.subTest(version=version, how=how):
                     topic, client_id = self.topic(f"{version}/{how}"), self.new_id()
-                    reader = self.durable(version, client_id)
+                    writer, will = self.client(version), {"topic": topic + "/will", "payload": b"x"}
+                    writer.subscribe(will["topic"])
+                    reader = self.durable(version, client_id, will=will)
                     self.assertFalse(reader.connack.session_present)
                     reader.subscribe(topic, qos=2)
                     getattr(reader, how)()
-                    writer = self.client(version)
+                    if how == "abort":  # what is sent before the server notices returns with DUP
+                        writer.message()
                     for qos in (1, 2, 1):
                         writer.publish(topic, str(qos), qos=qos)
                     reader = self.durable(version, client_id)
@@ -193,6 +196,11 @@ class Expiry(BrokerCase):
                 client.disconnect()
             return client.connack.session_present
         self.assertTrue(self.in_time(1, resumed_at_once))
+        # The expiry counts from when the server has ended the connection, which a will shows.
+        watcher, will = self.client(), {"topic": self.topic("will"), "payload": b"x"}
+        watcher.subscribe(will["topic"])
+        self.durable(client_id=short, expiry=1, will=will).disconnect(0x04)
+        watcher.message()
         self.let_pass(1.8)
         self.assertFalse(self.durable(client_id=short, expiry=0).connack.session_present)
         self.assertTrue(self.durable(client_id=long, expiry=0).connack.session_present)

@@ -1,11 +1,13 @@
 """Shared subscriptions."""
 
 import collections
+import time
 import unittest
 
 from lib import mqtt_wire as wire
 from lib.case import BrokerCase, V4_AND_V5, make_broker, quorate_only, statement
 from lib.transport import Timeout
+from lib.wait import DEADLINE
 
 
 class SharedCase(BrokerCase):
@@ -20,17 +22,15 @@ class SharedCase(BrokerCase):
     def collect(self, clients, total):
         """Messages by client index until `total` have arrived; acknowledged."""
         found = collections.defaultdict(list)
-        waiting = 0
+        progressed = time.monotonic()
         while sum(map(len, found.values())) < total:
-            progress = False
             for index, client in enumerate(clients):
                 try:
                     found[index].append(client.message(0.02).payload)
-                    progress = True
+                    progressed = time.monotonic()
                 except Timeout:
                     continue
-            waiting = 0 if progress else waiting + 1
-            self.assertLess(waiting, 200, f"only {dict(found)}")
+            self.assertLess(time.monotonic() - progressed, DEADLINE, f"only {dict(found)}")
         return found
 
 

@@ -132,11 +132,11 @@ class Connector(BacnetCase):
         self.assertEqual(watcher.command("a/setpoint", 2)["result"], "failed")
         self.assertEqual({sender[1] for sender in station.senders}, {port})
 
-    def unfinished(self, **addresses: str) -> str:
+    def unfinished(self, timeout: str = "20s", **addresses: str) -> str:
         """A file whose devices have neither instances nor points."""
         return self.file("new.yaml", (
             f"connectors:\n  d:\n    to: {self.prefix()}\n    bacnet:\n      bind: 127.0.0.1\n"
-            "      timeout: 1s\n      retries: 1\n      devices:\n") + "".join(
+            f"      timeout: {timeout}\n      retries: 1\n      devices:\n") + "".join(
             f"        - name: {name}\n          address: {address}\n"
             for name, address in addresses.items()))
 
@@ -175,7 +175,7 @@ class Connector(BacnetCase):
         device = air_handler()
         station = self.station(device)
         station.script = lambda request, answer: [] if request.names(SUPPLY) else [answer]
-        path = self.unfinished(a=station.address)
+        path = self.unfinished("1s", a=station.address)
         listed = self.browse("-f", path, "--from", "a")["entries"]
         self.assertEqual([bool(each.get("error")) for each in listed], [False, True, False, False])
         device.endless = True

@@ -1,8 +1,10 @@
 """The MQTT bridge against mosquitto, a second Quorate and a scripted broker."""
 
 import base64
+import contextlib
 import hmac
 import pathlib
+import select
 import socket
 import ssl
 import subprocess
@@ -16,7 +18,7 @@ from lib.bridge_cases import needs_mosquitto
 from lib.bridge_connector import Case, bridge
 from lib.broker import BINARY
 from lib.certs import Certificates, make_authority, run
-from lib.client import Client
+from lib.client import Client, Closed
 from lib.connectors import Standalone, manual_example
 from lib.mosquitto_conf import ConfBroker
 from lib.ports import free_port
@@ -314,10 +316,10 @@ class WithScript(Case):
 
     def test_azure_iot_hub(self):
         remote, key = self.scripted(), b"k" * 32
+        key_file = self.file("key", base64.b64encode(key).decode())
         self.put({"hub": bridge(
             remote.url, "hub/#", [{"topic": "#", "add_prefix": "c2d/"}], profile="azure_iot_hub",
-            client_id="dev", token_lifetime="2s",
-            device_key_file=self.file("key", base64.b64encode(key).decode()))})
+            client_id="dev", device_key_file=key_file)})
         here = self.reader("c2d/#")
         here.publish("hub/a b", b"x", qos=2, props={"content_type": "application/json"})
         peer = remote.accept()
@@ -331,9 +333,14 @@ class WithScript(Case):
                          "devices/dev/messages/events/topic=hub%2Fa%20b&$.ct=application%2Fjson")
         peer.give("devices/dev/messages/devicebound/topic=valve%2F1&%24.mid=7", b"open")
         self.assertEqual(here.message().topic, "c2d/valve/1")
+        # Another bridge has the brief token, so that its renewal cannot cut the above short.
+        remote = self.scripted()
+        self.put({"brief": bridge(remote.url, "brief/#", profile="azure_iot_hub", client_id="dev",
+                                  token_lifetime="2s", device_key_file=key_file)})
+        peer = remote.accept().connack()
         self.assertEqual(peer.wait_closed(), [wire.DISCONNECT])
         self.assertNotEqual(remote.accept().password, peer.password)
-        self.assertEqual(self.metric("retries_total", "hub"), 0)
+        self.assertEqual([self.metric("retries_total", name) for name in ("hub", "brief")], [0, 0])
 
     def test_basic_ingest_and_a_content_type_for_the_hub(self):
         aws, hub = self.scripted(), self.scripted()
@@ -416,8 +423,16 @@ class WithScript(Case):
             peer = remote.accept()
             peer.send(answer)
             self.assertLessEqual(set(peer.wait_closed()), {wire.PUBLISH}, answer)
-        self.assertEqual(remote.accept().connack().take().payload, b"kept")
-        self.await_count("sent", "odd")
+        taken = set()
+
+        def confirmed():
+            """Serves each new connection, since a good answer can miss the short timeout, too."""
+            if select.select([remote.listener], [], [], 0)[0]:
+                with contextlib.suppress(Closed, ConnectionError):
+                    taken.add(remote.accept().connack().take().payload)
+            return self.metric("sent_total", "odd")
+        wait_until(confirmed, lambda: self.show("odd"))
+        self.assertEqual(taken, {b"kept"})
 
     def test_a_handshake_that_hangs_does_not_delay_a_removal(self):
         with socket.create_server(("127.0.0.1", 0)) as mute:

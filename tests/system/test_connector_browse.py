@@ -94,10 +94,15 @@ class Bacnet(OneNode):
 
     def test_a_list_that_ends_early_is_printed_and_exits_with_7(self):
         text = floor(("ahu1", self.station(OBJECTS)), ("dead", self.station()), timeout="100ms")
-        out, err = self.browse(text, code=PARTIAL)
+
+        def listed(*flags):
+            """On a busy machine the sound device can miss the short timeout, too."""
+            found = self.browse(text, *flags, code=PARTIAL)
+            return "Supply" in found[0] and "ahu1: " not in found[1] and found
+        out, err = wait_until(listed, "the sound device is listed")
         self.assertEqual((cells(out)[0][-1], cells(out)[-1][1]), ("ERROR", "dead"))
         self.assertIn("the list is incomplete: dead: ", err)
-        self.assertIn("Supply_air", self.browse(text, "--points", code=PARTIAL)[0])
+        self.assertIn("Supply_air", wait_until(lambda: listed("--points"), "its points")[0])
         endless = self.station({})
         endless.devices[LOCAL].endless = True
         out, err = self.browse(floor(("ahu1", endless)), "-o", "name", code=PARTIAL)

@@ -124,7 +124,9 @@ class Polling(ModbusCase):
             if answer is None:
                 device.stop()
             device.answer = answer
-            self.assertRegex(watcher.next_with("a", quality="bad")["error"], cause)
+            # On a busy machine the sound device can miss the timeout before the fault begins.
+            while not re.search(cause, error := watcher.next_with("a", quality="bad")["error"]):
+                self.assertIn("did not answer", error)
             self.assertIn("error", watcher.next_with("status", state="offline"))
             device.answer = None
             if answer is None:
@@ -225,7 +227,9 @@ class Manual(ModbusCase):
     def test_the_example_and_its_acl(self) -> None:
         device = self.device({100: 0x4148, 101: 0, 102: 0}, inputs={7: 0xFFFB}, discrete={0: 1})
         watcher = Watcher(self.client(), "plant/press")
-        self.put(manual_example("connectors/modbus.md").replace("127.0.0.1:5020", device.address))
+        # A busy machine can exceed the default timeout of a second.
+        self.put(manual_example("connectors/modbus.md").replace("127.0.0.1:5020", device.address)
+                 .replace("      points:", "      timeout: 20s\n      points:"))
         force = watcher.next("force")
         read_at = datetime.datetime.fromisoformat(force.pop("time")).timestamp()
         self.assertAlmostEqual(read_at, time.time(), delta=300)

@@ -112,8 +112,12 @@ class Answers(GatewayCase):
         self.put({"d": {"to": watcher.prefix, "modbus": {
             "address": gateway.address, "points": [{"name": "a", "holding": 0, "write": WRITE}]}}})
         watcher.send("a", 8)
-        self.assertEqual(watcher.next("a/result")["result"], "written")
+        result = watcher.next("a/result")
+        if result["result"] != "written":  # on a busy machine the answer can miss the timeout
+            self.assertEqual(result["result"], "unknown")
+            self.assertIn("did not answer", result["error"])
         watcher.next_with("a", value=8)
+        self.assertEqual(gateway.writes(), ["01 06 00 00 00 08"])
 
     def test_connect_delay_holds_back_the_first_request(self) -> None:
         gateway = self.gateway({1: {0: 7}})

@@ -5,6 +5,7 @@ import unittest
 
 from lib.connector_cases import CONFLICT, Mechanism
 from lib.connectors import ConnectorCase, Standalone
+from lib.wait import wait_until
 
 
 class OneNode(Mechanism, ConnectorCase):
@@ -28,7 +29,8 @@ class OneNode(Mechanism, ConnectorCase):
             writer.publish(f"{self.name}/t", bytes([first]) + bytes(3_100_000), 1)
         self.hook.start()
         self.assertEqual({each.body[:1] for each in self.hook.await_accepted(9)}, {b"1"})
-        self.assertEqual(self.metric("dead_letters_total", self.name), 1)
+        self.assertEqual(wait_until(lambda: self.metric("dead_letters_total", self.name),
+                                    "the dead letter is counted"), 1)
 
     def test_a_lower_feature_level_refuses_them(self):
         node = Standalone(1, {})

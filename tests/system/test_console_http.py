@@ -17,7 +17,7 @@ from lib.certs import Certificates, make_leaf
 from lib.console_http import ConsoleClient
 from lib.file_broker import FileBroker
 from lib.nodes import CTL
-from lib.wait import DEADLINE, wait_until
+from lib.wait import DEADLINE, in_time, wait_until
 
 TOKENS = {role: role.ljust(32, "x") for role in ("read", "operate", "admin")}
 POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
@@ -257,7 +257,8 @@ class Shared(ConsoleHttpCase):
         with concurrent.futures.ThreadPoolExecutor(24) as pool:
             answers = list(pool.map(client.call, ["Admin/NodeFiguresList"] * 200))
         self.assertEqual([each.body for each in answers if each.status != 200], [])
-        self.assertGreaterEqual(self.broker.metric(REQUESTS, result="ok"), before + 200)
+        wait_until(lambda: self.broker.metric(REQUESTS, result="ok") >= before + 200,
+                   "all are counted")
 
     def test_a_stream_ends_on_logout(self):
         client = self.user()
@@ -287,7 +288,8 @@ class Limits(ConsoleHttpCase):
                    for method in ("Admin/TraceTail", "Shards/TopicWatch") * 2]
         self.assert_error(client.call("Admin/TraceTail"), 429, "RESOURCE_EXHAUSTED",
                           "console.max_streams")
-        self.assertEqual(broker.metric(REQUESTS, result="limited"), 1)
+        self.assertEqual(wait_until(lambda: broker.metric(REQUESTS, result="limited"),
+                                    "the refusal is counted"), 1)
         self.assertEqual(client.call("Admin/NodeList").status, 200)
         broker.ctl("trace", "tail", "--timeout", "1s")
         streams[0].close()
@@ -297,9 +299,13 @@ class Limits(ConsoleHttpCase):
 
     def test_an_idle_session_ends_with_its_stream(self):
         self.own_broker({"console.idle_timeout": "2s"}).start()
-        client = self.user()
-        stream = client.stream("Admin/TraceTail")
-        self.addCleanup(stream.close)
+
+        def begin():
+            client = self.user()
+            stream = client.stream("Admin/TraceTail")
+            self.addCleanup(stream.close)
+            return client, stream
+        client, stream = in_time(2, begin)
         self.assert_logged_out(stream)
         self.assert_error(client.call("Admin/NodeList"), 401, "UNAUTHENTICATED")
 
@@ -310,7 +316,7 @@ class Limits(ConsoleHttpCase):
         wait_until(lambda: client.log_in("wrong").status == 429, "logins are refused")
         with contextlib.suppress(ConnectionResetError):
             self.assertEqual([self.connect() for _ in range(49)][-1].recv(1), b"")
-        self.assertGreaterEqual(self.broker.metric(REQUESTS, result="limited"), 2)
+        wait_until(lambda: self.broker.metric(REQUESTS, result="limited") >= 2, "both are counted")
 
 
 class Configuration(ConsoleHttpCase):
