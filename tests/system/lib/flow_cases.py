@@ -117,6 +117,17 @@ class FlowCase(BrokerCase):
         self.addCleanup(pool.shutdown, wait=False)
         return pool.submit(work, *arguments, **options)
 
+    def crawl_until_paced(self, reader, before):
+        """Takes one message for each poll, so that even a publisher that waits for slow commits
+        gets ahead. Returns their numbers."""
+        numbers = []
+
+        def is_paced():
+            numbers.extend(download(reader, 1))
+            return self.total(PACED) > before
+        wait_until(is_paced, "publishes are paced", PATIENCE)
+        return numbers
+
 
 class Queues(FlowCase):
     def test_an_upload_far_ahead_of_its_subscribers_arrives_whole(self):
@@ -132,7 +143,9 @@ class Queues(FlowCase):
         upload(publisher, topic, range(150), qos)
         first = download(reader, 30, SLOW_JOB_SECONDS)
         codes = self.in_background(upload, publisher, topic, range(150, count), qos)
-        self.assertEqual(first + download(reader, count - 30, SLOW_JOB_SECONDS), list(range(count)))
+        first += self.crawl_until_paced(reader, paced)
+        self.assertEqual(first + download(reader, count - len(first), SLOW_JOB_SECONDS),
+                         list(range(count)))
         self.assertEqual(set(codes.result(PATIENCE)), {0})
         return reader, paced
 
@@ -366,13 +379,15 @@ class SharedGroups(FlowCase):
     options = {"mqtt.max_queued_messages": LIMIT}
 
     def test_a_slow_group_paces_its_publisher(self):
-        topic, count = self.topic(), 4 * LIMIT
+        topic, count, paced = self.topic(), 4 * LIMIT, self.total(PACED)
         member = self.subscriber("c", f"$share/g/{topic}", window=50)
         publisher = self.client()
         upload(publisher, topic, range(190))
         first = download(member, 60, SLOW_JOB_SECONDS)
         codes = self.in_background(upload, publisher, topic, range(190, count))
-        self.assertEqual(first + download(member, count - 60, SLOW_JOB_SECONDS), list(range(count)))
+        first += self.crawl_until_paced(member, paced)
+        self.assertEqual(first + download(member, count - len(first), SLOW_JOB_SECONDS),
+                         list(range(count)))
         self.assertEqual(set(codes.result(PATIENCE)), {0})
         self.assert_logged("paced", f"$share/g/{topic}", "mqtt.max_queued_messages")
 

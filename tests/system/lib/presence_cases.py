@@ -106,7 +106,7 @@ class Presence:
                 {"url": f"http://127.0.0.1:{node.ports['http']}"})
 
         def sensor(self) -> SnClient:
-            client = SnClient(UdpLink(self.nodes[-1].ports["sn"]), retry=2)
+            client = SnClient(UdpLink(self.nodes[-1].ports["sn"]), retry=DEADLINE)
             self.addCleanup(client.close)
             return client
 
@@ -309,12 +309,19 @@ class Presence:
                 return (self.total("quorate_client_events_total", event="subscribed"),
                         self.total("quorate_client_events_skipped_total", reason="rate"))
             client, before, began = self.client("flooder"), counts(), time.monotonic()
-            client.subscribe(*(f"many/{n}" for n in range(1500)))
-            wait_until(lambda: sum(counts()) - sum(before) >= 1500, counts)
+            asked = 0
+
+            def some_are_skipped() -> bool:
+                """A node that stalls within a burst has refilled its bucket for the rest."""
+                nonlocal asked
+                client.subscribe(*(f"many/{asked + n}" for n in range(1500)))
+                asked += 1500
+                wait_until(lambda: sum(counts()) - sum(before) >= asked, counts)
+                return counts()[1] > before[1]
+            wait_until(some_are_skipped, counts)
             sent = counts()[0] - before[0]
             self.assertGreater(sent, 0)
             self.assertLessEqual(sent, 1001 + 1000 * (time.monotonic() - began))
-            self.assertGreater(counts()[1], before[1])
 
     class Changes(PresenceCase):
         own = True

@@ -332,8 +332,9 @@ class Shared:
         self.file("users", self.ann + hashed("bob", "changed"))
         revoke(self.folder, self.certificates.authority, leaf)
         self.reload()
+        # The deadline is shorter than the minute for which a password is cached.
         for login, connection in callers[:2]:
-            wait_until(lambda: self.status("a", login, connection) == 401, "it is refused", 5)
+            wait_until(lambda: self.status("a", login, connection) == 401, "it is refused")
         self.assertEqual(self.status("a", *callers[2]), 200)
 
     def test_an_accepted_message_survives_sigkill(self):

@@ -86,7 +86,7 @@ class HookCases(SiteCase):
                 result = {"result": "allow", **answers.get(asked["username"], {})}
             return reply(200, json.dumps(result).encode())
         url = self.serve(Webhook(answer)).url
-        return {"auth.hook.format": "emqx", "auth.hook.url": url,
+        return {"auth.hook.format": "emqx", "auth.hook.url": url, "auth.hook.timeout": "20s",
                 **({"auth.hook.acl_url": url + "/acl"} if allows else {})}
 
     def test_rights_of_a_login_are_ordered_rules_behind_those_of_the_broker(self):

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import time
 
 from lib.ctl_case import OK
 from lib.users import CTL, ctl
@@ -39,11 +40,14 @@ def metrics(value):
 class TreeCases:
     """For a TestCase with `nodes`. Clients use the last node, and quoratectl the first."""
 
+    writers = ()
+
     def writer(self, node=-1, version=5):
         client = self.nodes[node].client(version)
         client.deadline = 30
         self.addCleanup(client.close)
         client.connect("")
+        self.writers += (client,)
         return client
 
     def retain(self, messages):
@@ -63,14 +67,22 @@ class TreeCases:
         return {each["topic"]: each for each in self.tree(*arguments)["entries"]}
 
     def watched(self, prefix, publish):
-        """The entries of a watch during which `publish` ran."""
-        with subprocess.Popen([CTL, "--server", f"127.0.0.1:{self.nodes[0].admin_port}", "topic",
-                               "tree", prefix, "--depth", "0", "--watch", "3s", "-o", "json"],
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watch:
-            self.assertIn("watching for 3s", watch.stderr.readline())
-            publish()
-            out, err = watch.communicate(timeout=60)
-        self.assertEqual(watch.returncode, OK, err)
+        """The entries of a watch during which `publish` ran, which may be called again."""
+        for seconds in (3, 10, 30):  # longer only if the messages may have missed the watch
+            began = time.monotonic()
+            with subprocess.Popen(
+                    [CTL, "--server", f"127.0.0.1:{self.nodes[0].admin_port}", "topic", "tree",
+                     prefix, "--depth", "0", "--watch", f"{seconds}s", "-o", "json"],
+                    stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watch:
+                self.assertIn(f"watching for {seconds}s", watch.stderr.readline())
+                publish()
+                for writer in self.writers:
+                    writer.ping()  # its node has taken its messages
+                took = time.monotonic() - began
+                out, err = watch.communicate(timeout=seconds + 60)
+            self.assertEqual(watch.returncode, OK, err)
+            if took < seconds:
+                break
         return {each["topic"]: each for each in json.loads(out)["entries"]}
 
     def announce(self, writer, topic, *names):
