@@ -108,7 +108,7 @@ class AttackCase(BrokerCase):
         seconds are enough when the attack is not to last in full."""
         seconds = ATTACK_SECONDS if FULL else min(short, ATTACK_SECONDS)
         deadline, count = time.monotonic() + seconds, 0
-        while time.monotonic() < deadline:
+        while not count or time.monotonic() < deadline:
             step(count)
             count += 1
             if count % 16 == 1:

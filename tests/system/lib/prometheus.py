@@ -6,7 +6,7 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from lib.wait import wait_until
+from lib.wait import DEADLINE, wait_until
 
 
 def write(folder, name, content):
@@ -45,7 +45,7 @@ class Prometheus:
     def ask(self, path):
         """The data of an answer; None while there is none."""
         try:
-            with urllib.request.urlopen(f"http://{self.address}{path}", timeout=5) as answer:
+            with urllib.request.urlopen(f"http://{self.address}{path}", timeout=DEADLINE) as answer:
                 return json.load(answer)["data"]
         except OSError:
             return None
