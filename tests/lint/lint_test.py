@@ -9,6 +9,8 @@ import sys
 import tempfile
 import unittest
 
+import changes
+
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 CMAKE = """cmake_minimum_required(VERSION 3.25)
@@ -32,14 +34,14 @@ class Sample(unittest.TestCase):
         self.cache = tempfile.mkdtemp(prefix="quorate-lint-cache-")
         self.addCleanup(shutil.rmtree, self.cache)
 
-    def project(self, files, exempt=()):
+    def project(self, files, exempt=(), cmake=CMAKE):
         self.root = os.path.realpath(tempfile.mkdtemp(prefix="quorate-lint-"))
         self.addCleanup(shutil.rmtree, self.root)
         for name in (".clang-tidy", ".flake8", ".mypy.ini"):
             shutil.copy(os.path.join(ROOT, name), self.root)
         listed = "".join(f"{line}\n" for line in ("# Comment.", *exempt))
         for name, text in {**files, "tests/lint/exempt.txt": listed,
-                           "CMakeLists.txt": CMAKE}.items():
+                           "CMakeLists.txt": cmake}.items():
             path = os.path.join(self.root, name)
             os.makedirs(os.path.dirname(path), exist_ok=True)
             with open(path, "w", encoding="utf-8") as out:
@@ -106,6 +108,53 @@ class Cpp(Sample):
         self.project({"src/a.cpp": GOOD_CPP})
         self.assertEqual(self.run_script("syntax.py", "build").returncode, 0)
         self.assertEqual(self.run_script("syntax.py", "--containing", "two", "build").returncode, 1)
+
+
+class Changes(Sample):
+    """Every source has a finding, so the files that fail are those that were checked."""
+
+    def setUp(self):
+        super().setUp()
+        self.project({"src/a.cpp": '#include "src/outer.h"\n' + bad_cpp("a"),
+                      "src/b.cpp": bad_cpp("b"), "src/outer.h": '#include "inner.h"\n',
+                      "src/inner.h": "", ".gitignore": "build\n"}, ["src/inner.h"],
+                     CMAKE.replace("UNITY_BUILD ON", "UNITY_BUILD OFF"))
+        self.git("init")
+        self.commit()
+        self.git("tag", "release")
+
+    def git(self, *arguments):
+        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost",
+                        *arguments], cwd=self.root, capture_output=True, check=True)
+
+    def commit(self):
+        self.git("add", ".")
+        self.git("commit", "-m", "change")
+
+    def append(self, name, text="\n"):
+        with open(os.path.join(self.root, name), "a", encoding="utf-8") as out:
+            out.write(text)
+
+    def test_a_unit_is_checked_once_it_or_a_header_below_it_differs(self):
+        self.assertIn("checks 0 of 2 units", self.lint([], "--since", "release"))
+        self.append("src/inner.h")
+        self.commit()
+        self.lint(["src/a.cpp"], "--since", "release")
+        self.append("src/b.cpp")
+        self.lint(["src/a.cpp", "src/b.cpp"], "--since", "release")
+
+    def test_every_unit_is_checked_without_the_commit_or_with_new_settings(self):
+        self.assertIn("lacks 1234567", self.lint(["src/a.cpp", "src/b.cpp"], "--since", "1234567"))
+        self.append(".clang-tidy")
+        self.lint(["src/a.cpp", "src/b.cpp"], "--since", "release")
+
+    def test_a_generated_header_differs_when_a_proto_file_below_it_does(self):
+        self.append("src/b.cpp", "#include <src/outer.grpc.pb.h>\n")
+        self.append("src/outer.proto", 'import "src/inner.proto";\n')
+        self.commit()
+        self.append("src/inner.proto")
+        self.assertEqual({os.path.basename(path) for path in changes.affected(self.root, "HEAD")},
+                         {"inner.proto", "outer.proto", "b.cpp"})
 
 
 class Scripts(Sample):
