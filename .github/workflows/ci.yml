@@ -5,9 +5,14 @@ permissions:
 
 jobs:
   tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [plain, sanitized]
     runs-on: ubuntu-24.04
     container:
-      image: debian:13
+      # .ci/run fails for a skip that is not listed, and the list is that of Debian 12.
+      image: debian:12
       # The tests make namespaces and mounts.
       options: --init --privileged
     timeout-minutes: 180
@@ -18,12 +23,15 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - uses: actions/cache@v4
         with:
           path: /var/cache/ccache
-          key: ccache-${{ github.sha }}
-          restore-keys: ccache-
-      - run: git config --system --add safe.directory "$PWD" && tests/run.sh
+          key: ccache-${{ matrix.part }}-${{ github.sha }}
+          restore-keys: ccache-${{ matrix.part }}-
+      - run: git config --system --add safe.directory "$PWD" && .ci/run ${{ matrix.part }}
 
   release:
     if: github.ref_type == 'tag'
