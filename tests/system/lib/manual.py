@@ -18,7 +18,7 @@ import tempfile
 import textwrap
 
 from .broker import BINARY, ROOT
-from .nodes import BARE_ENVIRONMENT
+from .nodes import BARE_ENVIRONMENT, CTL
 from .wait import wait_until
 
 COMMAND_DEADLINE = 150  # above the longest --timeout of the pages
@@ -89,9 +89,8 @@ def make_clone(clone: str, stubs: str) -> None:
         os.makedirs(folder)
     for script in ("quickstart.sh", "trial-cluster.sh", "trial-console.sh"):
         shutil.copy(os.path.join(ROOT, "deploy", script), f"{clone}/deploy")
-    binary = os.path.abspath(BINARY)
-    os.symlink(binary, f"{clone}/build/bin/quorate")
-    os.symlink(os.path.join(os.path.dirname(binary), "quoratectl"), f"{clone}/build/bin/quoratectl")
+    os.symlink(os.path.abspath(BINARY), f"{clone}/build/bin/quorate")
+    os.symlink(os.path.abspath(CTL), f"{clone}/build/bin/quoratectl")
     write_noop(f"{clone}/deploy/install-deps.sh")
     write_noop(f"{stubs}/cmake")
 
