@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Runs .ci/run in a fresh clone of the last commit with empty caches, then clang-tidy on every
-unit, and writes the times to times.txt and cold_times.txt."""
+unit, and writes the times to times.txt and cold_times.txt, converted by speed.py."""
 
 import argparse
 import os
@@ -10,6 +10,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
+import speed
 from jobs import COLD_TIMES, COSTS_LOG, ROOT, TIMES, Cost, Costs, read_list
 
 PRODUCT = ("proto", "storage", "cluster", "broker")
@@ -52,6 +53,19 @@ def record(clone: Path, costs: Mapping[str, Cost], into: Path = COLD_TIMES) -> N
         for job in CACHED_JOBS), encoding="utf-8")
 
 
+def record_all(clone: Path, of_ci: Mapping[str, Cost], of_lint: Mapping[str, Cost]) -> None:
+    committed = Costs(TIMES)
+    tests, full_lint = (speed.on_reference(each, committed.known, of_ci)
+                        for each in (of_ci, of_lint))
+    committed.record({job: cost for job, cost in tests.items() if job not in CACHED_JOBS})
+    cached = {job: cost for job, cost in tests.items() if job.startswith("build/")}
+    cached |= {job: cost for job, cost in full_lint.items() if job.startswith("lint/")}
+    if failed := [job for job in CACHED_JOBS if job not in cached]:
+        print(f"{COLD_TIMES.name} is unchanged, because these jobs failed:", *failed)
+    else:
+        record(clone, cached)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="a new folder for the clone and the caches")
@@ -73,14 +87,8 @@ def main() -> int:
     status, of_ci = run("cache", ".ci/run")
     print(f".ci/run took {(time.monotonic() - started) / 60:.1f} minutes, and "
           f"{sum(cost.cpu_seconds for cost in of_ci.values()) / 60:.1f} of CPU time", flush=True)
-    Costs(TIMES).record({job: cost for job, cost in of_ci.items() if not job.startswith("build/")})
-    of_ci.pop("lint/clang-tidy", None)
     lint_status, of_lint = run("cache-lint", "tests/run.sh", "lint/clang-tidy")
-    costs = {**of_lint, **of_ci}
-    if failed := [job for job in CACHED_JOBS if job not in costs]:
-        print(f"{COLD_TIMES.name} is unchanged, because these jobs failed:", *failed)
-    else:
-        record(clone, costs)
+    record_all(clone, of_ci, of_lint)
     return status or lint_status
 
 

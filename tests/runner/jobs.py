@@ -30,6 +30,9 @@ class Kind(enum.Enum):
     ALONE = enum.auto()  # nothing runs beside it
 
 
+IDLE_KINDS = (Kind.BUILD, Kind.BATCH)
+
+
 @dataclasses.dataclass(frozen=True)
 class Configuration:
     """A build directory and how it is configured."""
@@ -68,6 +71,11 @@ class Cost:
     seconds: float
     cpu_seconds: float
 
+    def slower_by(self, factor: float) -> "Cost":
+        """The waits stay as they are, and two cores share the additional work."""
+        more = self.cpu_seconds * (factor - 1)
+        return Cost(max(self.seconds + more / 2, 0), self.cpu_seconds + more)
+
 
 def matches(name: str, patterns: Iterable[str]) -> bool:
     """A pattern has shell wildcards, and selects a name and all names below it."""
@@ -91,32 +99,30 @@ class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
     HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times and by cold.py. "
-              "Only builds, clean roots, kubernetes, search and upgrade have estimates, where CI "
-              "does not run them.\n")
+              "Builds, clean roots, kubernetes and search are estimates; cold_times.txt has the "
+              "builds of CI.\n")
     UNKNOWN = Cost(20, 10)
     CPU_FACTORS = {"asan": 2, "tsan": 4}
 
     def __init__(self, *paths: Path) -> None:
         """A later file overrides an earlier one, and `record` writes the last."""
         self._path = paths[-1]
-        self._known = {name: Cost(*map(float, rest.split()[:2]))
-                       for path in paths if path.exists() for name, rest in read_list(path).items()}
+        self.known = {name: Cost(*map(float, rest.split()[:2]))
+                      for path in paths if path.exists() for name, rest in read_list(path).items()}
 
     def of(self, job: Job) -> Cost:
         """A job that was never measured is taken to cost what its plain variant does, and under
         a sanitizer more: too many at once would miss their deadlines."""
         suite, _, plain = job.name.partition("/")
-        if known := self._known.get(job.name):
+        if known := self.known.get(job.name):
             return known
-        usual = self._known.get(plain, self.UNKNOWN)
-        more = usual.cpu_seconds * (self.CPU_FACTORS.get(suite, 1) - 1)
-        return Cost(usual.seconds + more / 2, usual.cpu_seconds + more)
+        return self.known.get(plain, self.UNKNOWN).slower_by(self.CPU_FACTORS.get(suite, 1))
 
     def record(self, measured: Mapping[str, Cost]) -> None:
-        self._known.update(measured)
+        self.known.update(measured)
         self._path.parent.mkdir(parents=True, exist_ok=True)
         partial = self._path.with_suffix(f".{os.getpid()}")
         partial.write_text(self.HEADER + "".join(
-            f"{name} {cost.seconds:.0f} {cost.cpu_seconds:.0f}\n"
-            for name, cost in sorted(self._known.items())), encoding="utf-8")
+            f"{name} {cost.seconds:.0f} {round(cost.cpu_seconds, 1):g}\n"
+            for name, cost in sorted(self.known.items())), encoding="utf-8")
         partial.replace(self._path)

@@ -8,10 +8,12 @@ import random
 import re
 import signal
 import sys
+import time
 from pathlib import Path
 
 import plans
 import sample
+import speed
 from builds import ConfigureError, with_builds
 from jobs import COLD_TIMES, CORES, COSTS_LOG, HERE, LOCAL_TIMES, LOGS, TIMES
 from jobs import Cost, Costs, Job, Kind, matches, read_list
@@ -32,17 +34,29 @@ COMPILER_WARNING = re.compile(r"^\S+:\d+: warning: .*$", re.MULTILINE)
 
 def run(schedule: Schedule, report: Report, logs: Path) -> None:
     processes: dict[futures.Future[Outcome], Process] = {}
+    stopped: set[futures.Future[Outcome]] = set()
     load = LoadMeter()
     with futures.ThreadPoolExecutor(max(1, len(schedule.waiting))) as pool:
         try:
             while schedule.waiting or schedule.running:
-                for job in schedule.start(load.free_cores()):
-                    process = Process(job, logs)
+                free_cores = load.free_cores()
+                if schedule.becomes_crowded(free_cores, time.monotonic()):
+                    # Only root could raise the priority of a process that already runs.
+                    print("other programs use all processors, so builds and simulations start "
+                          "again at the usual priority; the run takes longer", flush=True)
+                    stopped = set(processes)
+                    for process in processes.values():
+                        process.signal(signal.SIGTERM)
+                for job in schedule.start(free_cores):
+                    process = Process(job, logs, competes=schedule.crowded)
                     processes[pool.submit(process.wait)] = process
                 done, _ = futures.wait(processes, POLL_SECONDS, futures.FIRST_COMPLETED)
                 for future in done:
                     del processes[future]
                     outcome = future.result()
+                    if future in stopped:
+                        schedule.put_back(outcome.job)
+                        continue
                     report.add(outcome)
                     for job in schedule.finish(outcome.job, not outcome.tally.failed):
                         report.add(Outcome(job, Tally(failed=1), NO_COST, None))
@@ -121,7 +135,8 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
     report = Report(jobs + left_out)
     for job in left_out:
         report.add(Outcome(job, Tally(skips=("all: left out by QUORATE_SKIP",)), NO_COST, None))
-    run(Schedule(jobs, costs, CORES), report, logs)
+    schedule = Schedule(jobs, costs, CORES)
+    run(schedule, report, logs)
     report.close(rerun_alone(report.outcomes, logs / "alone"))
     total = sum((each.tally for each in report.outcomes), Tally())
     if options.strict:
@@ -131,12 +146,15 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
         if warnings := compiler_warnings(report.outcomes):
             print("FAILED: the compiler printed warnings:", *warnings, sep="\n    ")
             total += Tally(failed=1)
+    # Times from a crowded machine would make later runs start too many jobs at once.
     measured = {each.job.name: each.cost for each in report.outcomes
-                if each.tally.passed and not each.tally.failed}
+                if each.tally.passed and not each.tally.failed and not schedule.crowded}
+    local = Costs(LOCAL_TIMES)
     with contextlib.suppress(OSError):  # a home directory may be read-only
-        Costs(LOCAL_TIMES).record(measured)
+        local.record(measured)
     if options.record_times:
-        Costs(TIMES).record(measured)
+        committed = Costs(TIMES)
+        committed.record(speed.on_reference(measured, committed.known, local.known))
     with (logs / COSTS_LOG).open("a", encoding="utf-8") as log:
         log.writelines(f"{each.job.name} {each.cost.seconds:.1f} {each.cost.cpu_seconds:.1f}\n"
                        for each in report.outcomes if each.log and not each.tally.failed)

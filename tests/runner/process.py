@@ -10,10 +10,9 @@ import subprocess
 import time
 from pathlib import Path
 
-from jobs import Cost, Job, Kind
+from jobs import IDLE_KINDS, Cost, Job
 from tally import Tally
 
-IDLE_KINDS = (Kind.BUILD, Kind.BATCH)
 SANITIZER_VARIABLES = ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")
 # Its first line, because a test may kill the process while it writes the rest.
 SANITIZER_REPORT = re.compile(rb"(ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: ")
@@ -29,9 +28,10 @@ class Outcome:
 
 
 class Process:
-    """Starts the job. Its output goes to LOGS/NAME.log."""
+    """Starts the job. Its output goes to LOGS/NAME.log. With `competes`, a job without deadlines
+    gets the usual priority too."""
 
-    def __init__(self, job: Job, logs: Path) -> None:
+    def __init__(self, job: Job, logs: Path, competes: bool = False) -> None:
         self._job = job
         self._log = logs / f"{job.name}.log"
         self._log.parent.mkdir(parents=True, exist_ok=True)
@@ -43,7 +43,8 @@ class Process:
             env[name] += f" log_path='{self._log}.sanitizer'"
         # Through a launcher, a program that is missing is a failure in the log. `nice` keeps idle
         # work out of the load that LoadMeter sees.
-        launcher = ["nice", "chrt", "--idle", "0"] if job.kind in IDLE_KINDS else ["env"]
+        idle = job.kind in IDLE_KINDS and not competes
+        launcher = ["nice", "chrt", "--idle", "0"] if idle else ["env"]
         self._started = time.monotonic()
         with self._log.open("w", encoding="utf-8") as out:
             print("$", *(f"{name}='{value}'" for name, value in job.env.items()), *job.command,

@@ -5,6 +5,7 @@ import argparse
 import contextlib
 import io
 import os
+import re
 import select
 import sys
 import tempfile
@@ -14,10 +15,13 @@ from unittest import mock
 
 import builds
 import cases
+import cold
 import load
 import main as runner
 import plans
 import sample
+import schedule
+import speed
 import suites
 import tally
 from jobs import HERE, ROOT, Cost, Costs, Job, Kind, matches, read_list
@@ -29,7 +33,8 @@ from tally import Tally
 PART_SECONDS_MAX = 30 * 60
 QUICK_SECONDS_MAX, CI_SECONDS_MAX = 15 * 60, 40 * 60
 COLD_CI_SECONDS_MAX = 80 * 60  # CI is stopped after 90 minutes, and CPU time leaves out the waits
-COLD_LINT_CPU_SECONDS = 900  # times.txt has the time with a warm cache
+FAILOVER = re.compile(r"\.kill\(|\.pause\(|_kill\(|\bFaults\b")
+MANY_NODES = ("cluster", "sim", "chaos", "accounting")
 BUILDS = ("build", "*/build-*")
 
 
@@ -120,6 +125,17 @@ class Processes(WithFolder):
         self.assertEqual({each.job.name: each.tally.failed for each in report.outcomes},
                          {"build/x": 1, "s/direct": 1, "s/indirect": 1, "s/free": 0,
                           "s/missing": 1})
+
+    def test_a_starved_build_starts_again_at_the_usual_priority_and_counts_once(self):
+        script = "chrt -p $$ | grep IDLE && exec tail -f /dev/null; true"
+        jobs = [shell("build/x", script, kind=Kind.BUILD), shell("s/a", "true", after=("build/x",))]
+        report, printed = Report(jobs), io.StringIO()
+        with (mock.patch.object(load.LoadMeter, "free_cores", return_value=0),
+              mock.patch.object(schedule, "STARVED_SECONDS", 0),
+              contextlib.redirect_stdout(printed)):
+            runner.run(Schedule(jobs, self.costs(), 2), report, self.folder)
+        self.assertEqual([each.tally for each in report.outcomes], [Tally(1), Tally(1)])
+        self.assertEqual(printed.getvalue().count("other programs use all processors"), 1)
 
     def test_the_summary_repeats_the_cause_of_a_failure_with_a_long_traceback(self):
         script = ("echo 'ERROR: test_a'; for n in $(seq 20); do echo '  File \"a.py\"'; done; "
@@ -220,8 +236,28 @@ class Scheduling(WithFolder):
         self.assertEqual(self.started("a 10 2\nb 30 6\nc 20 4", *jobs), ["tsan/b", "tsan/c"])
 
     def test_a_busy_machine_gets_one_job_with_deadlines_and_more_when_it_has_room(self):
-        schedule = Schedule([shell(name, "") for name in "abc"], self.costs(), 2)
-        self.assertEqual([len(schedule.start(free)) for free in (0, 0.4, 0.6, 2)], [1, 0, 1, 1])
+        busy = Schedule([shell(name, "") for name in "abc"], self.costs(), 2)
+        self.assertEqual([len(busy.start(free)) for free in (0, 0.4, 0.6, 2)], [1, 0, 1, 1])
+
+    def test_only_a_lasting_load_of_other_programs_makes_the_schedule_crowded(self):
+        self.started("", ("timed", Kind.TIMED), ("build", Kind.BUILD))
+        self.assertFalse(any(self.schedule.becomes_crowded(0, now) for now in (0, 100)))
+        self.schedule.finish(self.schedule.running[1], True)
+        readings = {101: 0, 109: 0, 110: 1, 111: 0, 120: 0, 121: 0, 140: 0}
+        self.assertEqual([now for now, free in readings.items()
+                          if self.schedule.becomes_crowded(free, now)], [121])
+
+    def test_in_a_crowded_schedule_builds_and_a_few_jobs_with_deadlines_take_turns(self):
+        jobs = [shell("build", "", kind=Kind.BUILD), shell("batch", "", kind=Kind.BATCH),
+                *(shell(name, "") for name in "abcd")]
+        crowded = Schedule(jobs, self.costs("a 40 4\nb 30 3\nc 20 2\nd 10 1\nbatch 1 1"), 2)
+        crowded.crowded = True
+        turns = []
+        while crowded.waiting:
+            turns.append([job.name for job in crowded.start(0)])
+            for job in list(crowded.running):
+                crowded.finish(job, True)
+        self.assertEqual(turns, [["build"], ["a", "b", "c"], ["d"], ["batch"]])
 
     def test_the_load_leaves_out_idle_work_and_other_processors(self):
         stat = "cpu 9 9 9 9 9 9 9 9\ncpu0 100 700 50 900 30 0 25 25\ncpu1 9 9 9 9 9 9 9 9\n"
@@ -239,6 +275,55 @@ class Scheduling(WithFolder):
         self.assertEqual(self.started("", ("alone", Kind.ALONE), ("batch", Kind.BATCH)), ["batch"])
         self.schedule.finish(self.schedule.running[0], True)
         self.assertEqual([job.name for job in self.schedule.start()], ["alone"])
+
+
+class Builds(unittest.TestCase):
+    def test_ci_takes_quoratectl_from_the_release_build_and_all_from_the_sanitized_one(self):
+        def built(for_ci):
+            with (mock.patch.object(builds, "configure"),
+                  mock.patch.object(suites, "test_sources", return_value=[])):
+                job, = (each for each in suites.Suites(1, for_ci).asan()
+                        if each.name == "asan/system/test_access")
+                *made, job = builds.with_builds([job])
+            self.assertEqual(set(job.after), {each.name for each in made})
+            return {each.name: each.command[5:] for each in made}, job.env.get("QUORATE_CTL_BIN")
+        self.assertEqual(built(True), ({"build/release-programs": ("quoratectl",),
+                                        "build/asan-programs": ("quorate", "quorate-volatile")},
+                                       builds.RELEASE.program("quoratectl")))
+        self.assertEqual(built(False), ({"build/asan-programs": builds.PROGRAMS}, None))
+
+    def test_only_the_tests_of_benchmarks_build_the_benchmarks(self):
+        for job in suites.Suites(1).system():
+            self.assertEqual("bench_programs" in job.targets, "/test_bench_" in job.name, job.name)
+
+
+class ColdTimes(WithFolder):
+    def test_the_builds_of_both_commands_add_up_and_grow_with_their_sources(self):
+        for folder in "broker", "tests/unit", "tests/fuzz":
+            (self.folder / folder).mkdir(parents=True)
+            (self.folder / folder / "a.cpp").write_text(100 * " ")
+        log, times = self.folder / "costs.txt", self.folder / "cold_times.txt"
+        log.write_text(2 * "".join(f"{job} 10 30\n" for job in cold.CACHED_JOBS))
+        cold.record(self.folder, cold.take_costs(log), times)
+        (self.folder / "broker/new.h").write_text(50 * " ")
+        self.assertEqual(cold.cpu_seconds(self.folder, times),
+                         {"build/release-programs": 90, "build/asan-programs": 90,
+                          "build/release-tests": 60, "build/asan-tests": 60, "lint/clang-tidy": 70})
+
+
+class Speed(unittest.TestCase):
+    REFERENCE = {f"system/{number}": Cost(60, 12) for number in range(10)}
+
+    def test_a_fast_machine_records_the_times_of_the_slow_one_and_a_grown_job_shows(self):
+        local = dict.fromkeys(self.REFERENCE, Cost(57, 6))
+        local |= {"system/0": Cost(70, 30), "build/x": Cost(50, 100)}
+        found = speed.on_reference(local, self.REFERENCE, local)
+        self.assertEqual([found[name] for name in ("system/1", "system/0", "build/x")],
+                         [Cost(60, 12), Cost(85, 60), Cost(100, 200)])
+
+    def test_times_stay_as_they_are_if_too_few_jobs_can_be_compared(self):
+        local = {"system/0": Cost(70, 30)}
+        self.assertEqual(speed.on_reference(local, self.REFERENCE, local), local)
 
 
 class Plans(unittest.TestCase):
@@ -272,13 +357,38 @@ class Plans(unittest.TestCase):
         self.assertLess(quick + rest, CI_SECONDS_MAX)
 
     def test_ci_ends_in_time_with_empty_caches(self):
-        """The compilers then keep both cores busy, so only CPU time counts."""
-        costs = Costs(HERE / "times.txt")
-        jobs = [*self.jobs_of(plans.QUICK_IN_CI), *self.jobs_of(plans.CI),
-                *(shell(f"build/{name}-{stage}", "") for name in ("release", "asan")
-                  for stage in ("programs", "tests"))]
-        cpu_seconds = COLD_LINT_CPU_SECONDS + sum(costs.of(job).cpu_seconds for job in jobs)
-        self.assertLess(cpu_seconds / 2, COLD_CI_SECONDS_MAX)
+        """The compilers then keep both cores busy, so only CPU time counts. A change of a common
+        header makes clang-tidy check nearly every unit, so it counts in full."""
+        costs, cached = Costs(HERE / "times.txt"), cold.cpu_seconds()
+        tests = sum(costs.of(job).cpu_seconds for plan in (plans.QUICK_IN_CI, plans.CI)
+                    for job in self.jobs_of(plan) if job.name not in cached)
+        self.assertLess((tests + sum(cached.values())) / 2, COLD_CI_SECONDS_MAX)
+
+    def test_every_job_of_ci_and_of_the_quick_command_has_a_measured_time(self):
+        """The sums above would not see a job without one."""
+        sources = [("p", file) for file in CatchCases.FILES]
+        with mock.patch.object(suites, "test_sources", return_value=sources):
+            names = {job.name for plan in (plans.QUICK, plans.CI) for job in plans.select(plan, 1)}
+        missing = sorted(names - self.names - {"helm/tools", *cold.CACHED_JOBS})
+        self.assertFalse(missing, f"run tests/run.sh --record-times {' '.join(missing)}")
+
+    def test_the_two_parts_of_ci_share_no_job_and_omit_none(self):
+        for name in self.names:
+            self.assertEqual(sum(part.has(name) for part in plans.CI_PARTS.values()),
+                             plans.CI.has(name), name)
+
+    def test_a_file_of_three_nodes_that_kills_one_is_not_excused_by_a_test_of_one_node(self):
+        for name, excuse in read_list(HERE / "all_only.txt").items():
+            for file in ROOT.glob(f"tests/system/{name.partition('/')[2]}.py"):
+                if file.name.startswith("test_cluster") and FAILOVER.search(file.read_text()):
+                    self.assertTrue(any(plans.in_ci(word) and matches(word, MANY_NODES)
+                                        for word in re.findall(r"[\w/-]+", excuse)), name)
+
+    def test_each_excuse_names_only_jobs_that_ci_runs(self):
+        for name, excuse in read_list(HERE / "all_only.txt").items():
+            for job in re.findall(r"\w+/[\w/]+", excuse):
+                self.assertTrue(plans.in_ci(job) and any(matches(each, [job])
+                                                         for each in self.names), f"{name}: {job}")
 
     def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
         for name in self.names:
@@ -291,7 +401,7 @@ class Plans(unittest.TestCase):
                 self.assertEqual(sum(runs), 1 + twice, name)
 
     def test_the_lists_name_python_files_that_exist(self):
-        for listing in ("all_only", "ci_only", "ci_sanitized", "exclusive",
+        for listing in ("all_only", "ci_only", "ci_sanitized", "ci_twice", "exclusive",
                         "sanitizer_exclusions"):
             for entry in read_list(HERE / f"{listing}.txt"):
                 name = entry.rpartition("/")[2].partition(".")[0]

@@ -2,17 +2,25 @@
 
 Most system tests wait for the product's timers, so several run at once. Builds and other work
 without deadlines take the processor time that is left, at idle priority.
+
+If other programs use all processors, work at idle priority never ends. The schedule is then
+`crowded`: every job has the usual priority, and jobs with and without deadlines take turns.
 """
 
 import math
 from collections.abc import Iterable
 
-from jobs import Costs, Job, Kind
+from jobs import IDLE_KINDS, Costs, Job, Kind
 
 # The share of the cores that jobs with deadlines may use on average; the rest absorbs their bursts.
 TIMED_SHARE = 0.8
 # What a job counts for at least, in cores: even one that mostly waits must start its servers.
 LOAD_MIN = 0.25
+# The schedule becomes crowded when other programs leave less than this share of the cores for
+# so many seconds.
+STARVED_SHARE, STARVED_SECONDS = 0.25, 10
+# The share of the cores that our jobs can expect while they compete with those programs.
+CROWDED_SHARE = 0.5
 
 
 class Schedule:
@@ -20,7 +28,9 @@ class Schedule:
         self._costs, self._cores = costs, cores
         self.waiting = sorted(jobs, key=self._rank)
         self.running: list[Job] = []
+        self.crowded = False
         self._passed: set[str] = set()
+        self._starved_since = math.inf
 
     def start(self, free_cores: float = math.inf) -> list[Job]:
         """The jobs to start now. `free_cores` is what the machine has to spare at present."""
@@ -32,6 +42,21 @@ class Schedule:
                 started.append(job)
                 free_cores -= self._load(job)
         return started
+
+    def becomes_crowded(self, free_cores: float, now: float) -> bool:
+        """True once, when the running jobs starve; the caller must stop them and `put_back` each.
+        Beside a job with deadlines the load may be our own, so it is not judged then."""
+        if (self.crowded or free_cores >= STARVED_SHARE * self._cores or not self.running
+                or any(job.kind not in IDLE_KINDS for job in self.running)):
+            self._starved_since = math.inf
+            return False
+        self._starved_since = min(self._starved_since, now)
+        self.crowded = now - self._starved_since >= STARVED_SECONDS
+        return self.crowded
+
+    def put_back(self, job: Job) -> None:
+        self.running.remove(job)
+        self.waiting = sorted([job, *self.waiting], key=self._rank)
 
     def finish(self, job: Job, passed: bool) -> list[Job]:
         """Returns the jobs that cannot run because this one failed."""
@@ -69,7 +94,7 @@ class Schedule:
 
     def _load(self, job: Job) -> float:
         """The cores that a job with deadlines takes from the others."""
-        if job.kind in (Kind.BUILD, Kind.BATCH):
+        if job.kind in IDLE_KINDS:
             return 0
         if job.kind is not Kind.TIMED:
             return TIMED_SHARE * self._cores
@@ -81,11 +106,16 @@ class Schedule:
         kinds = [each.kind for each in self.running]
         if Kind.ALONE in (job.kind, *kinds):
             return not kinds
+        if self.crowded and any((kind in IDLE_KINDS) != (job.kind in IDLE_KINDS) for kind in kinds):
+            return False
         if job.kind is Kind.BUILD:
             return Kind.BUILD not in kinds
         if job.kind is Kind.BATCH:
             return Kind.BUILD not in kinds and kinds.count(Kind.BATCH) < self._cores
         # One job with deadlines always runs, however busy the machine is.
-        if Kind.TIMED in kinds and self._load(job) > free_cores:
-            return False
-        return sum(map(self._load, (job, *self.running))) <= TIMED_SHARE * self._cores + 1e-9
+        if all(kind in IDLE_KINDS for kind in kinds):
+            return True
+        load = sum(map(self._load, (job, *self.running))) - 1e-9
+        if self.crowded:
+            return load <= CROWDED_SHARE * TIMED_SHARE * self._cores
+        return load <= TIMED_SHARE * self._cores and self._load(job) <= free_cores

@@ -27,8 +27,9 @@ KUBERNETES_SMOKE = ["install", "helm-test", "pod-deletion"]
 # Where the list of the other scenarios is cut into jobs.
 KUBERNETES_CUTS = {"scaling": "scale", "installs": "restore", "platforms": "many-users",
                    "upgrade": "upgrade-from-previous"}
-# What only some files of system tests need, with the pattern of those files.
-FURTHER_TARGETS = {DIRECTORY: "test_quickstart", "bench_programs": "test_bench_*"}
+# The files of system tests that need a target beyond PROGRAMS.
+FURTHER_TARGETS = {"test_quickstart": DIRECTORY, "test_quoratectl_upkeep": "quorate-bench",
+                   "test_bench_*": "bench_programs"}
 FUZZ_SECONDS = os.environ.get("FUZZ_SECONDS", "60")
 SANITIZER_EXCLUSIONS = read_list(HERE / "sanitizer_exclusions.txt")
 EXCLUSIVE = read_list(HERE / "exclusive.txt")
@@ -337,7 +338,7 @@ class Suites:
         if tools:
             env["QUORATE_CTL_BIN"] = RELEASE.program("quoratectl")
         targets = [*(each for each in PROGRAMS if each not in tools),
-                   *(each for each, users in FURTHER_TARGETS.items() if matches(name, [users]))]
+                   *(each for users, each in FURTHER_TARGETS.items() if matches(name, [users]))]
         return Job(job, (PYTHON, "run.py", "--folder", str(ROOT / folder), "--one", name,
                          *(f"--exclude={each}" for each in excluded)),
                    self._kind(job, kind), from_unittest, env, ROOT / "tests/system", configuration,
