@@ -2,9 +2,7 @@
 
 import dataclasses
 import functools
-import itertools
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 from jobs import BUILD, CORES, ROOT, Configuration, Job, Kind
@@ -44,30 +42,21 @@ def test_sources() -> list[tuple[str, Path]]:
     return [(program, ROOT / source) for program, source in map(str.split, lines)]
 
 
-def needs(job: Job) -> Iterator[tuple[str, Configuration, tuple[str, ...]]]:
-    """The stage, configuration and targets of each build that the job must wait for."""
-    for configuration, targets in (job.configuration, job.targets), (RELEASE, job.tools):
-        if configuration and targets:
-            stage = "programs" if set(PROGRAMS).issuperset(targets) else "tests"
-            yield stage, configuration, targets
-
-
 def with_builds(jobs: list[Job]) -> list[Job]:
-    """The jobs, each after the builds that it needs, and those builds."""
+    """The jobs, each after the build that it needs, and those builds."""
     builds: list[Job] = []
-    after = {job: list(job.after) for job in jobs}
-    for stage, configuration in itertools.product(("programs", "tests"),
-                                                  (RELEASE, ASAN, TSAN, FUZZ, MUTANTS)):
-        users = [(job, targets) for job in jobs for *build, targets in needs(job)
-                 if build == [stage, configuration]]
-        if not users:
-            continue
-        configure(configuration)
-        name = f"build/{configuration.name}-{stage}"
-        wanted = dict.fromkeys(target for _, targets in users for target in targets)
-        builds.append(Job(name, ("ninja", "-C", str(configuration.directory), "-j", str(CORES),
-                                 *wanted),
-                          Kind.BUILD, from_build, COMPILER_ENV, seconds_max=BUILD_SECONDS_MAX))
-        for job, _ in users:
-            after[job].append(name)
-    return builds + [dataclasses.replace(job, after=tuple(after[job])) for job in jobs]
+    ordered = [job for job in jobs if job.configuration is None]
+    for stage in ("programs", "tests"):
+        for configuration in (RELEASE, ASAN, TSAN, FUZZ, MUTANTS):
+            users = [job for job in jobs if job.configuration is configuration
+                     and set(PROGRAMS).issuperset(job.targets) == (stage == "programs")]
+            if not users:
+                continue
+            configure(configuration)
+            targets = dict.fromkeys(target for job in users for target in job.targets)
+            build = Job(f"build/{configuration.name}-{stage}",
+                        ("ninja", "-C", str(configuration.directory), "-j", str(CORES), *targets),
+                        Kind.BUILD, from_build, COMPILER_ENV, seconds_max=BUILD_SECONDS_MAX)
+            builds.append(build)
+            ordered += [dataclasses.replace(job, after=(*job.after, build.name)) for job in users]
+    return builds + ordered

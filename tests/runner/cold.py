@@ -57,11 +57,13 @@ def record_all(clone: Path, of_ci: Mapping[str, Cost], of_lint: Mapping[str, Cos
     committed = Costs(TIMES)
     tests, full_lint = (speed.on_reference(each, committed.known, of_ci)
                         for each in (of_ci, of_lint))
-    committed.record({job: cost for job, cost in tests.items() if job not in CACHED_JOBS})
+    committed.record({job: cost for job, cost in tests.items()
+                      if job not in CACHED_JOBS and "/build-" not in job})
     cached = {job: cost for job, cost in tests.items() if job.startswith("build/")}
     cached |= {job: cost for job, cost in full_lint.items() if job.startswith("lint/")}
     if failed := [job for job in CACHED_JOBS if job not in cached]:
-        print(f"{COLD_TIMES.name} is unchanged, because these jobs failed:", *failed)
+        print(f"{COLD_TIMES.name} is unchanged, because these jobs failed, or other programs used "
+              "all processors:", *failed)
     else:
         record(clone, cached)
 

@@ -57,7 +57,6 @@ class Job:
     directory: Path = ROOT
     configuration: Configuration | None = None
     targets: tuple[str, ...] = ()  # of that configuration
-    tools: tuple[str, ...] = ()  # targets of the release configuration, beside those
     after: tuple[str, ...] = ()  # jobs that must pass first
     seconds_max: float = 900
 
@@ -99,8 +98,8 @@ class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
     HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times and by cold.py. "
-              "Builds, clean roots, kubernetes and search are estimates; cold_times.txt has the "
-              "builds of CI.\n")
+              "Builds, clean roots, kubernetes, search and upgrade, which CI omits, may be "
+              "estimates. cold_times.txt has the builds of CI.\n")
     UNKNOWN = Cost(20, 10)
     CPU_FACTORS = {"asan": 2, "tsan": 4}
 

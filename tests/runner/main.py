@@ -98,6 +98,21 @@ def compiler_warnings(outcomes: list[Outcome]) -> list[str]:
             for line in COMPILER_WARNING.findall(each.log.read_text("utf-8", "replace"))]
 
 
+def record_times(outcomes: list[Outcome], logs: Path, commit: bool) -> None:
+    """For this machine, for cold.py and, with `commit`, in times.txt."""
+    sound = [each for each in outcomes if each.log and not each.tally.failed]
+    tests = {each.job.name: each.cost for each in sound if each.tally.passed}
+    local, committed = Costs(LOCAL_TIMES), Costs(TIMES)
+    with contextlib.suppress(OSError):  # a home directory may be read-only
+        local.record(tests)
+    if commit:
+        committed.record(speed.on_reference(tests, committed.known, local.known))
+    logs.mkdir(parents=True, exist_ok=True)
+    with (logs / COSTS_LOG).open("a", encoding="utf-8") as log:
+        log.writelines(f"{each.job.name} {each.cost.seconds:.1f} {each.cost.cpu_seconds:.1f}\n"
+                       for each in sound)
+
+
 def announce(title: str, jobs: list[Job], costs: Costs) -> None:
     tests = [job for job in jobs if job.kind is not Kind.BUILD]
     built, cold = (minutes(Schedule(each, costs, CORES).seconds_left()) for each in (tests, jobs))
@@ -147,17 +162,11 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
             print("FAILED: the compiler printed warnings:", *warnings, sep="\n    ")
             total += Tally(failed=1)
     # Times from a crowded machine would make later runs start too many jobs at once.
-    measured = {each.job.name: each.cost for each in report.outcomes
-                if each.tally.passed and not each.tally.failed and not schedule.crowded}
-    local = Costs(LOCAL_TIMES)
-    with contextlib.suppress(OSError):  # a home directory may be read-only
-        local.record(measured)
-    if options.record_times:
-        committed = Costs(TIMES)
-        committed.record(speed.on_reference(measured, committed.known, local.known))
-    with (logs / COSTS_LOG).open("a", encoding="utf-8") as log:
-        log.writelines(f"{each.job.name} {each.cost.seconds:.1f} {each.cost.cpu_seconds:.1f}\n"
-                       for each in report.outcomes if each.log and not each.tally.failed)
+    if not schedule.crowded:
+        record_times(report.outcomes, logs, options.record_times)
+    elif options.record_times:
+        print("FAILED: no times were recorded, because other programs used all processors")
+        total += Tally(failed=1)
     return total
 
 

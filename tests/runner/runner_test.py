@@ -150,11 +150,12 @@ class Processes(WithFolder):
 
 
 class Repeats(WithFolder):
-    def run_jobs(self, *jobs, repeat=1):
+    def run_jobs(self, *jobs, repeat=1, logs="."):
         options = argparse.Namespace(minutes=None, repeat=repeat, list=False, strict=False,
                                      record_times=False)
         printed = io.StringIO()
-        with (mock.patch.multiple(runner, LOGS=self.folder, LOCAL_TIMES=self.folder / "times.txt"),
+        with (mock.patch.multiple(runner, LOGS=self.folder / logs,
+                                  LOCAL_TIMES=self.folder / "times.txt"),
               mock.patch.object(plans, "select", return_value=list(jobs)),
               contextlib.redirect_stdout(printed)):
             return runner.run_plan("tests", plans.QUICK, 1, options), printed.getvalue()
@@ -167,6 +168,10 @@ class Repeats(WithFolder):
         self.assertEqual(total, Tally(2, 1))
         self.assertIn("2 of 3 runs passed", printed)
         self.assertEqual(len(list(self.folder.glob("run-*/s/flaky.log"))), 3)
+
+    def test_a_run_that_leaves_out_every_job_needs_no_folder_for_logs(self):
+        with mock.patch.dict(os.environ, QUORATE_SKIP="s"):
+            self.assertEqual(self.run_jobs(shell("s/a", "false"), logs="new")[0].failed, 0)
 
     def test_a_job_that_passes_alone_is_labelled_and_still_fails(self):
         total, printed = self.run_jobs(self.failing_once(), shell("s/broken", "false"),
@@ -247,6 +252,12 @@ class Scheduling(WithFolder):
         self.assertEqual([now for now, free in readings.items()
                           if self.schedule.becomes_crowded(free, now)], [121])
 
+    def test_a_load_that_begins_during_the_run_is_judged_before_the_next_job_with_deadlines(self):
+        self.started("a 9 9\nb 8 8", ("a", Kind.TIMED), ("b", Kind.TIMED), ("batch", Kind.BATCH))
+        self.schedule.finish(next(job for job in self.schedule.running if job.name == "a"), True)
+        self.assertEqual(self.schedule.start(0), [])
+        self.assertEqual([self.schedule.becomes_crowded(0, now) for now in (0, 10)], [False, True])
+
     def test_in_a_crowded_schedule_builds_and_a_few_jobs_with_deadlines_take_turns(self):
         jobs = [shell("build", "", kind=Kind.BUILD), shell("batch", "", kind=Kind.BATCH),
                 *(shell(name, "") for name in "abcd")]
@@ -282,15 +293,12 @@ class Builds(unittest.TestCase):
         def built(for_ci):
             with (mock.patch.object(builds, "configure"),
                   mock.patch.object(suites, "test_sources", return_value=[])):
-                job, = (each for each in suites.Suites(1, for_ci).asan()
-                        if each.name == "asan/system/test_access")
-                *made, job = builds.with_builds([job])
-            self.assertEqual(set(job.after), {each.name for each in made})
-            return {each.name: each.command[5:] for each in made}, job.env.get("QUORATE_CTL_BIN")
-        self.assertEqual(built(True), ({"build/release-programs": ("quoratectl",),
-                                        "build/asan-programs": ("quorate", "quorate-volatile")},
-                                       builds.RELEASE.program("quoratectl")))
-        self.assertEqual(built(False), ({"build/asan-programs": builds.PROGRAMS}, None))
+                chosen = plans.Plan(("asan/system/test_access",), for_ci=for_ci)
+                return {job.name: job.command[5:] for job in builds.with_builds(
+                    plans.select(chosen, 1)) if job.suite == "build"}
+        self.assertEqual(built(True), {"build/release-programs": ("quoratectl",),
+                                       "build/asan-programs": ("quorate", "quorate-volatile")})
+        self.assertEqual(built(False), {"build/asan-programs": builds.PROGRAMS})
 
     def test_only_the_tests_of_benchmarks_build_the_benchmarks(self):
         for job in suites.Suites(1).system():
@@ -368,7 +376,8 @@ class Plans(unittest.TestCase):
         """The sums above would not see a job without one."""
         sources = [("p", file) for file in CatchCases.FILES]
         with mock.patch.object(suites, "test_sources", return_value=sources):
-            names = {job.name for plan in (plans.QUICK, plans.CI) for job in plans.select(plan, 1)}
+            names = {job.name for plan in (plans.QUICK, plans.CI) for job in plans.select(plan, 1)
+                     if not matches(job.name, BUILDS)}
         missing = sorted(names - self.names - {"helm/tools", *cold.CACHED_JOBS})
         self.assertFalse(missing, f"run tests/run.sh --record-times {' '.join(missing)}")
 

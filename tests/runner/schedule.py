@@ -44,10 +44,8 @@ class Schedule:
         return started
 
     def becomes_crowded(self, free_cores: float, now: float) -> bool:
-        """True once, when the running jobs starve; the caller must stop them and `put_back` each.
-        Beside a job with deadlines the load may be our own, so it is not judged then."""
-        if (self.crowded or free_cores >= STARVED_SHARE * self._cores or not self.running
-                or any(job.kind not in IDLE_KINDS for job in self.running)):
+        """True once, when the running jobs starve; the caller must stop and `put_back` each."""
+        if not self._starves(free_cores):
             self._starved_since = math.inf
             return False
         self._starved_since = min(self._starved_since, now)
@@ -83,6 +81,11 @@ class Schedule:
                     shared += share * cost.cpu_seconds / self._cores
         return alone + max(timed, shared)
 
+    def _starves(self, free_cores: float) -> bool:
+        """Beside a job with deadlines the load may be our own, so it is not judged then."""
+        return (not self.crowded and free_cores < STARVED_SHARE * self._cores and bool(self.running)
+                and all(job.kind in IDLE_KINDS for job in self.running))
+
     def _rank(self, job: Job) -> tuple[int, float]:
         """Builds in their order, then the longest first, so that short jobs fill the end."""
         cost = self._costs.of(job)
@@ -112,9 +115,10 @@ class Schedule:
             return Kind.BUILD not in kinds
         if job.kind is Kind.BATCH:
             return Kind.BUILD not in kinds and kinds.count(Kind.BATCH) < self._cores
-        # One job with deadlines always runs, however busy the machine is.
+        # One job with deadlines runs however busy the machine is, once it is known whether the
+        # jobs at idle priority starve.
         if all(kind in IDLE_KINDS for kind in kinds):
-            return True
+            return not self._starves(free_cores)
         load = sum(map(self._load, (job, *self.running))) - 1e-9
         if self.crowded:
             return load <= CROWDED_SHARE * TIMED_SHARE * self._cores

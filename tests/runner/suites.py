@@ -30,6 +30,12 @@ KUBERNETES_CUTS = {"scaling": "scale", "installs": "restore", "platforms": "many
 # The files of system tests that need a target beyond PROGRAMS.
 FURTHER_TARGETS = {"test_quickstart": DIRECTORY, "test_quoratectl_upkeep": "quorate-bench",
                    "test_bench_*": "bench_programs"}
+# quoratectl starts the server that is beside it, so the copy gets a link to the sanitized one.
+PLAIN_CTL = ASAN.directory / "plain-bin/quoratectl"
+COPY_PLAIN_CTL = Job("asan/build-plain-ctl",
+                     ("sh", "-c", 'install -D "$1" "$2" && ln -sf ../bin/quorate "${2%/*}"', "sh",
+                      RELEASE.program("quoratectl"), str(PLAIN_CTL)),
+                     Kind.BUILD, from_build, configuration=RELEASE, targets=("quoratectl",))
 FUZZ_SECONDS = os.environ.get("FUZZ_SECONDS", "60")
 SANITIZER_EXCLUSIONS = read_list(HERE / "sanitizer_exclusions.txt")
 EXCLUSIVE = read_list(HERE / "exclusive.txt")
@@ -221,7 +227,9 @@ class Suites:
                       configuration=RELEASE, targets=("quorate", "quoratectl"), after=(built.name,))
 
     def asan(self) -> Iterator[Job]:
-        return self._sanitized(ASAN)
+        if self._for_ci:
+            yield COPY_PLAIN_CTL
+        yield from self._sanitized(ASAN)
 
     def tsan(self) -> Iterator[Job]:
         return self._sanitized(TSAN)
@@ -334,15 +342,16 @@ class Suites:
         if configuration is not RELEASE:
             seconds_max *= SANITIZER_SLOWDOWN
         env = {**self._server(configuration), **(env or {})}
-        tools = ("quoratectl",) if self._for_ci and configuration is not RELEASE else ()
-        if tools:
-            env["QUORATE_CTL_BIN"] = RELEASE.program("quoratectl")
-        targets = [*(each for each in PROGRAMS if each not in tools),
+        targets = [*PROGRAMS,
                    *(each for users, each in FURTHER_TARGETS.items() if matches(name, [users]))]
+        if self._for_ci and configuration is ASAN:
+            env["QUORATE_CTL_BIN"] = str(PLAIN_CTL)
+            targets.remove("quoratectl")
+            after += (COPY_PLAIN_CTL.name,)
         return Job(job, (PYTHON, "run.py", "--folder", str(ROOT / folder), "--one", name,
                          *(f"--exclude={each}" for each in excluded)),
                    self._kind(job, kind), from_unittest, env, ROOT / "tests/system", configuration,
-                   tuple(targets), tools, after, seconds_max)
+                   tuple(targets), after, seconds_max)
 
     def _server(self, configuration: Configuration) -> dict[str, str]:
         sanitized = {} if configuration is RELEASE else {"QUORATE_SANITIZED": "1",
