@@ -86,9 +86,10 @@ class Waiting(unittest.TestCase):
             wait_until(lambda: False, lambda: str(1 + 2), 0)
 
     def test_still_is_what_has_not_changed_for_a_time(self):
-        # Only sleeping moves this clock, so a stall cannot pass for stillness.
-        clock = self.enterContext(mock.patch("lib.wait.time"))
-        clock.monotonic = lambda: sum(call.args[0] for call in clock.sleep.call_args_list)
+        # Only the pauses move this clock, so a stall cannot pass for stillness.
+        pauses = []
+        self.enterContext(mock.patch.multiple("lib.wait", let_pass=pauses.append,
+                                              time=mock.Mock(monotonic=lambda: sum(pauses))))
         readings = itertools.chain([1, 1, 2, 2, 3], itertools.repeat(4))
         wait_until_still(lambda: next(readings), "still", 0.1, 10)
         self.assertEqual(next(readings), 4)
