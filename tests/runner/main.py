@@ -106,6 +106,8 @@ def record_times(outcomes: list[Outcome], logs: Path, commit: bool) -> None:
     with contextlib.suppress(OSError):  # a home directory may be read-only
         local.record(tests)
     if commit:
+        print(f"recording in {TIMES.name}, whose machine takes "
+              f"{speed.slowdown(committed.known, local.known):.1f} times as long as this one")
         committed.record(speed.on_reference(tests, committed.known, local.known))
     logs.mkdir(parents=True, exist_ok=True)
     with (logs / COSTS_LOG).open("a", encoding="utf-8") as log:
