@@ -172,7 +172,9 @@ class PartialOutage(ClusterCase):
         writer = self.connect_when_possible(rest[0], healthy[3])
         for number in range(50):
             self.assertEqual(writer.publish(healthy[2], str(number), 1).code, 0)
-            self.assertEqual(reader.message(MOVE_DEADLINE).payload.decode(), str(number))
+            # Leaders return to the restarted node, and a new owner may repeat a QoS 1 message.
+            while (got := int(reader.message(MOVE_DEADLINE).payload)) != number:
+                self.assertEqual(got, number - 1)
         self.assertTrue(all(node.readiness()[0] for node in rest))
 
 
