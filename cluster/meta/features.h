@@ -56,11 +56,12 @@ enum class Feature : uint32_t {
     Isolation = 16,        // totals and members' terms in shards, held rules, crashes of connectors
     SelfRepair = 16,       // disk reports on links; timelines of shards that were down
     Fleets = 16,           // batches of users and of ACL lists, over 10,000 users, bans of users
-    Pipelines = 16,  // subscriptions with a copy of their own, and large records of connectors
+    Pipelines = 16,     // subscriptions with a copy of their own, and large records of connectors
+    RepairGrants = 17,  // commands and a record of `meta`; a replica without a state keeps its ID
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 16;  // of this build
+inline constexpr uint32_t kFeatureLevel = 17;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);
