@@ -55,7 +55,10 @@ def assert_queued(case, broker, client_id, payloads):
 
 def offline_ctl(broker, *arguments):
     """quoratectl with this broker's configuration: (exit code, its JSON or None, complaints)."""
-    done = subprocess.run([CTL, "-o", "json", *arguments, *broker.command()[1:]], cwd=broker.home,
-                          capture_output=True, text=True, timeout=120, check=False,
+    command = broker.command()
+    # What precedes the program, such as read faults, holds for the tool too.
+    at = command.index(broker.binary) if broker.binary in command else 0
+    done = subprocess.run([*command[:at], CTL, "-o", "json", *arguments, *command[at + 1:]],
+                          cwd=broker.home, capture_output=True, text=True, timeout=120, check=False,
                           env={**os.environ, "HOME": broker.home})
     return done.returncode, json.loads(done.stdout) if done.stdout else None, done.stderr
