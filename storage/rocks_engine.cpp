@@ -88,12 +88,12 @@ class Listener final : public rocksdb::EventListener {
 
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason,
                            rocksdb::Status* status) override {
-        Error error = rocks_error("storage", *status);
-        // A bad sector, or a file system with checksums of its own.
-        if (is_damage(error) && error.message.find("While pread") != std::string::npos)
-            error.code = ErrorCode::Corrupt;
+        const Error error = rocks_error("storage", *status);
+        const bool unread =
+            is_read_error(error) && (error.message.find("pread") != std::string::npos ||
+                                     error.message.find("random read") != std::string::npos);
         if (reason == rocksdb::BackgroundErrorReason::kCompaction &&
-            (status->IsNoSpace() || error.code == ErrorCode::Corrupt)) {
+            (status->IsNoSpace() || unread || error.code == ErrorCode::Corrupt)) {
             // What it read is untouched, and it is tried again. Damage is left to a repair.
             counts_.count(StorageOp::Compact, error);
             *status = rocksdb::Status::OK();
@@ -145,6 +145,17 @@ uint64_t level_zero_compaction_bytes(rocksdb::DB& db) {
 }
 
 }  // namespace
+
+void StorageCounts::complain(const Error& error) {
+    constexpr std::size_t kComplaintsMax = 64;
+    const std::lock_guard lock(mutex_);
+    if (complaints_.size() < kComplaintsMax) complaints_.insert(error.message);
+}
+
+std::set<std::string> StorageCounts::take_complaints() const {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(complaints_, {});
+}
 
 class RocksEngine::Impl {
   public:

@@ -17,6 +17,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,6 +33,9 @@ class FileSystem;
 }
 
 namespace quorate::storage {
+
+class LiveFiles;
+class RocksLogStore;
 
 struct StorageOptions {
     std::string data_dir;
@@ -51,6 +56,9 @@ struct StorageOptions {
     std::function<void(const Error&)> on_background_error;
     // Called after each compaction, from RocksDB's threads, also two at once. May be null.
     std::function<void(bool ok, std::chrono::nanoseconds took)> on_compaction{};
+    // Closing moves the WAL into a table, so that no later damage to it costs anything. Without
+    // this the log is left as a crash leaves it.
+    bool flush_log_at_close = false;
 };
 
 // What the engine holds now; for metrics.
@@ -75,6 +83,7 @@ class StorageCounts {
   public:
     void count(StorageOp op, const Status& status) {
         if (status.ok()) return;
+        complain(status.error());
         if (status.error().code == ErrorCode::Corrupt) {
             corrupt_records_.fetch_add(1, std::memory_order_relaxed);
             if (op == StorageOp::Compact)
@@ -95,7 +104,14 @@ class StorageCounts {
         return blocked_compactions_.load(std::memory_order_relaxed);
     }
 
+    // Some of the messages since the last call. They name the files to look at.
+    [[nodiscard]] std::set<std::string> take_complaints() const;
+
   private:
+    void complain(const Error& error);
+
+    mutable std::mutex mutex_;  // guards the next one
+    mutable std::set<std::string> complaints_;
     std::array<std::atomic<uint64_t>, kStorageOps> errors_{};
     std::atomic<uint64_t> blocked_compactions_{0};
     std::atomic<uint64_t> corrupt_records_{0};
@@ -124,6 +140,9 @@ class RocksEngine {
     [[nodiscard]] StorageUsage usage() const;
     // Of both stores. *Thread*: any.
     [[nodiscard]] std::vector<TableFile> tables() const;
+    // For the scrubber, which has lost files written again. *Thread*: any.
+    [[nodiscard]] LiveFiles& live_files();
+    [[nodiscard]] RocksLogStore& rocks_log();
 
     // For the volume as it was when the engine was opened. *Thread*: any, as for the next six.
     [[nodiscard]] const DiskPlan& plan() const;

@@ -87,8 +87,10 @@ void put_framed(rocksdb::WriteBatch& out, const StateChange& change) {
 }  // namespace
 
 Error rocks_error(const char* what, const rocksdb::Status& status) {
-    const ErrorCode code = status.IsCorruption() ? ErrorCode::Corrupt : ErrorCode::Io;
-    return Error{code, std::string(what) + ": " + status.ToString()};
+    Error error{status.IsCorruption() ? ErrorCode::Corrupt : ErrorCode::Io,
+                std::string(what) + ": " + status.ToString()};
+    error.code = is_damage(error) ? ErrorCode::Corrupt : ErrorCode::Io;
+    return error;
 }
 
 RocksStateStore::RocksStateStore(std::unique_ptr<rocksdb::DB> db, StorageCounts& counts,

@@ -1,5 +1,6 @@
 #include "storage/damage/checksums.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <exception>
 #include <system_error>
@@ -7,11 +8,19 @@
 #include <rocksdb/db.h>
 #include <rocksdb/sst_file_reader.h>
 
+#include "storage/damage/judge.h"
 #include "storage/rocks_state.h"
 #include "storage/wal_tail.h"
 
 namespace quorate::storage {
 namespace {
+
+// RocksDB keeps only the text of errno.
+bool names_any(const Error& error, std::initializer_list<int> numbers) {
+    return std::ranges::any_of(numbers, [&error](int number) {
+        return error.message.find(std::generic_category().message(number)) != std::string::npos;
+    });
+}
 
 Status verdict_on(const std::string& path, const rocksdb::Status& status) {
     if (status.ok()) return {};
@@ -35,13 +44,16 @@ std::vector<TableFile> tables_of(rocksdb::DB& db) {
     return tables;
 }
 
-// RocksDB keeps only the text of errno.
+// RocksDB reports some failed calls as corruption, so their errno counts first.
 bool is_damage(const Error& error) {
-    const auto names = [&error](int number) {
-        return error.message.find(std::generic_category().message(number)) != std::string::npos;
-    };
-    if (names(EACCES) || names(EMFILE)) return false;
-    return error.code == ErrorCode::Corrupt || names(EIO) || names(EBADMSG) || names(ENOENT);
+    if (is_read_error(error) || names_any(error, {EACCES, EPERM, EMFILE, ENFILE, ENOMEM, ENOSPC}))
+        return false;
+    return error.code == ErrorCode::Corrupt || names_any(error, {EBADMSG, EUCLEAN, ENOENT});
+}
+
+bool is_read_error(const Error& error) {
+    return names_any(error, {EIO, ETIMEDOUT, ENXIO, ENODEV, ESTALE, EREMOTEIO, ENOLINK, ENODATA,
+                             ENOTCONN, EHOSTDOWN, EAGAIN, EBUSY});
 }
 
 Status verify_table(const std::string& path) {

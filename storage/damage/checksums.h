@@ -1,9 +1,9 @@
-// Decides whether a file of a store is damaged. Every suspicion ends here: that of a read, of a
-// compaction, of a start and of the background scan.
+// Tells damage from errors that may pass, and names the files that judge.h reads.
 //
-// Thread: any; the calls read whole files. Errors: Corrupt for damage, Io for anything else.
+// Thread: any.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -27,14 +27,11 @@ struct TableFile {
 
 [[nodiscard]] std::vector<TableFile> tables_of(rocksdb::DB& db);
 
-// Whether RocksDB's error is about what the disk holds, unlike a lack of rights, space or
-// descriptors.
+// Wrong bytes, also by the file system's own checksums, or a missing file.
 [[nodiscard]] bool is_damage(const Error& error);
-
-[[nodiscard]] Status verify_table(const std::string& path);
-// A WAL, with the secret of its directory, or a MANIFEST. It may be growing.
-[[nodiscard]] Status verify_log_file(const std::string& path, const std::string& secret);
-// Empty if the store names none.
-[[nodiscard]] std::string manifest_of(const std::string& store);
+// A failure of the device that may pass, unlike a lack of rights, space or descriptors.
+[[nodiscard]] bool is_read_error(const Error& error);
+// A file that fails every read for so long is as good as damaged.
+inline constexpr std::chrono::seconds kLastingReadError{30};
 
 }  // namespace quorate::storage

@@ -278,6 +278,7 @@ Result<RepairReport> Repair::run() {
     if (status) status = rewrite_state();
     if (!status) return status.error();
     RepairReport report = log_;
+    report.lost_logs = log_.lost;
     report.damage.insert(report.damage.end(), state_.damage.begin(), state_.damage.end());
     report.lost.insert(state_.lost.begin(), state_.lost.end());
     if (report.damage.empty()) return report;
@@ -294,6 +295,8 @@ Result<RepairReport> Repair::run() {
                          report.damage.front() +
                          "; run `quoratectl backup salvage`, or restore a backup"};
     }
+    if (const Status may = request_.may_install ? request_.may_install(report) : Status(); !may)
+        return may.error();
     Result<std::string> kept = keep_originals();
     if (!kept) return kept.error();
     report.kept_in = std::move(*kept);

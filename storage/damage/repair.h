@@ -11,6 +11,7 @@
 // are unchanged then.
 #pragma once
 
+#include <functional>
 #include <set>
 #include <string>
 #include <vector>
@@ -22,20 +23,28 @@ namespace quorate::storage {
 // A known bug for the tests, as in cluster/mutants.h: a group keeps the keys that could be read.
 inline bool repair_keeps_partial_groups = false;
 
+struct RepairReport {
+    std::vector<std::string> damage;  // a sentence each; empty: nothing was changed
+    std::set<GroupId> lost;           // their state or their log
+    std::set<GroupId> lost_logs;      // those of them that need a new replica ID
+    std::string kept_in;
+};
+
 struct RepairRequest {
     StorageOptions storage;
     std::vector<GroupId> groups;  // all that the cluster has
     bool replicated = false;      // otherwise it is refused if a group would be lost
+    // Otherwise a failed read ends the repair with its error.
+    bool read_errors_are_damage = false;
+    // Asked when damage was found, before a store is changed. Its error ends the repair. Null: yes.
+    std::function<Status(const RepairReport&)> may_install{};
+    // ScrubState::damaged, if known. These tables are written again even if they seem sound now.
+    std::set<std::string> suspects{};
 };
 
-struct RepairReport {
-    std::vector<std::string> damage;  // a sentence each; empty: nothing was changed
-    std::set<GroupId> lost;
-    std::string kept_in;
-};
-
-// Whether a start that was refused so calls for one. A file that is merely missing does not: that
-// is more likely an incomplete copy, which a person can put right.
+// Whether a start that was refused so calls for one: for wrong bytes, or a file that a store lacks.
+// Not for a failed read. Nor without log/, FORMAT or the node file: that is more likely an
+// incomplete copy, which a person can put right.
 [[nodiscard]] bool needs_repair(const std::string& data_dir, const Error& refusal);
 [[nodiscard]] Result<RepairReport> repair_stores(const RepairRequest& request);
 // Completes or undoes one that was interrupted.

@@ -1,12 +1,15 @@
 #include "storage/damage/scrubber.h"
 
 #include <algorithm>
+#include <condition_variable>
 #include <random>
+#include <thread>
 #include <utility>
 
 #include <pthread.h>
 #include <unistd.h>
 
+#include "storage/damage/judge.h"
 #include "storage/data_directory.h"
 
 namespace quorate::storage {
@@ -20,10 +23,36 @@ bool was_deleted(const std::string& path) {
 
 }  // namespace
 
-Scrubber::Scrubber(const RocksEngine& engine, Options options)
+class Scrubber::Impl {
+  public:
+    Impl(RocksEngine& engine, Options options);
+    ~Impl();
+    void request();
+    void wait();
+    [[nodiscard]] ScrubState state() const;
+
+  private:
+    void run() noexcept;
+    void scan(bool requested);
+    void note(const std::string& path, const Status& verdict);
+    // False: something else is to be done.
+    bool rest(std::chrono::microseconds time);
+
+    const RocksEngine& engine_;
+    const Options options_;
+    bool skipped_ = false;      // a file, by the present scan
+    mutable std::mutex mutex_;  // guards the next three
+    ScrubState state_;
+    bool requested_ = false;
+    bool stopping_ = false;
+    std::condition_variable changed_;
+    std::thread thread_;
+};
+
+Scrubber::Impl::Impl(RocksEngine& engine, Options options)
     : engine_(engine), options_(std::move(options)), thread_([this] { run(); }) {}
 
-Scrubber::~Scrubber() {
+Scrubber::Impl::~Impl() {
     {
         const std::lock_guard lock(mutex_);
         stopping_ = true;
@@ -32,19 +61,19 @@ Scrubber::~Scrubber() {
     thread_.join();
 }
 
-void Scrubber::request() {
+void Scrubber::Impl::request() {
     const std::lock_guard lock(mutex_);
     requested_ = state_.running = true;
     state_.complete = false;
     changed_.notify_all();
 }
 
-void Scrubber::wait() {
+void Scrubber::Impl::wait() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return !state_.running; });
 }
 
-ScrubState Scrubber::state() const {
+ScrubState Scrubber::Impl::state() const {
     std::unique_lock lock(mutex_);
     ScrubState state = state_;
     lock.unlock();
@@ -52,12 +81,12 @@ ScrubState Scrubber::state() const {
     return state;
 }
 
-bool Scrubber::rest(std::chrono::microseconds time) {
+bool Scrubber::Impl::rest(std::chrono::microseconds time) {
     std::unique_lock lock(mutex_);
     return !changed_.wait_for(lock, time, [this] { return stopping_ || requested_; });
 }
 
-void Scrubber::run() noexcept {
+void Scrubber::Impl::run() noexcept {
     ::pthread_setname_np(::pthread_self(), "scrub");
     for (;;) {
         (void)rest(kBetweenScans);
@@ -74,7 +103,7 @@ void Scrubber::run() noexcept {
     }
 }
 
-void Scrubber::scan(bool requested) {
+void Scrubber::Impl::scan(bool requested) {
     for (const char* store : {"/log", "/state"}) {
         const std::string manifest = manifest_of(options_.data_dir + store);
         note(manifest, verify_log_file(manifest, {}));
@@ -109,7 +138,7 @@ void Scrubber::scan(bool requested) {
     }
 }
 
-void Scrubber::note(const std::string& path, const Status& verdict) {
+void Scrubber::Impl::note(const std::string& path, const Status& verdict) {
     if (verdict.ok() || was_deleted(path)) return;
     if (verdict.error().code != ErrorCode::Corrupt) {
         skipped_ = true;
@@ -119,6 +148,20 @@ void Scrubber::note(const std::string& path, const Status& verdict) {
     if (!state_.damaged.insert(path).second) return;
     lock.unlock();
     options_.found(verdict.error());
+}
+
+Scrubber::Scrubber(RocksEngine& engine, Options options)
+    : impl_(std::make_unique<Impl>(engine, std::move(options))) {}
+Scrubber::~Scrubber() = default;
+
+void Scrubber::request() {
+    impl_->request();
+}
+void Scrubber::wait() {
+    impl_->wait();
+}
+ScrubState Scrubber::state() const {
+    return impl_->state();
 }
 
 }  // namespace quorate::storage

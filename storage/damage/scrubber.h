@@ -1,18 +1,17 @@
 // Reads the files of a running engine to find damage before their data is needed: slowly all the
-// time, and at full speed on request.
+// time, and at full speed on request. Each second it looks for files that were deleted or that a
+// read has failed on. What the process still holds of a bad file is written again.
 //
 // Thread: any; it reads on one of its own. Owner: the Cluster; the engine outlives it.
-// Errors: a file that cannot be read for another reason than damage is passed over.
+// Errors: a failed read is tried again with a growing delay; other errors pass the file over.
 #pragma once
 
-#include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
-#include <mutex>
+#include <memory>
 #include <set>
 #include <string>
-#include <thread>
+#include <vector>
 
 #include "storage/rocks_engine.h"
 
@@ -25,8 +24,11 @@ struct ScrubState {
     uint64_t checked_bytes = 0;
     uint64_t total_bytes = 0;
 
-    uint64_t all_bytes = 0;         // that were checked since the start
-    std::set<std::string> damaged;  // paths of files that still exist
+    uint64_t all_bytes = 0;  // that were checked since the start
+    // Paths of live files that are damaged, missing, or unreadable for kLastingReadError.
+    std::set<std::string> damaged;
+    std::set<GroupId> damaged_groups;  // whose state or log a repair would lose with these files
+    bool wrong_bytes = false;          // one of the files is not merely unreadable
 };
 
 class Scrubber {
@@ -35,9 +37,14 @@ class Scrubber {
         std::string data_dir;
         uint64_t rate = 0;                        // bytes a second; 0: only on request
         std::function<void(const Error&)> found;  // once for each file, on its thread
+        // With what was wrong with a file that has been written again. May be null.
+        std::function<void(const Error&)> rewritten{};
+        // As in RepairRequest. Without them, `damaged_groups` has only groups that the log names.
+        std::vector<GroupId> groups{};
+        std::chrono::milliseconds lasting = kLastingReadError;
     };
 
-    Scrubber(const RocksEngine& engine, Options options);
+    Scrubber(RocksEngine& engine, Options options);
     ~Scrubber();
     Scrubber(const Scrubber&) = delete;
     Scrubber& operator=(const Scrubber&) = delete;
@@ -48,21 +55,8 @@ class Scrubber {
     [[nodiscard]] ScrubState state() const;
 
   private:
-    void run() noexcept;
-    void scan(bool requested);
-    void note(const std::string& path, const Status& verdict);
-    // False: something else is to be done.
-    bool rest(std::chrono::microseconds time);
-
-    const RocksEngine& engine_;
-    const Options options_;
-    bool skipped_ = false;      // a file, by the present scan
-    mutable std::mutex mutex_;  // guards the next three
-    ScrubState state_;
-    bool requested_ = false;
-    bool stopping_ = false;
-    std::condition_variable changed_;
-    std::thread thread_;
+    class Impl;
+    std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace quorate::storage

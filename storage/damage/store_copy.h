@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "storage/damage/checksums.h"
+#include "storage/damage/judge.h"
 
 namespace quorate::storage {
 

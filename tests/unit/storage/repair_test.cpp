@@ -10,6 +10,7 @@
 #include "proto/base/environment.h"
 #include "proto/base/mutants.h"
 #include "proto/base/text_file.h"
+#include "storage/damage/judge.h"
 #include "storage/damage/readable_state.h"
 #include "storage/damage/scrubber.h"
 #include "storage/data_directory.h"
