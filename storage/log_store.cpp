@@ -24,6 +24,10 @@ void LogBatch::meta(GroupId group, GroupMeta meta) {
     changes_.emplace_back(LogMeta{group, std::move(meta)});
 }
 
+void LogBatch::generation(GroupId group, Generation generation) {
+    changes_.emplace_back(LogGeneration{group, generation});
+}
+
 void LogBatch::remove(GroupId group) {
     changes_.emplace_back(LogRemove{group});
 }

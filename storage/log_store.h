@@ -66,11 +66,17 @@ struct LogMeta {
     GroupId group;
     GroupMeta meta;
 };
+// The state is that of another generation from now on. The log continues it, and stays as it is.
+struct LogGeneration {
+    GroupId group;
+    Generation generation;
+};
 // Nothing of the group is left, and what it had promised binds nobody: one may be made anew.
 struct LogRemove {
     GroupId group;
 };
-using LogChange = std::variant<LogAppend, LogTruncate, LogCut, LogHardState, LogMeta, LogRemove>;
+using LogChange =
+    std::variant<LogAppend, LogTruncate, LogCut, LogHardState, LogMeta, LogRemove, LogGeneration>;
 
 // Changes of any number of groups, in order. *Thread*: its holder's. Payloads are shared with the
 // Raft core, not copied.
@@ -81,6 +87,7 @@ class LogBatch {
     void cut(GroupId group, EntryId base, std::string configuration = {});
     void hard_state(GroupId group, const HardState& state, bool commit_may_lag = false);
     void meta(GroupId group, GroupMeta meta);
+    void generation(GroupId group, Generation generation);
     void remove(GroupId group);
 
     [[nodiscard]] bool empty() const { return changes_.empty(); }

@@ -350,6 +350,13 @@ Status LogTable::translate(const LogMeta& change, std::vector<LogOperation>& out
     return {};
 }
 
+Status LogTable::translate(const LogGeneration& change, std::vector<LogOperation>& out) {
+    GroupMeta& meta = tails_.at(change.group).meta;
+    meta.generation = change.generation;
+    out.push_back(put(log_key(change.group, LogRecord::Meta), encode_meta(meta)));
+    return {};
+}
+
 // The count of truncations stays, as the only thing that tells a removed group from a lost one.
 Status LogTable::translate(const LogRemove& change, const LogRecords& records,
                            std::vector<LogOperation>& out) {

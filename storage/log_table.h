@@ -96,6 +96,7 @@ class LogTable {
     [[nodiscard]] Status translate(const LogAppend& change, std::vector<LogOperation>& out);
     [[nodiscard]] Status translate(const LogTruncate& change, const LogRecords& records,
                                    std::vector<LogOperation>& out);
+    [[nodiscard]] Status translate(const LogGeneration& change, std::vector<LogOperation>& out);
     [[nodiscard]] Status translate(const LogCut& change, const LogRecords& records,
                                    std::vector<LogOperation>& out);
     [[nodiscard]] Status translate(const LogHardState& change, std::vector<LogOperation>& out);

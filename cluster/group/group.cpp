@@ -98,7 +98,7 @@ ClusterTime Group::time() const {
 }
 
 void Group::step(const raft::Message& message) {
-    if (health() != GroupHealth::Sound || refuse_append(message)) return;
+    if (!takes_part(health()) || refuse_append(message)) return;
     if (const auto* state = std::get_if<StateDigest>(&message.body)) {
         return hear_state(message, *state);
     }
@@ -118,12 +118,17 @@ void Group::claim_appended(const raft::Message& message, LogIndex last_before) {
     const auto* append = std::get_if<raft::AppendEntries>(&message.body);
     if (append == nullptr || last_index() <= last_before) return;
     for (const raft::Entry& entry : append->entries) {
-        if (entry.id.index > last_before) unapplied_.add(entry.data.size());
+        if (entry.id.index <= last_before) continue;
+        if (raft_->stateless()) {
+            context_.disk->wrote(entry.data.size());
+        } else {
+            unapplied_.add(entry.data.size());
+        }
     }
 }
 
 void Group::campaign() {
-    if (health() != GroupHealth::Sound) return;
+    if (!takes_part(health())) return;
     raft_->campaign();
     touch();
 }
@@ -147,11 +152,12 @@ std::function<void(std::size_t)> Group::pause_notifier() const {
 }
 
 void Group::tick() {
-    if (health() != GroupHealth::Sound) return;
+    if (!takes_part(health())) return;
+    if (reload_) load_again();
     if (disk_patience_ > 0) --disk_patience_;
     if (snapshot_patience_ > 0) --snapshot_patience_;
     watch_incoming();
-    if (health() != GroupHealth::Sound) return;
+    if (!takes_part(health())) return;
     leave_full_disk();
     const uint32_t factor = in_grace_period() ? GracePeriod::kTimeoutFactor : 1;
     if (raft_->quiescent()) {
@@ -167,12 +173,13 @@ void Group::tick() {
 }
 
 bool Group::needs_ticks() const {
-    return health() == GroupHealth::Sound && (raft_->needs_ticks() || raft_->quiescent());
+    return takes_part(health()) && (raft_->needs_ticks() || raft_->quiescent() || reload_);
 }
 
 void Group::fail(GroupHealth health, const std::string& why) {
     failure_ = why;
     health_.store(health, std::memory_order_release);
+    reload_.reset();
     show_following();
     committed_.clear();
     unstored_.clear();
@@ -204,7 +211,7 @@ void Group::retire() {
 
 bool Group::collect(storage::LogBatch& batch, bool hold, std::size_t& follower_bytes) {
     touched_ = false;
-    if (health() != GroupHealth::Sound) return false;
+    if (!takes_part(health())) return false;
     update_role();
     // What was gathered before a hand-over began goes on if that fails.
     if (leading_ && !hold && !raft_->transferring()) {
@@ -237,10 +244,14 @@ bool Group::collect(storage::LogBatch& batch, bool hold, std::size_t& follower_b
     for (const raft::SnapshotPart& part : ready.snapshot_parts) {
         keep_part(part);
     }
-    if (health() != GroupHealth::Sound) return false;
+    if (!takes_part(health())) return false;
     if (raft_->has_ready()) touch();
     if (ready.persist.value() == 0) return false;
-    if (ready.restored || std::exchange(meta_unwritten_, false)) batch.meta(options_.id, meta_);
+    if (ready.restored || std::exchange(meta_unwritten_, false)) {
+        batch.meta(options_.id, meta_);
+    } else if (!replaced_.empty()) {
+        batch.generation(options_.id, meta_.generation);
+    }
     for (const Generation generation : std::exchange(replaced_, {})) {
         to_be_void_.emplace_back(ready.persist, generation);
     }
@@ -309,7 +320,7 @@ void Group::persisted() {
     ASSERT(!waiting_.empty(), "a write completed that nobody waits for");
     Waiting done = std::move(waiting_.front());
     waiting_.pop_front();
-    if (health() != GroupHealth::Sound || done.number.value() == 0) return;
+    if (!takes_part(health()) || done.number.value() == 0) return;
     send(done.messages);
     raft_->persisted(done.number);
     store_applied();
@@ -362,8 +373,8 @@ void Group::apply_entries(storage::StateBatch& batch) {
         const Status applied = apply_entry(entry, batch);
         if (!applied) {
             batch.rollback(mark);
-            fail(GroupHealth::Failed, "entry " + std::to_string(entry.id.index.value()) + ": " +
-                                          applied.error().message);
+            lose_state({ErrorCode::Corrupt, "entry " + std::to_string(entry.id.index.value()) +
+                                                ": " + applied.error().message});
             break;
         }
         const bool begins_term = std::exchange(applied_, entry.id).term != entry.id.term;
@@ -447,7 +458,7 @@ void Group::update_role() {
         leading_ = false;
         drop_proposals();
     }
-    if (!leading_ && leader && applied_.index >= raft_->term_start()) {
+    if (!leading_ && leader && !raft_->stateless() && applied_.index >= raft_->term_start()) {
         leading_ = true;
         led_term_ = raft_->term();
         lead_base_ = time_;

@@ -119,6 +119,9 @@ struct GroupContext {
     bool log_torn = false;               // at this start: see raft::LogStart
     // A replica has become Diverged. On its worker; may be empty.
     std::function<void(GroupId, const std::string& why)> diverged{};
+    // Whether every leader sends a snapshot to a replica without a state (Feature::RepairGrants).
+    // Otherwise, or if null, a damaged state stops the replica.
+    const std::atomic<bool>* allows_stateless = nullptr;
     // The runner's own.
     Heartbeats* heartbeats = nullptr;
     AppendScheduler* appends = nullptr;
@@ -137,11 +140,17 @@ struct GroupFollower {
 // What to report of a group; readable from any thread.
 enum class GroupHealth : uint8_t {
     Sound,
-    Amnesic,   // the disk holds less than was promised: takes no part, must be rebuilt
-    Failed,    // a damaged record, or a state machine that gave up: see the log
-    Removed,   // by its runner, which alone still has it
-    Diverged,  // its committed entries conflict with its leader's: it is never rebuilt
+    Amnesic,    // the disk holds less than was promised: takes no part, must be rebuilt
+    Failed,     // a damaged log, or a damaged state that no snapshot can replace: see the log
+    Removed,    // by its runner, which alone still has it
+    Diverged,   // its committed entries conflict with its leader's: it is never rebuilt
+    Stateless,  // only its state is damaged: it votes and stores entries until it has a snapshot
 };
+
+// Whether such a replica votes and acknowledges entries.
+[[nodiscard]] constexpr bool takes_part(GroupHealth health) {
+    return health == GroupHealth::Sound || health == GroupHealth::Stateless;
+}
 
 // *Thread*: its worker; `disk`, `synced_candidate`, `health` and `log_bytes` from any.
 // *Owner*: the GroupRunner. The runner drives it through `collect`, `persisted` and
@@ -257,14 +266,14 @@ class Group {
     // Its name has been declared void by who hands out names, for what it lost in an earlier life:
     // it takes no further part under it. Not from within a call of the machine.
     void renounce() {
-        if (health() == GroupHealth::Sound)
+        if (takes_part(health()))
             fail(GroupHealth::Amnesic, "the cluster has revoked this replica ID");
     }
 
-    // The machine has found what it reads of its state damaged: this replica stops, and serves
-    // nothing. Not from within a call of the machine.
+    // The machine has found what it reads of its state damaged: this replica serves nothing until
+    // it has another state. Not from within a call of the machine.
     void state_damaged(const std::string& why) {
-        if (health() == GroupHealth::Sound) fail(GroupHealth::Failed, why);
+        if (health() == GroupHealth::Sound) lose_state({ErrorCode::Corrupt, why});
     }
 
     // On a disk that is full to the stop what would be appended is not taken, as if it had been
@@ -313,9 +322,15 @@ class Group {
     [[nodiscard]] Status recover_from(const storage::GroupLog& log);
     [[nodiscard]] static Result<AppliedRecord> read_applied(const storage::StateStore& state);
     void take_applied(const AppliedRecord& record);
+    [[nodiscard]] Result<AppliedRecord> find_state(EntryId base) const;
     [[nodiscard]] Status start_raft(const raft::HardState& hard_state, const raft::LogStart& start);
+    [[nodiscard]] bool allows_stateless() const;
+    void lose_state(const Error& cause);
+    void load_again();
+    void become_sound();
     void begin_anew(Generation before);
     void write_applied(storage::StateBatch& batch) const;
+    // Ends all that needs the state, and unless the replica is Stateless all else too.
     void fail(GroupHealth health, const std::string& why);
 
     // The rest is the runner's: once per turn and group.
@@ -441,7 +456,7 @@ class Group {
     storage::GroupMeta meta_;
     bool meta_unwritten_ = false;
     bool beginning_anew_ = false;
-    LogIndex old_reached_;  // what an earlier name had applied in this process
+    LogIndex old_reached_;  // what an earlier name or state had applied in this process
     std::unique_ptr<storage::StateView> state_;
     std::unique_ptr<Reader> reader_;
     std::unique_ptr<raft::RaftNode> raft_;  // null: not Sound since the start
@@ -475,6 +490,7 @@ class Group {
     uint32_t snapshot_patience_ = 0;               // ticks until a snapshot is taken again
     uint32_t disk_patience_ = 0;                   // ticks until leadership is offered again
     uint32_t grace_ticks_ = 0;
+    std::optional<raft::ReadBackoff> reload_;  // while only failed reads keep it Stateless
     bool disk_full_ = false;
     storage::DiskClaim unapplied_{context_.disk};
     uint32_t priority_;

@@ -35,6 +35,7 @@ void Group::note_written(const raft::Entry& entry, const storage::StateBatch& ba
 // Once for each checkpoint and leader. One that is lost is made up for by the next.
 void Group::tell_state() {
     const ReplicaId leader = raft_->leader();
+    if (raft_->stateless()) return;
     if (leader.value() == 0 || leader == meta_.replica || checkpoint_.index.value() == 0) return;
     const std::pair now(raft_->term(), checkpoint_.index);
     if (std::exchange(state_told_, now) == now) return;

@@ -4,6 +4,7 @@
 //     open -> add_group ... -> start -> (serve; create, remove) -> stop
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -44,6 +45,7 @@ struct GroupHostOptions {
     // The disk failed in a way that nothing may follow. From any thread. Default: fatal.
     std::function<void(const Error&)> on_failure;
     decltype(GroupContext::diverged) diverged;
+    const std::atomic<bool>* allows_stateless = nullptr;  // see GroupContext
     bool repaired = false;  // before this start, which may have cut a torn write off the log
 };
 

@@ -113,23 +113,30 @@ Status Group::recover_from(const storage::GroupLog& log) {
     if (Status read = read_configurations(log, start); !read) return read;
     state_ = std::make_unique<storage::StateView>(
         context_.state, storage::state_prefix(options_.id, meta_.generation));
-    const Result<AppliedRecord> applied = read_applied(*state_);
-    if (!applied) return applied.error();
-    take_applied(*applied);
+    Status state_found;
+    if (const Result<AppliedRecord> applied = find_state(log.meta.base)) {
+        take_applied(*applied);
+    } else {
+        state_found = applied.error();
+    }
     if (applied_.index > log.last.index) {
         fail(GroupHealth::Amnesic, "the state is at entry " + number(applied_.index) +
                                        " but the log ends at " + number(log.last.index));
         return {};
     }
-    if (applied_.index < log.meta.base.index) {
-        return Error{ErrorCode::Corrupt, "the state ends at entry " + number(applied_.index) +
-                                             " but the log begins after " +
-                                             number(log.meta.base.index)};
-    }
-    start.applied = applied_.index;
+    start.stateless = !state_found;
+    start.applied = std::max(applied_.index, log.meta.base.index);
     const raft::HardState hard_state{log.hard_state.term, log.hard_state.voted_for,
                                      log.hard_state.commit};
     if (Status started = start_raft(hard_state, start); !started) return started;
+    if (state_found) state_found = machine_.load(*state_, applied_.index, time_);
+    if (!state_found) {
+        if (state_found.error().code == ErrorCode::Io || !allows_stateless()) {
+            raft_.reset();
+            return state_found;
+        }
+        lose_state(state_found.error());
+    }
     if (log.bytes > 0) log_spans_.push_back(LogSpan{log.last.index, log.bytes});
     log_bytes_.store(log.bytes, std::memory_order_relaxed);
     state_written_.store(applied_.index.value(), std::memory_order_release);
@@ -141,7 +148,49 @@ Status Group::recover_from(const storage::GroupLog& log) {
     return {};
 }
 
-// The core and the machine, from where log and state are.
+Result<Group::AppliedRecord> Group::find_state(EntryId base) const {
+    Result<AppliedRecord> applied = read_applied(*state_);
+    if (!applied || applied->id.index >= base.index) return applied;
+    return Error{ErrorCode::Corrupt, "the state ends at entry " + number(applied->id.index) +
+                                         " but the log begins after " + number(base.index)};
+}
+
+bool Group::allows_stateless() const {
+    return context_.allows_stateless != nullptr && context_.allows_stateless->load();
+}
+
+// The stored state stays as it is until a snapshot has replaced it.
+void Group::lose_state(const Error& cause) {
+    if (!allows_stateless()) return fail(GroupHealth::Failed, cause.message);
+    fail(GroupHealth::Stateless, cause.message);
+    raft_->lose_state();
+    if (cause.code == ErrorCode::Io) reload_.emplace().failed();
+    touch();
+}
+
+// The other replicas may lose their states before one of them has sent a snapshot.
+void Group::load_again() {
+    reload_->tick();
+    if (reload_->waiting() || incoming_) return;
+    const Result<AppliedRecord> applied = find_state(raft_->log().base());
+    const Status loaded =
+        applied ? machine_.load(*state_, applied->id.index, applied->time) : applied.error();
+    if (!loaded && loaded.error().code == ErrorCode::Io) return reload_->failed();
+    if (!loaded) return lose_state(loaded.error());
+    take_applied(*applied);
+    raft_->regain_state(applied_.index);
+    become_sound();
+}
+
+void Group::become_sound() {
+    reload_.reset();
+    state_written_.store(applied_.index.value(), std::memory_order_release);
+    failure_.clear();
+    health_.store(GroupHealth::Sound, std::memory_order_release);
+    touch();
+}
+
+// The core, from where log and state are.
 Status Group::start_raft(const raft::HardState& hard_state, const raft::LogStart& start) {
     reader_ = std::make_unique<Reader>(context_.log, options_.id);
     raft::RaftOptions raft_options;
@@ -161,12 +210,11 @@ Status Group::start_raft(const raft::HardState& hard_state, const raft::LogStart
     raft_options.seed = options_.seed;
     auto node =
         std::make_unique<raft::RaftNode>(std::move(raft_options), hard_state, start, *reader_);
-    if (node->log().term_at(applied_.index) != applied_.term) {
+    if (!start.stateless && node->log().term_at(applied_.index) != applied_.term) {
         return Error{
             ErrorCode::Corrupt,
             "the state does not match the Raft log: the terms of the applied entry differ"};
     }
-    if (Status loaded = machine_.load(*state_, applied_.index, time_); !loaded) return loaded;
     raft_ = std::move(node);
     return {};
 }
@@ -221,7 +269,9 @@ void Group::begin_anew(Generation before) {
         context_.state, storage::state_prefix(options_.id, meta_.generation));
     raft::LogStart start;
     start.configuration = raft::decode_configuration(meta_.configuration).value();
-    if (Status started = start_raft(raft::HardState{}, start); !started) {
+    Status started = start_raft(raft::HardState{}, start);
+    if (started) started = machine_.load(*state_, applied_.index, time_);
+    if (!started) {
         fail(GroupHealth::Failed, started.error().message);
         return;
     }
@@ -232,10 +282,7 @@ void Group::begin_anew(Generation before) {
     if (before.value() != 0) replaced_.push_back(before);
     log_spans_.clear();
     log_bytes_.store(0, std::memory_order_relaxed);
-    state_written_.store(0, std::memory_order_release);
-    failure_.clear();
-    health_.store(GroupHealth::Sound, std::memory_order_release);
-    touch();
+    become_sound();
 }
 
 Result<EntryId> last_entry_of(const storage::StateStore& state) {

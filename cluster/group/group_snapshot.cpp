@@ -37,6 +37,7 @@ void log_refusal(const Log* log, GroupId group, std::string_view why) {
 }  // namespace
 
 void Group::read_chunk(const raft::SnapshotRequest& request) {
+    if (health() != GroupHealth::Sound) return;
     auto source = sources_.find(request.transfer);
     if (request.offset == 0) {
         std::optional<raft::SnapshotMeta> point = raft_->snapshot_point();
@@ -51,10 +52,8 @@ void Group::read_chunk(const raft::SnapshotRequest& request) {
     if (source == sources_.end() || source->second.reader->offset() != request.offset) return;
     SnapshotReader& reader = *source->second.reader;
     Result<SharedBytes> bytes = reader.next(request.bytes_max);
-    if (!bytes) {
-        fail(GroupHealth::Failed, bytes.error().message);
-        return;
-    }
+    if (!bytes && bytes.error().code == ErrorCode::Io) return raft_->snapshot_unreadable(request);
+    if (!bytes) return lose_state(bytes.error());
     count_bytes(context_.metrics, DirectionLabel::Out, *bytes);
     raft_->snapshot_chunk(request, source->second.snapshot, std::move(*bytes), reader.done());
 }
@@ -92,7 +91,7 @@ void Group::keep_part(const raft::SnapshotPart& part) {
 
 // What was received of this generation is on stable storage.
 void Group::stage(Generation generation) {
-    if (health() != GroupHealth::Sound || !incoming_ || incoming_->generation != generation) return;
+    if (!takes_part(health()) || !incoming_ || incoming_->generation != generation) return;
     // style-exempt(shared_ptr): see Incoming.
     const auto staged = incoming_->staged = std::make_shared<Staged>();
     staged->view = std::make_unique<storage::StateView>(
@@ -114,7 +113,7 @@ void Group::abandon_staged() {
 }
 
 void Group::restore() {
-    if (health() != GroupHealth::Sound) return abandon_staged();
+    if (!takes_part(health())) return abandon_staged();
     const Generation generation = incoming_->generation;
     const raft::SnapshotMeta snapshot = std::move(incoming_->snapshot);
     const std::chrono::nanoseconds began = incoming_->began;
@@ -131,7 +130,9 @@ void Group::restore() {
         return;
     }
     const raft::RaftLog& log = raft_->log();
-    if (applied->terms.contradict({log.committed(), *log.term_at(log.committed())}) &&
+    // Only a stateless replica takes a snapshot that ends before its own commit.
+    const LogIndex shared = std::min(log.committed(), snapshot.last.index);
+    if (shared >= log.base().index && applied->terms.contradict({shared, *log.term_at(shared)}) &&
         !mutated(RuleMutant::SnapshotHidesConflict)) {
         void_generation(generation);
         return fail(GroupHealth::Diverged,
@@ -139,6 +140,7 @@ void Group::restore() {
                         ", which the snapshot of its leader does not continue");
     }
     touch();
+    const bool keeps_log = raft_->stateless() && log.matches(snapshot.last);
     if (!raft_->restore(snapshot)) {
         count_end(context_.metrics, ResultLabel::Failed);
         void_generation(generation);
@@ -146,9 +148,14 @@ void Group::restore() {
     }
     if (generation != meta_.generation) replaced_.push_back(meta_.generation);
     meta_.generation = generation;
-    meta_.base = snapshot.last;
-    meta_.base_chain = 0;
-    meta_.configuration = raft::encode(snapshot.configuration);
+    if (!keeps_log) {
+        meta_.base = snapshot.last;
+        meta_.base_chain = 0;
+        meta_.configuration = raft::encode(snapshot.configuration);
+        log_spans_.clear();
+        log_bytes_.store(0, std::memory_order_relaxed);
+    }
+    old_reached_ = std::max(old_reached_, synced_candidate());
     committed_.clear();
     unstored_.clear();
     take_applied(*applied);
@@ -158,13 +165,11 @@ void Group::restore() {
             staged ? staged->install(*state_) : machine_.load(*state_, applied_.index, time_);
         !loaded) {
         count_end(context_.metrics, ResultLabel::Failed);
-        fail(GroupHealth::Failed, "cannot load the snapshot: " + loaded.error().message);
-        return;
+        return lose_state(
+            {loaded.error().code, "cannot load the snapshot: " + loaded.error().message});
     }
-    state_written_.store(applied_.index.value(), std::memory_order_release);
+    become_sound();
     unapplied_.clear();
-    log_spans_.clear();
-    log_bytes_.store(0, std::memory_order_relaxed);
     count_end(context_.metrics, ResultLabel::Ok);
     if (context_.metrics != nullptr) {
         context_.metrics->observe<Metric::RaftSnapshotTime>(context_.clock.now() - began);
@@ -192,7 +197,8 @@ void Group::watch_incoming() {
     // to remove the part, and a rebuild needs `meta` to be written.
     const uint64_t spare = context_.disk == nullptr ? 0 : context_.disk->plan().reserve * 2 / 9;
     const bool no_room = disk(spare) == storage::DiskState::Stop;
-    if (!no_room && applied_.index < incoming_->snapshot.last.index) return;
+    const bool needed = raft_->stateless() || applied_.index < incoming_->snapshot.last.index;
+    if (!no_room && needed) return;
     if (no_room) snapshot_patience_ = 5 * options_.election_ticks;
     raft_->abandon_snapshot();
     drop_incoming();
@@ -201,8 +207,7 @@ void Group::watch_incoming() {
     // A majority has all that this replica holds, or the leader would not have cut its log.
     const uint64_t volume = no_room ? context_.disk->plan().volume : 0;
     const bool failed_before = last_generation_ > meta_.generation.next();
-    if (volume != 0 && failed_before && health() == GroupHealth::Sound &&
-        stored_bytes() >= volume / 8) {
+    if (volume != 0 && failed_before && takes_part(health()) && stored_bytes() >= volume / 8) {
         fail(GroupHealth::Amnesic,
              "the disk has no room for a snapshot beside the outdated state, which is discarded");
     }
@@ -281,7 +286,7 @@ bool Group::holds_too_much_log(LogIndex synced) const {
 void Group::cut(LogIndex synced, storage::LogBatch& batch) {
     if (health() != GroupHealth::Sound) return;
     // The state has just become another one; what was flushed says nothing of it. The same goes for
-    // what was read of the state of an earlier name, which is no further than that had come.
+    // what was read of an earlier state, which is no further than that had come.
     if (!replaced_.empty() || !to_be_void_.empty() || synced <= old_reached_) return;
     const LogIndex limit = std::min(
         synced, holds_too_much_log(synced) ? raft_->cut_limit(true) : needed_by_followers());

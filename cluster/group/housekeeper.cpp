@@ -18,6 +18,9 @@ constexpr std::chrono::minutes kCompactEvery{30};
 constexpr const char* kRebuild =
     "a cluster rebuilds it from a majority of its replicas; otherwise salvage the data directory "
     "or restore a backup";
+constexpr const char* kSnapshot =
+    "any replica with a sound state sends it a snapshot; without one, salvage the data directory "
+    "or restore a backup";
 }  // namespace
 
 void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::string& failure) {
@@ -31,6 +34,11 @@ void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::s
             log.error(
                 {"replica_state_lost", "replica lost durable Raft state and is out of service"},
                 fields);
+            return;
+        case GroupHealth::Stateless:
+            log.error({"replica_damaged",
+                       "the state of a replica is damaged; it votes, but serves nothing"},
+                      {{"group", group.value()}, {"what", failure}, {"rebuild", kSnapshot}});
             return;
         case GroupHealth::Diverged:
         case GroupHealth::Failed:

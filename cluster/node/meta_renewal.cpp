@@ -30,7 +30,7 @@ void MetaRenewal::look(const std::vector<std::string>& others, bool caught_up) {
     const Group* group = context_.host.group(kMetaGroup);
     if (busy_ || others.empty() || group == nullptr || group->health() == GroupHealth::Removed)
         return;
-    if (group->health() == GroupHealth::Sound) {
+    if (takes_part(group->health())) {
         const auto now = context_.host.worker_of(kMetaGroup).clock().now();
         if (caught_up || now < doubt_at_) return;
         doubt_at_ = now + kDoubtEvery;
@@ -60,7 +60,7 @@ void MetaRenewal::follow(const Admission& admission, const std::string& address)
     const ReplicaId current = current_replica(admission);
     if (current > group->self()) group->renounce();
     // Who answered may not have heard of the new ID yet.
-    if (group->health() == GroupHealth::Sound || current < granted_) return;
+    if (takes_part(group->health()) || current < granted_) return;
     // Any other ID may have voted in an earlier life of this disk.
     if (granted_ == ReplicaId() || admission.replica != granted_)
         return replace(replica_id(admission.node, kNoReplicaNumber), address);

@@ -81,8 +81,9 @@ void RaftNode::reset_election_timer() {
     elapsed_ticks_ = 0;
     timeout_ticks_ =
         options_.election_ticks + static_cast<uint32_t>(random_.below(options_.election_ticks));
-    if (priority_ < kNormalPriority) {
-        timeout_ticks_ += options_.election_ticks * (kNormalPriority - priority_) / kNormalPriority;
+    if (priority() < kNormalPriority) {
+        timeout_ticks_ +=
+            options_.election_ticks * (kNormalPriority - priority()) / kNormalPriority;
     }
 }
 
@@ -100,6 +101,7 @@ void RaftNode::tick_leader() {
         if (role_ != Role::Leader || quiescent_) return;
     }
     tick_transfer();
+    if (stateless()) give_up_leadership();
     if (++heartbeat_elapsed_ticks_ >= options_.heartbeat_ticks) {
         heartbeat_elapsed_ticks_ = 0;
         send_heartbeats();

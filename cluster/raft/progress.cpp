@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/raft/priorities.h"
 #include "cluster/raft/snapshot_transfer.h"
 
 namespace quorate::raft {

@@ -13,9 +13,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <utility>
 
 #include "cluster/raft/messages.h"
+#include "cluster/raft/priorities.h"
 #include "proto/base/ids.h"
 
 namespace quorate::raft {
@@ -79,8 +81,12 @@ class Progress {
     [[nodiscard]] ReadId read_echo() const { return read_echo_; }
     void echoed(ReadId read) { read_echo_ = std::max(read_echo_, read); }
     // As last heard; normal until then.
-    [[nodiscard]] uint32_t priority() const { return priority_; }
+    [[nodiscard]] uint32_t priority() const { return priority_.value_or(kNormalPriority); }
+    [[nodiscard]] bool priority_known() const { return priority_.has_value(); }
     void set_priority(uint32_t priority) { priority_ = priority; }
+    // It goes on taking entries, whether or not a snapshot is on its way.
+    [[nodiscard]] bool stateless() const { return priority_ == kStatelessPriority; }
+    [[nodiscard]] bool wants_snapshot() const { return state_ == State::Snapshot || stateless(); }
 
     // See RaftNode::fingerprint.
     [[nodiscard]] uint64_t fingerprint() const;
@@ -108,7 +114,7 @@ class Progress {
     uint32_t patience_ = 0;
     LogIndex large_last_;  // where that append ends
     ReadId read_echo_;
-    uint32_t priority_ = kNormalPriority;
+    std::optional<uint32_t> priority_;
     std::deque<Flight> flights_;
     std::size_t flight_bytes_ = 0;
 };

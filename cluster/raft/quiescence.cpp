@@ -17,7 +17,8 @@ bool RaftNode::idle() const {
     if (!reads_.empty() || transfer_ || configuration().joint()) return false;
     if (successor(priority_).value() != 0 && options_.hand_over_rounds != 0) return false;
     return std::all_of(progress_.begin(), progress_.end(), [last](const auto& entry) {
-        return entry.second.match() == last && entry.second.recently_active();
+        return entry.second.match() == last && entry.second.recently_active() &&
+               !entry.second.stateless();
     });
 }
 
@@ -35,11 +36,12 @@ void RaftNode::consider_quiescence() {
 
 // What a follower is told; it agrees when it holds everything, too.
 void RaftNode::follow_into_quiescence(const Heartbeat& heartbeat) {
-    quiescent_ = heartbeat.quiesce && options_.quiesce_rounds != 0 &&
+    quiescent_ = heartbeat.quiesce && !stateless() && options_.quiesce_rounds != 0 &&
                  heartbeat.commit == log_.last().index && log_.committed() == log_.last().index;
 }
 
 void RaftNode::tick_quiescent(const Silence& silence) {
+    backoff_.tick();
     if (role_ != Role::Leader) {
         elapsed_ticks_ = silence(leader_);
         quiescent_ = elapsed_ticks_ < options_.election_ticks;

@@ -24,7 +24,8 @@ RaftLog::RaftLog(const LogStart& start, const LogReader& reader, std::size_t mem
           std::clamp(start.committed, start.applied, std::max(start.applied, start.last.index))),
       handed_out_(start.applied),
       applied_(start.applied),
-      term_starts_(start.term_starts) {
+      term_starts_(start.term_starts),
+      stateless_(start.stateless) {
     ASSERT(base_.index <= applied_ && applied_ <= last_.index, "a log that starts torn apart");
 }
 
@@ -101,6 +102,7 @@ void RaftLog::commit_to(LogIndex index) {
 void RaftLog::stable_to(LogIndex index) {
     ASSERT(index <= last_.index, "more is stable than there is");
     stable_ = std::max(stable_, index);
+    if (stateless_) shrink_memory();
 }
 
 void RaftLog::applied_to(LogIndex index) {
@@ -111,7 +113,8 @@ void RaftLog::applied_to(LogIndex index) {
 
 void RaftLog::shrink_memory() {
     while (memory_bytes_ > memory_bytes_max_ && !memory_.empty() &&
-           memory_.front().id.index <= applied_ && memory_.front().id.index <= stable_) {
+           (stateless_ || memory_.front().id.index <= applied_) &&
+           memory_.front().id.index <= stable_) {
         memory_bytes_ -= memory_.front().data.size();
         memory_.pop_front();
     }
@@ -137,8 +140,23 @@ void RaftLog::cut_to(EntryId id) {
     }
 }
 
+void RaftLog::lose_state() {
+    stateless_ = true;
+    handed_out_ = base_.index;
+    applied_ = base_.index;
+}
+
+void RaftLog::regain_state(LogIndex applied) {
+    ASSERT(base_.index <= applied, "the log does not continue the state");
+    commit_to(applied);
+    stateless_ = false;
+    handed_out_ = applied;
+    applied_ = applied;
+}
+
 void RaftLog::restore(EntryId base) {
     ASSERT(base.index > committed_, "a snapshot of what is committed already");
+    stateless_ = false;
     base_ = base;
     last_ = base;
     stable_ = base.index;
@@ -155,6 +173,7 @@ bool RaftLog::has_committed() const {
 }
 
 LogIndex RaftLog::may_apply() const {
+    if (stateless_) return handed_out_;
     if (mutated(Mutant::ApplyBeforeDurable)) return committed_;
     return std::min(committed_, std::max(stable_, released_));
 }

@@ -20,7 +20,7 @@
 
 namespace quorate::raft {
 
-// Entries that left memory. *Errors*: Corrupt or Io; the replica stops.
+// Entries that left memory. *Errors*: Corrupt stops the replica; after Io it reads again later.
 class LogReader {
   public:
     virtual ~LogReader() = default;
@@ -38,7 +38,8 @@ struct LogStart {
     LogIndex applied;                  // what the state machine holds; at least base
     Configuration configuration{};     // as of `base`
     std::vector<ConfigurationEntry> configurations{};  // the entries of that kind after it
-    bool torn = false;  // an unreadable write was cut off its end, which may have been durable
+    bool torn = false;       // an unreadable write was cut off its end, which may have been durable
+    bool stateless = false;  // see RaftNode::lose_state; `applied` is the base
 };
 
 // *Thread*, *Owner*: the RaftNode. *Errors*: from the reader only.
@@ -54,6 +55,10 @@ class RaftLog {
     [[nodiscard]] LogIndex handed_out() const { return handed_out_; }
     [[nodiscard]] LogIndex applied() const { return applied_; }
     [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
+
+    [[nodiscard]] bool stateless() const { return stateless_; }
+    // Whether slice() has to read the disk for this entry.
+    [[nodiscard]] bool needs_disk(LogIndex index) const { return index < first_in_memory(); }
 
     // The term at an index of [base, last]; nothing outside. Never reads the disk.
     [[nodiscard]] std::optional<Term> term_at(LogIndex index) const;
@@ -81,6 +86,11 @@ class RaftLog {
     // Requires: base <= id.index <= applied.
     void cut_to(EntryId id);
 
+    // Nothing is handed out or counts as applied until the next of these two.
+    void lose_state();
+    // A state holds everything up to here, which is thus committed. The entries stay.
+    // Requires: base <= applied <= last.
+    void regain_state(LogIndex applied);
     // Nothing is left of the log but what a snapshot says: it begins and ends after `base`, which
     // counts as committed, applied and stable. Requires: committed < base.index.
     void restore(EntryId base);
@@ -110,6 +120,7 @@ class RaftLog {
     std::vector<EntryId> term_starts_;
     std::deque<Entry> memory_;  // the newest entries, ending at last_
     std::size_t memory_bytes_ = 0;
+    bool stateless_;
 };
 
 }  // namespace quorate::raft

@@ -118,6 +118,7 @@ void RaftNode::accept_term(const Message& message) {
 
 void RaftNode::tick() {
     if (abstention_ticks_ > 0) --abstention_ticks_;
+    backoff_.tick();
     if (quiescent_) return;
     switch (role_) {
         case Role::Follower:
@@ -143,8 +144,8 @@ bool RaftNode::has_ready() const {
     return failure_ || violation_ || !messages_.empty() || !messages_after_.empty() || restored_ ||
            (snapshot_work_ && role_ == Role::Leader) || !snapshot_requests_.empty() ||
            !transfers_ended_.empty() || !snapshot_parts_.empty() || truncate_from_ ||
-           unsent_from_ <= log_.last().index || log_.has_committed() || vote_unsaved() ||
-           !reads_confirmed_.empty() || !reads_failed_.empty() ||
+           unsent_from_ <= log_.last().index || has_committed() || vote_unsaved() ||
+           state_replaced_ || !reads_confirmed_.empty() || !reads_failed_.empty() ||
            (!reads_.empty() && reads_.front().id > read_round_);
 }
 
@@ -154,14 +155,17 @@ Result<Ready> RaftNode::ready(std::size_t apply_bytes) {
         send_snapshots();
         send_read_round();
     }
-    if (failure_) return *failure_;
     Ready ready;
-    if (apply_bytes > 0 && log_.has_committed()) {
+    if (apply_bytes > 0 && !failure_ && has_committed()) {
         Result<std::vector<Entry>> committed =
             log_.take_committed(std::min(apply_bytes, options_.apply_bytes_max));
-        if (!committed) return committed.error();
-        ready.committed = std::move(*committed);
+        if (committed) {
+            ready.committed = std::move(*committed);
+        } else {
+            read_failed(committed.error());
+        }
     }
+    if (failure_) return *failure_;
     ready.messages = std::exchange(messages_, {});
     ready.violation = std::exchange(violation_, std::nullopt);
     ready.snapshot_requests = std::exchange(snapshot_requests_, {});
@@ -179,8 +183,8 @@ Result<Ready> RaftNode::ready(std::size_t apply_bytes) {
     ready.truncate_from = std::exchange(truncate_from_, std::nullopt);
     ready.messages_after = std::exchange(messages_after_, {});
     ready.restored = std::exchange(restored_, std::nullopt);
-    const bool must_write =
-        !ready.entries.empty() || ready.truncate_from || ready.restored || vote_unsaved();
+    const bool must_write = std::exchange(state_replaced_, false) || !ready.entries.empty() ||
+                            ready.truncate_from || ready.restored || vote_unsaved();
     if (!must_write && writes_.empty()) {
         // Everything these messages promise is durable already.
         std::move(ready.messages_after.begin(), ready.messages_after.end(),
@@ -197,6 +201,14 @@ Result<Ready> RaftNode::ready(std::size_t apply_bytes) {
         writes_.push_back(Write{last_number_, log_.last().index, term_, voted_for_});
     }
     return ready;
+}
+
+void RaftNode::read_failed(const Error& error) {
+    if (error.code == ErrorCode::Io) {
+        backoff_.failed();
+    } else {
+        failure_ = error;
+    }
 }
 
 // Writes complete in order. An entry that was truncated after it had been handed out may be
@@ -235,7 +247,8 @@ void RaftNode::cut(EntryId id) {
 bool RaftNode::needs_ticks() const {
     if (quiescent_) return false;
     // A hand-over is given up by ticks, and refuses proposals until then.
-    return role_ != Role::Leader || !alone() || !progress_.empty() || transfer_.has_value();
+    return role_ != Role::Leader || !alone() || !progress_.empty() || transfer_.has_value() ||
+           backoff_.waiting();
 }
 
 void RaftNode::send(ReplicaId to, MessageBody body) {

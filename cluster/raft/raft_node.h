@@ -8,7 +8,7 @@
 //                              or a leader              quorum heard
 //
 // *Thread*: one at a time. *Owner*: cluster/group. *Errors*: `propose` and `change` answer
-// NotLeader; a log that cannot be read makes `ready` fail and the replica must stop. No message can
+// NotLeader; a damaged log makes `ready` fail and the replica must stop. No message can
 // break an invariant of this object; those of strangers are ignored: replicas that are neither in
 // `set_known` nor in the configuration that this one knows to be committed or a later one.
 // *Spec*: Raft §3 (election.cpp: §3.4, §3.6.1, §9.6 pre-vote, §6.2 check-quorum; replication.cpp:
@@ -29,6 +29,7 @@
 #include "cluster/raft/messages.h"
 #include "cluster/raft/progress.h"
 #include "cluster/raft/raft_log.h"
+#include "cluster/raft/read_backoff.h"
 #include "cluster/raft/ready.h"
 #include "cluster/raft/snapshot_transfer.h"
 #include "proto/base/environment.h"
@@ -144,7 +145,7 @@ class RaftNode {
     // A sleeping leader speaks to its followers again. Requires: it leads, or is awake.
     void wake();
 
-    // Everything to be done now; each thing is handed out once. Fails as the reader does.
+    // Everything to be done now; each thing is handed out once. Fails if the log is damaged.
     // `apply_bytes` lowers the option `apply_bytes_max` for this call; 0 hands out no entries.
     [[nodiscard]] Result<Ready> ready(std::size_t apply_bytes = SIZE_MAX);
     [[nodiscard]] bool has_ready() const;
@@ -165,12 +166,23 @@ class RaftNode {
     // snapshot is the one that was opened for the transfer.
     void snapshot_chunk(const SnapshotRequest& request, const SnapshotMeta& snapshot,
                         SharedBytes data, bool done);
+    // That chunk could not be read, which may pass. The transfer begins again after a pause.
+    void snapshot_unreadable(const SnapshotRequest& request);
     // A snapshot that was received is on stable storage, under a generation that no log names yet.
-    // True: the state is that one now, and the next write carries `restored`. False: it brings
-    // nothing, and its generation is void.
+    // True: the state is that one now, and the next write has to name it. That write carries
+    // `restored`, unless a stateless replica has kept its log. False: the snapshot brings nothing,
+    // and its generation is void.
     [[nodiscard]] bool restore(const SnapshotMeta& snapshot);
     // What was received cannot be used: to be sent again.
     void abandon_snapshot();
+
+    // The state machine is damaged, but the log, the term and the vote are sound. The replica
+    // goes on voting and storing entries, and asks its leader for a snapshot. Until then it hands
+    // out no entries and cuts nothing. If it leads, it only sends its log and hands over.
+    void lose_state();
+    // Its own state can be used again. Requires: stateless(), and base <= applied <= last.
+    void regain_state(LogIndex applied) { log_.regain_state(applied); }
+    [[nodiscard]] bool stateless() const { return log_.stateless(); }
 
     // `ready` fails because the leader has another entry where this replica has a committed one.
     [[nodiscard]] bool diverged() const { return diverged_; }
@@ -226,7 +238,16 @@ class RaftNode {
     void report(const Message& message, const char* what) { violation_ = {message.from, what}; }
     void append_own(EntryKind kind, SharedBytes data);
     void send_appends();
-    [[nodiscard]] Status send_append(ReplicaId to, Progress& progress, bool allow_empty);
+    // False: its entries cannot be read.
+    bool send_append(ReplicaId to, Progress& progress, bool allow_empty);
+    // False: the entry is on a disk whose reads fail, and it is too early to try again.
+    [[nodiscard]] bool may_read(LogIndex index) const {
+        return !backoff_.waiting() || !log_.needs_disk(index);
+    }
+    [[nodiscard]] bool has_committed() const {
+        return log_.has_committed() && may_read(log_.handed_out().next());
+    }
+    void read_failed(const Error& error);
     void send_heartbeat(ReplicaId to, const Progress& progress);
     void send_heartbeats();
     void truncate(LogIndex from);
@@ -246,6 +267,10 @@ class RaftNode {
     void continue_transfer();
     void tick_transfer();
     void consider_hand_over();
+    void give_up_leadership();
+    void pass_to_longer_log();
+    // What the others are told.
+    [[nodiscard]] uint32_t priority() const { return stateless() ? kStatelessPriority : priority_; }
     [[nodiscard]] ReplicaId successor(std::optional<uint32_t> above) const;
     void on_timeout_now(const Message& message);
 
@@ -335,6 +360,8 @@ class RaftNode {
     std::vector<Message> messages_;
     std::vector<Message> messages_after_;
     std::optional<SnapshotMeta> restored_;
+    bool state_replaced_ = false;  // by a snapshot, with the log kept; no write has named it yet
+    ReadBackoff backoff_;
     TransferId last_transfer_;
     std::map<ReplicaId, SnapshotSender> senders_;
     bool snapshot_work_ = false;  // something to send or to ask for

@@ -54,37 +54,37 @@ void RaftNode::send_appends() {
         const LogIndex limit = send_limit(replica);
         while (progress.next() <= limit &&
                progress.may_send(options_.window_bytes_max, options_.window_entries_max)) {
-            const Status sent = send_append(replica, progress, false);
-            if (!sent) {
-                failure_ = sent.error();
-                return;
-            }
+            if (!send_append(replica, progress, false)) break;
         }
     }
 }
 
-Status RaftNode::send_append(ReplicaId to, Progress& progress, bool allow_empty) {
+bool RaftNode::send_append(ReplicaId to, Progress& progress, bool allow_empty) {
     const LogIndex previous(progress.next().value() - 1);
     const std::optional<Term> previous_term = log_.term_at(previous);
     if (!previous_term) {
         progress.need_snapshot();
-        return {};
+        return true;
     }
     AppendEntries append;
     append.previous = EntryId{previous, *previous_term};
     append.commit = log_.committed();
     if (LogIndex limit = send_limit(to); progress.next() <= limit) {
+        if (!may_read(progress.next())) return false;
         limit = std::min(limit, LogIndex(previous.value() + options_.append_entries_max));
         Result<std::vector<Entry>> entries =
             log_.slice(progress.next(), limit, options_.append_bytes_max);
-        if (!entries) return entries.error();
+        if (!entries) {
+            read_failed(entries.error());
+            return false;
+        }
         append.entries = std::move(*entries);
     }
-    if (append.entries.empty() && !allow_empty) return {};
+    if (append.entries.empty() && !allow_empty) return true;
     const LogIndex last = append.entries.empty() ? previous : append.entries.back().id.index;
     progress.sent(last, bytes_of(append.entries));
     send(to, std::move(append));
-    return {};
+    return true;
 }
 
 void RaftNode::send_heartbeat(ReplicaId to, const Progress& progress) {
@@ -187,7 +187,7 @@ void RaftNode::on_append_entries_reply(const Message& message, const AppendEntri
     if (reply.index > log_.last().index)
         return report(message, "it acknowledges entries that the leader does not have");
     const bool moved = progress.accepted(reply.index, log_.base().index);
-    if (progress.state() != Progress::State::Snapshot) end_transfer(message.from);
+    if (!progress.wants_snapshot()) end_transfer(message.from);
     if (!moved) return;
     advance_commit();
     continue_transfer();
@@ -209,7 +209,7 @@ void RaftNode::on_heartbeat(const Message& message, const Heartbeat& heartbeat) 
     // With a committed entry of this leader, the log has whatever it may have lost.
     if (abstention_ticks_ > 0 && log_.term_at(log_.committed()) == term_) abstention_ticks_ = 0;
     follow_into_quiescence(heartbeat);
-    send(message.from, HeartbeatReply{heartbeat.read, priority_});
+    send(message.from, HeartbeatReply{heartbeat.read, priority()});
 }
 
 void RaftNode::on_heartbeat_reply(const Message& message, const HeartbeatReply& reply) {
@@ -218,6 +218,8 @@ void RaftNode::on_heartbeat_reply(const Message& message, const HeartbeatReply& 
     Progress& progress = found->second;
     progress.set_active();
     progress.set_priority(reply.priority);
+    if (progress.stateless()) wake();
+    if (!progress.wants_snapshot()) end_transfer(message.from);
     if (reply.read <= last_read_) progress.echoed(reply.read);
     if (options_.narrow_rounds && reply.read >= read_round_ && !quick(message.from) &&
         !quick_quorum())
@@ -236,8 +238,7 @@ void RaftNode::on_heartbeat_reply(const Message& message, const HeartbeatReply& 
     if (progress.state() == Progress::State::Snapshot) return;
     if (!progress.heard(log_.last().index)) return;
     progress.probe();
-    const Status sent = send_append(message.from, progress, true);
-    if (!sent) failure_ = sent.error();
+    send_append(message.from, progress, true);
 }
 
 // §3.6.2: only an entry of the own term is committed by counting; it commits what lies before it.
@@ -255,8 +256,7 @@ void RaftNode::advance_commit() {
         // disk.
         if (options_.tell_commits && progress.priority() == kSlowDiskPriority &&
             progress.match() < commit && progress.may_be_told(log_.last().index)) {
-            if (const Status sent = send_append(replica, progress, true); !sent)
-                failure_ = sent.error();
+            send_append(replica, progress, true);
         } else if (tell && progress.next() > log_.last().index) {
             send_heartbeat(replica, progress);
         }
@@ -275,8 +275,9 @@ LogIndex RaftNode::cut_limit(bool too_long) const {
             if (too_long && progress.priority() == kFullDiskPriority) continue;
             const std::optional<SnapshotMeta>& sent = sender->second.snapshot();
             limit = std::min(limit, sent ? sent->last.index : log_.base().index);
-        } else if (!too_long && progress.silent_rounds() < options_.hold_log_rounds &&
-                   progress.state() != Progress::State::Snapshot) {
+        }
+        if (!too_long && progress.silent_rounds() < options_.hold_log_rounds &&
+            progress.state() != Progress::State::Snapshot) {
             limit = std::min(limit, progress.match());
         }
     }

@@ -48,12 +48,15 @@ void RaftNode::end_transfers() {
 // Begins what may begin, asks for what may be read, sends what was read.
 void RaftNode::send_snapshots() {
     snapshot_work_ = false;
+    if (stateless()) return;
     for (auto& [replica, progress] : progress_) {
-        if (progress.state() != Progress::State::Snapshot) continue;
+        if (!progress.wants_snapshot()) continue;
         auto sender = senders_.find(replica);
         if (sender == senders_.end()) {
             const bool room = senders_.size() < options_.snapshots_max;
-            if (!room || !progress.recently_active()) continue;
+            if (!room || !progress.recently_active() || backoff_.waiting()) continue;
+            // An earlier state may end before the log that the follower keeps.
+            if (progress.stateless() && log_.applied() < term_start_) continue;
             ++last_transfer_;
             sender =
                 senders_.emplace(replica, SnapshotSender(last_transfer_, options_.snapshot)).first;
@@ -78,6 +81,26 @@ void RaftNode::snapshot_chunk(const SnapshotRequest& request, const SnapshotMeta
     }
 }
 
+void RaftNode::snapshot_unreadable(const SnapshotRequest& request) {
+    end_transfer(request.to);
+    backoff_.failed();
+}
+
+void RaftNode::lose_state() {
+    log_.lose_state();
+    receiver_.reset();
+    if (role_ != Role::Leader) {
+        // If this answer is lost, the election timeout wakes a leader that sleeps.
+        if (std::exchange(quiescent_, false)) send(leader_, HeartbeatReply{ReadId(0), priority()});
+        return;
+    }
+    wake();
+    end_transfers();
+    snapshot_requests_.clear();
+    drop_reads();
+    give_up_leadership();
+}
+
 // A round of check-quorum found this follower silent.
 void RaftNode::silent_receiver(ReplicaId replica) {
     const auto sender = senders_.find(replica);
@@ -91,9 +114,8 @@ void RaftNode::on_install_snapshot(const Message& message, const InstallSnapshot
     if (!follow(message) || conflicts(chunk.snapshot.last)) return;
     if (chunk.snapshot.last.index <= log_.committed()) {
         // Nothing new: the leader goes on behind what is here.
-        receiver_.reset();
         send_after_persist(message.from, term_, AppendEntriesReply{true, log_.committed(), {}});
-        return;
+        if (!stateless()) return receiver_.reset();
     }
     if (receiver_.take(message.from, term_, chunk)) {
         snapshot_parts_.push_back(
@@ -121,12 +143,18 @@ bool RaftNode::restore(const SnapshotMeta& snapshot) {
     receiver_.reset();
     const EntryId last = snapshot.last;
     // A leader has everything that is committed; what is behind the own commit is no news.
-    if (role_ == Role::Leader || last.index <= log_.committed() || !believable(snapshot, term_)) {
-        return false;
-    }
+    const bool useful = stateless() ? last.index >= log_.base().index &&
+                                          (role_ != Role::Leader || log_.matches(last))
+                                    : role_ != Role::Leader && last.index > log_.committed();
+    if (!useful || !believable(snapshot, term_) || log_.contradicts(last)) return false;
     const bool kept = mutated(Mutant::SnapshotKeepsConflictingSuffix);
     const bool has = kept ? last.index <= log_.last().index : log_.matches(last);
-    if (has) {
+    const bool taken = !has || stateless();
+    if (has && stateless()) {
+        // The later entries may be acknowledged, and needed for a majority.
+        log_.regain_state(last.index);
+        state_replaced_ = true;
+    } else if (has) {
         // §5: the log goes on behind the snapshot already, so it is only news of the commit.
         log_.commit_to(last.index);
     } else {
@@ -139,10 +167,10 @@ bool RaftNode::restore(const SnapshotMeta& snapshot) {
         unsent_from_ = last.index.next();
         restored_ = snapshot;
     }
-    if (leader_.value() != 0) {
+    if (role_ != Role::Leader && leader_.value() != 0) {
         send_after_persist(leader_, term_, AppendEntriesReply{true, last.index, {}});
     }
-    return !has;
+    return taken;
 }
 
 }  // namespace quorate::raft

@@ -43,7 +43,7 @@ void RaftNode::set_priority(uint32_t priority) {
     if (role_ == Role::Leader) {
         wake();
     } else {
-        send(leader_, HeartbeatReply{ReadId(0), priority_});
+        send(leader_, HeartbeatReply{ReadId(0), this->priority()});
     }
 }
 
@@ -68,13 +68,40 @@ void RaftNode::tick_transfer() {
 // After a round of check-quorum. Bounded to one attempt in `hand_over_rounds`, and never while
 // anything else is under way.
 void RaftNode::consider_hand_over() {
+    if (stateless()) return pass_to_longer_log();
+    // A leader that cannot read its log up to its own first entry serves nobody.
+    if (backoff_.waiting() && log_.applied() < term_start_) return give_up_leadership();
     if (options_.hand_over_rounds == 0) return;
     if (++rounds_led_ < options_.hand_over_rounds) return;
     if (hand_over()) rounds_led_ = 0;
 }
 
-// The active voter of the highest priority above `above` that holds all that is committed; among
-// equals the one that holds most. 0: there is none, or now is not the time.
+void RaftNode::give_up_leadership() {
+    const ReplicaId to = transfer_ ? ReplicaId() : successor(std::nullopt);
+    if (to.value() != 0 && progress_.at(to).priority_known())
+        transfer(to).ignore_because("it is tried again while this replica leads");
+}
+
+// The only replica with a state may lack entries that this log has cut away. Another stateless
+// voter may still have them, and which one is found by trying.
+void RaftNode::pass_to_longer_log() {
+    std::vector<ReplicaId> others;
+    bool needed = false;
+    for (const auto& [replica, progress] : progress_) {
+        if (!configuration().votes(replica) || !progress.recently_active()) continue;
+        if (!progress.stateless()) {
+            needed = needed || progress.state() == Progress::State::Snapshot;
+        } else if (progress.match() == log_.last().index) {
+            others.push_back(replica);
+        }
+    }
+    if (!needed || others.empty() || transfer_) return;
+    transfer(others[random_.below(others.size())])
+        .ignore_because("it is tried again while this replica leads");
+}
+
+// The active voter with a state and the highest priority above `above` that holds all that is
+// committed; among equals the one that holds most. 0: there is none, or now is not the time.
 ReplicaId RaftNode::successor(std::optional<uint32_t> above) const {
     const bool changing =
         configuration().joint() || configurations_.latest_index() > log_.committed();
@@ -83,7 +110,8 @@ ReplicaId RaftNode::successor(std::optional<uint32_t> above) const {
     const Progress* of_best = nullptr;
     for (const auto& [replica, progress] : progress_) {
         if (!configuration().votes(replica) || !progress.recently_active() ||
-            progress.match() < log_.committed() || (above && progress.priority() <= *above)) {
+            progress.stateless() || progress.match() < log_.committed() ||
+            (above && progress.priority() <= *above)) {
             continue;
         }
         const bool better =

@@ -133,6 +133,8 @@ LedGroupView GroupSteward::view() const {
         condition_.founding ? fitness_ != Fitness::Fit : clock_.now() < led_since_ + options_.fresh;
     for (const GroupFollower& follower : group_->followers()) {
         if (!follower.recently_active || !catch_up_.caught_up(follower.match)) continue;
+        // A move that counted on it could remove the last replica with a state.
+        if (follower.priority == raft::kStatelessPriority) continue;
         view.caught_up.push_back(follower.replica);
         if (!accepts(follower)) view.unwilling.push_back(follower.replica);
     }
