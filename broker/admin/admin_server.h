@@ -64,6 +64,7 @@ struct AdminTarget {
     using Sink = std::function<bool(std::string_view)>;  // false: no more
 
     std::function<Result<cluster::ClusterSummary>()> summary;
+    std::function<std::string(NodeId)> why_needed;  // see Cluster::why_needed
     std::function<Result<cluster::MetaCode>(const cluster::NodeOrder&)> order;
     std::function<Result<cluster::MetaCode>(const cluster::PlaceGroup&)> place;
     std::function<ClusterBans()> bans;

@@ -166,6 +166,7 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
     add_certificates(facts, out);
     out.stalled_groups = metrics.total(Metric::RaftStalled);
     out.damaged_files = parts_.cluster.damage().scrubber().state().damaged.size();
+    out.repair_waits_for = parts_.cluster.damage().grants().waits_for();
     if (const auto verdict = parts_.cluster.disk_verdict();
         verdict.speed != cluster::DiskSpeed::Normal)
         out.slow_sync = std::chrono::floor<std::chrono::milliseconds>(verdict.own);

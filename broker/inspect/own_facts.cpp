@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "broker/metrics/memory_watch.h"
+#include "cluster/runtime/cluster_survey.h"
 #include "cluster/runtime/damage_watch.h"
 #include "cluster/runtime/node_look.h"
 #include "cluster/steward/disk_judge.h"
@@ -28,6 +29,8 @@ void add_faults(const cluster::Cluster& cluster, const std::vector<cluster::Repl
                         disk.own / std::chrono::milliseconds(1)));
     for (const std::string& file : cluster.damage().scrubber().state().damaged)
         out.add_faults("a file is damaged: " + readable(file));
+    if (const std::string why = cluster.damage().grants().waits_for(); !why.empty())
+        out.add_faults("its repair waits: " + readable(why));
     std::map<NodeId, uint32_t> stalled;
     for (const cluster::ReplicaLook& each : replicas) {
         for (const NodeId node : each.stalled)
@@ -114,24 +117,11 @@ Result<std::string> reload(const OwnFacts& facts, ReloadScope scope, uint32_t se
 
 std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
     v1::ReplicaListReply reply;
-    for (const cluster::ReplicaLook& each : cluster.look().replicas()) {
-        v1::Replica& out = *reply.add_replicas();
-        out.set_group_id(each.group.value());
-        out.set_node(self);
-        out.set_role(each.role);
-        out.set_failure(readable(each.failure));
-        if (!each.sound) continue;
-        out.set_term(each.term.value());
-        out.set_committed(each.committed.value());
-        out.set_applied(each.applied.index.value());
-        out.set_lag(each.lag);
-        for (const NodeId node : each.stalled)
-            out.add_stalled(node.value());
-        out.set_log_bytes(each.log_bytes);
-        out.set_hash(fmt::format("{:016x}", each.applied.digest));
-        out.set_checkpoint(each.checkpoint.index.value());
-        out.set_checkpoint_hash(fmt::format("{:016x}", each.checkpoint.digest));
-    }
+    const std::vector<cluster::ReplicaLook> looks = cluster.look().replicas();
+    cluster::list_replicas(looks, cluster.damage().scrubber().state().damaged_groups, NodeId(self),
+                           reply);
+    for (std::size_t at = 0; at < looks.size(); ++at)
+        reply.mutable_replicas(static_cast<int>(at))->set_failure(readable(looks[at].failure));
     return reply.SerializeAsString();
 }
 

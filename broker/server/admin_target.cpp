@@ -26,6 +26,7 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, AclStore&
     AdminTarget target;
     target.layout = cluster.layout();
     target.summary = [&] { return cluster.asked_summary(); };
+    target.why_needed = [&](NodeId id) { return cluster.why_needed(id); };
     target.overview = {[&] { return cluster.summary(); }, !node.deployment.has_peers,
                        node.config.console.history, [&] { return acl.left_open(); }};
     target.order = [&](const cluster::NodeOrder& order) { return cluster.order(order); };

@@ -29,6 +29,8 @@ constexpr std::chrono::milliseconds kConnectorsLook{5};
 constexpr std::chrono::seconds kConnectorsWait{5};
 constexpr std::chrono::seconds kRemindEvery{10};
 constexpr std::chrono::seconds kFoundingLimit{30};  // how long a new cluster may balance
+constexpr std::chrono::milliseconds kReadPauseMin{200};
+constexpr std::chrono::seconds kReadPauseMax{4};
 constexpr const char* kInterrupted = "start-up was interrupted by a signal";
 
 int exit_code_of(const Error& error) {
@@ -73,7 +75,7 @@ Broker::~Broker() {
 }
 
 std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interrupted) {
-    if (node_.rejoins == 0) log_starting();
+    if (node_.rejoins == 0 && !carried_.unreadable_since) log_starting();
     const CarriedState* const carried = carried_.state ? &*carried_.state : nullptr;
     for (std::size_t i = 0; carried != nullptr && i < carried->stale_files.size(); ++i)
         node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile(i), carried->stale_files[i]);
@@ -196,13 +198,38 @@ int64_t Broker::uptime_ms() const {
 }
 
 void Broker::restart_if_damaged() {
-    if (!cluster_->repair_due()) return;
+    carried_.repair = cluster_->repair_due();
+    if (!carried_.repair) return;
     storage_log_.warn({"storage_repairing", "closing all connections to repair the data directory"},
                       {});
     if (node_.clock.now() - node_.started > std::chrono::hours(1)) carried_.repairs_in_a_row = 0;
     ++carried_.repairs_in_a_row;
-    carried_.repair = true;
     node_.fenced.store(true);
+}
+
+// The pause is as long as the errors have lasted, so it doubles.
+Broker::Failure Broker::pause_after_read_error(const Error& error,
+                                               const std::function<bool()>& interrupted) {
+    const auto now = node_.clock.now();
+    carried_.unreadable_since = carried_.unreadable_since.value_or(now);
+    const auto lasted = now - *carried_.unreadable_since;
+    const bool lasts = lasted >= storage::kLastingReadError;
+    const auto pause = std::clamp<std::chrono::nanoseconds>(lasted, kReadPauseMin,
+                                                            lasts ? kRemindEvery : kReadPauseMax);
+    storage_log_.error(
+        {"storage_unreadable",
+         "cannot read the data directory; the start is tried again. If the disk does "
+         "not recover, see docs/disaster-recovery.md"},
+        {{"error", error.message}, {"for_s", lasted / std::chrono::seconds(1)}});
+    health_.note_waiting("waiting until the data directory can be read: " + error.message);
+    if (cluster_) cluster_->stop();
+    while (node_.clock.now() < now + pause) {
+        if (interrupted()) return {0, kInterrupted};
+        std::this_thread::sleep_for(kInterruptLook);
+    }
+    if (lasts) carried_.repair = {true};
+    node_.fenced.store(true);
+    return {3, error.message};
 }
 
 void Broker::supervise() {
@@ -237,7 +264,7 @@ CarryOver Broker::carry_over() {
     const bool opened = health_.serving() != nullptr;
     stop();
     carried_.config = node_.config;
-    ++carried_.rejoins;
+    if (!carried_.unreadable_since) ++carried_.rejoins;
     if (opened) {
         carried_.state = CarriedState{credentials_->credentials(), acl_->file(), messages_, {},
                                       listeners_.carry_over(),     metrics_port};
@@ -278,7 +305,7 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
                                       "the data directory is damaged again after each repair; "
                                       "check the disk and the memory of this machine"})};
     cluster::ClusterOptions options = cluster_options(node_.config, node_.plan);
-    options.repair = std::exchange(carried_.repair, false);
+    options.repair = std::exchange(carried_.repair, std::nullopt);
     options.repaired = [this] { ++carried_.repairs; };
     options.host.clock = &node_.clock;
     options.host.metrics = &node_.metrics;
@@ -331,6 +358,9 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     }
     node_.own_metrics.add<Metric::Repairs>(carried_.repairs);
     if (stopped) return Failure{0, kInterrupted};
+    if (!status.ok() && !fenced() && storage::is_read_error(status.error()))
+        return pause_after_read_error(status.error(), interrupted);
+    carried_.unreadable_since.reset();
     if (!status.ok() && status.error().code == ErrorCode::Io) {
         if (auto failure = failure_of(3, check_writable(node_.config.node.data_dir)))
             return failure;

@@ -81,6 +81,9 @@ class Broker {
     void log_cluster_changes();
     // Ends this incarnation as a fence does, if the stores have to be repaired now.
     void restart_if_damaged();
+    // Ends this start as a fence does, after a pause: reads that fail may succeed later.
+    [[nodiscard]] Failure pause_after_read_error(const Error& error,
+                                                 const std::function<bool()>& interrupted);
     [[nodiscard]] int64_t uptime_ms() const;
     // Thread: one of the cluster.
     void on_fenced(const link::Fencing& fencing);

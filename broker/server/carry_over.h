@@ -20,6 +20,7 @@
 #include "broker/server/certificate_watch.h"
 #include "broker/server/memory_plan.h"
 #include "broker/server/quorum_watch.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 
@@ -60,7 +61,9 @@ struct CarryOver {
     QuorumWatch quorum;
     std::unique_ptr<CertificateWatch> certificates;
     uint64_t rejoins = 0;
-    bool repair = false;  // the next Broker repairs the data directory first
+    std::optional<cluster::RepairOrder> repair;  // for the next Broker
+    // Since when each start has failed to read the data directory.
+    std::optional<std::chrono::nanoseconds> unreadable_since;
     uint64_t repairs = 0;
     uint32_t repairs_in_a_row = 0;  // that were asked for, without an hour between two of them
     std::optional<CarriedState> state;

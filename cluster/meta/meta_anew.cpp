@@ -24,6 +24,7 @@ void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view n
     MetaCluster cluster = before.cluster();
     cluster.id = cluster_id;
     cluster.replication_factor = 1;
+    cluster.restarting = {};
     put(batch, StateKey(Family::Meta), cluster);
 
     MetaNode self;

@@ -104,6 +104,22 @@ void write_body(RecordWriter& out, const Configured& body) {
     out.id(body.index);
     out.text(raft::encode(body.configuration));
 }
+void write_body(RecordWriter& out, const GrantRepair& body) {
+    out.id(body.node);
+    out.u32(static_cast<uint32_t>(body.groups.size()));
+    for (const GrantRepair::Group& each : body.groups) {
+        out.id(each.group);
+        out.u64(each.version);
+    }
+    out.id(body.restarts);
+    out.id(body.last_restart);
+}
+void write_body(RecordWriter& out, const EndRepair& body) {
+    out.id(body.node);
+    out.u32(static_cast<uint32_t>(body.groups.size()));
+    for (const GroupId group : body.groups)
+        out.id(group);
+}
 
 void write_body(RecordWriter& out, const PutUser& body) {
     out.text(body.name);
@@ -206,6 +222,26 @@ DecommissionNode read_decommission(RecordReader& in) {
     return body;
 }
 
+GrantRepair read_grant(RecordReader& in) {
+    GrantRepair body;
+    body.node = in.id<NodeId>();
+    body.groups.resize(read_count(in, sizeof(uint32_t) + sizeof(uint64_t)));
+    for (GrantRepair::Group& each : body.groups)
+        each = {in.id<GroupId>(), in.u64()};
+    body.restarts = in.id<Incarnation>();
+    body.last_restart = in.id<Incarnation>();
+    return body;
+}
+
+EndRepair read_end_repair(RecordReader& in) {
+    EndRepair body;
+    body.node = in.id<NodeId>();
+    body.groups.resize(read_count(in, sizeof(uint32_t)));
+    for (GroupId& group : body.groups)
+        group = in.id<GroupId>();
+    return body;
+}
+
 // The index of the alternative in MetaCommandBody.
 MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
     switch (kind) {
@@ -263,12 +299,16 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return ChangeUsers{read_changes(in)};
         case 22:
             return ChangeRules{read_changes(in)};
+        case 23:
+            return read_grant(in);
+        case 24:
+            return read_end_repair(in);
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 23);
+static_assert(std::variant_size_v<MetaCommandBody> == 25);
 
 }  // namespace
 

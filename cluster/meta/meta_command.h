@@ -104,6 +104,25 @@ struct ReplaceReplica {
     GroupId group;
     ReplicaId replica;
 };
+// Lets a node discard its replicas of these groups, or none of them. Whoever asks has found the
+// groups safe without that node (control/safety.h), and `meta` sees to it that no other grant has
+// come since. Both commands require Feature::RepairGrants.
+struct GrantRepair {
+    struct Group {
+        GroupId group;
+        uint64_t version = 0;  // that the check has seen
+    };
+    NodeId node;
+    std::vector<Group> groups;
+    // This start of the node is going to end for the repair, as one node at a time may; 0: none is.
+    Incarnation restarts{};
+    Incarnation last_restart{};  // MetaCluster::restarting, as the check has seen it
+};
+// The node's replicas of these groups are whole, and it needs no restart.
+struct EndRepair {
+    NodeId node;
+    std::vector<GroupId> groups;
+};
 // From a group's leader: this configuration is committed at `index` of the group's log.
 struct Configured {
     GroupId group;
@@ -155,7 +174,7 @@ using MetaCommandBody =
     std::variant<FormCluster, JoinNode, StartNode, IncarnationDown, ForgetNode, SetReplication,
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
                  Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode,
-                 ChangeConnector, SetZone, ChangeUsers, ChangeRules>;
+                 ChangeConnector, SetZone, ChangeUsers, ChangeRules, GrantRepair, EndRepair>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random

@@ -107,6 +107,58 @@ void MetaState::on(const Configured& body, MetaAnswer& answer) {
         MetaGroup& changed = *change_group(body.group);
         changed.configured_index = body.index;
         changed.configured = body.configuration;
+        std::erase_if(changed.repairing,
+                      [&body](ReplicaId replica) { return !body.configuration.votes(replica); });
+    }
+}
+
+MetaCode MetaState::judge(const GrantRepair& body) const {
+    if (!allows(cluster_.feature_level, Feature::RepairGrants)) return MetaCode::TooOld;
+    const MetaNode* asker = node(body.node);
+    if (asker == nullptr) return MetaCode::NotFound;
+    if (body.restarts != Incarnation() && body.restarts != cluster_.restarting) {
+        if (body.restarts != asker->running || body.last_restart != cluster_.restarting)
+            return MetaCode::Stale;
+        if (!down(cluster_.restarting)) return MetaCode::Running;
+    }
+    for (const GrantRepair::Group& each : body.groups) {
+        const MetaGroup* found = group(each.group);
+        if (found == nullptr) return MetaCode::NotFound;
+        if (found->repairs_on(body.node) || found->voter_on(body.node) == ReplicaId()) continue;
+        if (found->version != each.version) return MetaCode::Stale;
+        const bool majority_stays = found->configured.quorum([&](ReplicaId voter) {
+            return node_of(voter) != body.node && !found->repairs_on(node_of(voter));
+        });
+        if (!majority_stays) return MetaCode::TooFew;
+    }
+    return MetaCode::Applied;
+}
+
+void MetaState::on(const GrantRepair& body, MetaAnswer& answer) {
+    answer.code = judge(body);
+    if (answer.code != MetaCode::Applied) return;
+    if (body.restarts != Incarnation()) {
+        cluster_.restarting = body.restarts;
+        changed_.cluster = true;
+    }
+    for (const GrantRepair::Group& each : body.groups) {
+        const ReplicaId voter = group(each.group)->voter_on(body.node);
+        if (voter == ReplicaId() || group(each.group)->repairs_on(body.node)) continue;
+        MetaGroup& changed = *change_group(each.group);
+        ++changed.version;
+        changed.repairing.push_back(voter);
+    }
+}
+
+void MetaState::on(const EndRepair& body, MetaAnswer& /*answer*/) {
+    if (node_of(cluster_.restarting) == body.node && !down(cluster_.restarting)) {
+        cluster_.restarting = {};
+        changed_.cluster = true;
+    }
+    for (const GroupId id : body.groups) {
+        if (group(id) == nullptr || !group(id)->repairs_on(body.node)) continue;
+        std::erase_if(change_group(id)->repairing,
+                      [&body](ReplicaId replica) { return node_of(replica) == body.node; });
     }
 }
 

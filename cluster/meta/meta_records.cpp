@@ -13,6 +13,7 @@ namespace {
 constexpr uint8_t kVersion = 3;
 constexpr uint8_t kVersionWithoutLevels = 2;  // in backups
 constexpr uint8_t kVersionWithZone = 4;       // of a node that has one; others keep their bytes
+constexpr uint8_t kVersionWithRepair = 4;     // of the cluster or a group, likewise
 
 bool known(uint8_t version) {
     return version == kVersion || version == kVersionWithoutLevels;
@@ -84,14 +85,24 @@ ReplicaId MetaGroup::configured_on(NodeId node) const {
     return best;
 }
 
+ReplicaId MetaGroup::voter_on(NodeId node) const {
+    return find_on(configured.voters, node);
+}
+
+bool MetaGroup::repairs_on(NodeId node) const {
+    return find_on(repairing, node) != ReplicaId();
+}
+
 void write_record(RecordWriter& out, const MetaCluster& cluster) {
-    out.u8(kVersion);
+    const bool repairs = cluster.restarting != Incarnation();
+    out.u8(repairs ? kVersionWithRepair : kVersion);
     out.u64(cluster.id);
     out.u32(cluster.layout.shards);
     out.u32(cluster.layout.topic_hash_levels);
     out.u32(cluster.replication_factor);
     out.id(cluster.next_node);
     out.u32(cluster.feature_level);
+    if (repairs) out.id(cluster.restarting);
 }
 
 bool read_record(RecordReader& in, MetaCluster& cluster) {
@@ -101,8 +112,10 @@ bool read_record(RecordReader& in, MetaCluster& cluster) {
     cluster.layout.topic_hash_levels = in.u32();
     cluster.replication_factor = in.u32();
     cluster.next_node = in.id<NodeId>();
-    if (version == kVersion) cluster.feature_level = in.u32();
-    return known(version) && in.finished() && cluster.id != 0;
+    if (version >= kVersion) cluster.feature_level = in.u32();
+    if (version == kVersionWithRepair) cluster.restarting = in.id<Incarnation>();
+    const bool readable = known(version) || cluster.restarting != Incarnation();
+    return readable && in.finished() && cluster.id != 0;
 }
 
 void write_record(RecordWriter& out, const MetaNode& node) {
@@ -144,13 +157,14 @@ bool read_record(RecordReader& in, MetaNode& node) {
 }
 
 void write_record(RecordWriter& out, const MetaGroup& group) {
-    out.u8(kVersion);
+    out.u8(group.repairing.empty() ? kVersion : kVersionWithRepair);
     out.u64(group.version);
     write_ids(out, group.voters);
     write_ids(out, group.learners);
     out.id(group.configured_index);
     out.text(raft::encode(group.configured));
     write_ids(out, group.voided);
+    if (!group.repairing.empty()) write_ids(out, group.repairing);
 }
 
 bool read_record(RecordReader& in, MetaGroup& group) {
@@ -162,7 +176,9 @@ bool read_record(RecordReader& in, MetaGroup& group) {
     auto configured = raft::decode_configuration(in.text());
     if (configured) group.configured = std::move(*configured);
     group.voided = read_ids(in);
-    return known(version) && in.finished() && configured && raft::valid(group.target());
+    if (version == kVersionWithRepair) group.repairing = read_ids(in);
+    const bool readable = known(version) || !group.repairing.empty();
+    return readable && in.finished() && configured && raft::valid(group.target());
 }
 
 }  // namespace quorate::cluster

@@ -27,6 +27,7 @@ struct MetaCluster {
     uint32_t replication_factor = 3;
     NodeId next_node{1};
     uint32_t feature_level = kFirstFeatureLevel;
+    Incarnation restarting{};  // the last start of a node that was allowed to end for a repair
 };
 
 // 16 hex digits: the form that links, certificates and messages use.
@@ -75,6 +76,8 @@ struct MetaGroup {
     raft::Configuration configured;
     // Ids that lost what they had promised, and with each all lower ones of its node.
     std::vector<ReplicaId> voided;
+    // Voters with a grant to be discarded. They count as lost until they are whole or replaced.
+    std::vector<ReplicaId> repairing{};
 
     // What it is to be configured as.
     [[nodiscard]] raft::Configuration target() const;
@@ -82,6 +85,9 @@ struct MetaGroup {
     [[nodiscard]] ReplicaId target_on(NodeId node) const;
     // The highest that is configured there and not void; 0: none.
     [[nodiscard]] ReplicaId configured_on(NodeId node) const;
+    // The configured voter there, also if it is void; 0: none.
+    [[nodiscard]] ReplicaId voter_on(NodeId node) const;
+    [[nodiscard]] bool repairs_on(NodeId node) const;
     // It is as it is to be.
     [[nodiscard]] bool settled() const { return configured == target(); }
 };

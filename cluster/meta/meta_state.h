@@ -139,6 +139,9 @@ class MetaState {
     void on(const PlaceGroup& body, MetaAnswer& answer);
     void on(const ReplaceReplica& body, MetaAnswer& answer);
     void on(const Configured& body, MetaAnswer& answer);
+    void on(const GrantRepair& body, MetaAnswer& answer);
+    void on(const EndRepair& body, MetaAnswer& answer);
+    [[nodiscard]] MetaCode judge(const GrantRepair& body) const;
 
     void write(storage::StateBatch& batch) const;
     [[nodiscard]] Status take(std::string_view key, std::string_view value, Texts& texts);

@@ -1,5 +1,6 @@
 #include "cluster/node/copy_keeper.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -26,7 +27,9 @@ void CopyKeeper::step(const MetaState& meta, bool founded) {
     const std::vector<DiskReplica> replicas = on_disk(meta);
     if (const MetaNode* self = meta.node(context_.self); self != nullptr && first_unused_ == 0)
         first_unused_ = self->next_replica;
-    for (const KeeperStep& each : keep(meta, {context_.self, founded, replicas, first_unused_})) {
+    std::vector<KeeperStep> steps = keep(meta, {context_.self, founded, replicas, first_unused_});
+    drop_ungranted(meta, steps);
+    for (const KeeperStep& each : steps) {
         const GroupId group = group_of_step(each);
         if (was_busy.contains(group) || !is_due(each) || !begin(group)) continue;
         std::visit([&](const auto& what) { carry_out(meta, what); }, each);
@@ -44,11 +47,29 @@ std::vector<DiskReplica> CopyKeeper::on_disk(const MetaState& meta) {
             const ReplicaId wanted = group != nullptr ? group->target_on(context_.self) : replica;
             replica = assumed_.try_emplace(report.id, wanted).first->second;
         }
-        const bool kept =
-            report.health == GroupHealth::Sound || report.health == GroupHealth::Diverged;
+        const bool kept = takes_part(report.health) || report.health == GroupHealth::Diverged;
         out.push_back({report.id, replica, kept, report.configuration_index});
     }
     return out;
+}
+
+// A new ID voids the old one for good, and the rebuild deletes what may be the last copy.
+void CopyKeeper::drop_ungranted(const MetaState& meta, std::vector<KeeperStep>& steps) const {
+    const auto needs_grant = [&](const KeeperStep& step) {
+        const auto* const ask = std::get_if<AskReplacement>(&step);
+        // The leader of `meta` can commit the request only if its group is safe without this copy.
+        if (ask == nullptr || ask->group == kMetaGroup) return false;
+        const MetaGroup& group = *meta.group(ask->group);
+        return group.configured.votes(ask->replica) && !group.repairs_on(context_.self);
+    };
+    std::set<GroupId> lost;
+    for (const KeeperStep& each : steps) {
+        if (needs_grant(each)) lost.insert(group_of_step(each));
+    }
+    const std::set<GroupId> allowed = context_.may_replace(std::move(lost));
+    std::erase_if(steps, [&](const KeeperStep& each) {
+        return needs_grant(each) && !allowed.contains(group_of_step(each));
+    });
 }
 
 // A node whose disk has stopped gets its answer, but does not see it in `meta`.

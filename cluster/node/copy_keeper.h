@@ -30,6 +30,9 @@ struct GroupHooks {
     std::function<void(GroupId, Group*)> here;
 };
 
+// As RepairGrants::may_replace. Thread: any.
+using MayReplace = std::function<std::set<GroupId>(std::set<GroupId> lost)>;
+
 class CopyKeeper {
   public:
     struct Context {
@@ -39,6 +42,7 @@ class CopyKeeper {
         GroupOptions base;  // of a group, but for who takes part in it
         NodeId self;
         std::function<void()> changed;  // something ended: step again. Thread: any
+        MayReplace may_replace;
     };
 
     CopyKeeper(Context context, const Log& log) : context_(std::move(context)), log_(log) {}
@@ -48,6 +52,7 @@ class CopyKeeper {
 
   private:
     [[nodiscard]] std::vector<DiskReplica> on_disk(const MetaState& meta);
+    void drop_ungranted(const MetaState& meta, std::vector<KeeperStep>& steps) const;
     [[nodiscard]] bool is_due(const KeeperStep& step);
     [[nodiscard]] bool begin(GroupId group);
     void end(GroupId group);

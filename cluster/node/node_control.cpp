@@ -240,7 +240,7 @@ Result<Incarnation> NodeControl::start_incarnation() {
         CopyKeeper::Context{host_, asker_,
                             GroupHooks{hooks_.groups.machine,
                                        [this](GroupId id, Group* group) { group_here(id, group); }},
-                            options_.group, identity_.node, [this] { poke(); }},
+                            options_.group, identity_.node, [this] { poke(); }, hooks_.may_replace},
         log_);
     tell_of_groups();
     // Not always the same first, who may be dead.

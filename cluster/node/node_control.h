@@ -69,6 +69,7 @@ struct PeerState {
 
 struct NodeControlHooks {
     GroupHooks groups;
+    MayReplace may_replace;
     // An error ends enter() before the data directory is changed. May be null.
     std::function<Status(const BootstrapRecord&)> may_enter;
     // All nodes, after each change. Thread: the one of this object.
@@ -157,6 +158,7 @@ class NodeControl {
     void tell_that_it_left();
     void renew_meta();
     void note_founded();
+    void keep_files(const MetaState& meta);
     void widen(const MetaState& meta);
     void poke();
 
@@ -193,6 +195,8 @@ class NodeControl {
     std::vector<link::Member> members_;
     AddressCache address_cache_{options_.data_dir};
     Time cache_at_{};  // not before
+    Time files_at_{};  // likewise
+    uint32_t level_kept_ = 0;
     std::vector<PeerState> peers_;
     std::vector<ReplicaId> speakers_;  // as hooks_ was told
     Time heard_at_{};                  // not in a minority, last

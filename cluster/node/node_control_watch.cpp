@@ -57,6 +57,7 @@ void NodeControl::look() {
     zone_keeper_.step(meta, identity_.node, clock_.now());
     widen(meta);
     if (!arrival_.record.founded) note_founded();
+    keep_files(meta);
     keeper_->step(meta, arrival_.record.founded);
 }
 
@@ -235,6 +236,23 @@ void NodeControl::note_founded() {
         return;
     }
     arrival_.record = std::move(record);
+}
+
+// A start needs both files before it can hear of `meta`. If one is deleted or damaged while the
+// node runs, it is written again.
+void NodeControl::keep_files(const MetaState& meta) {
+    const uint32_t level = meta.cluster().feature_level;
+    if (clock_.now() < files_at_ && level == level_kept_) return;
+    files_at_ = clock_.now() + kLookEvery;
+    level_kept_ = level;
+    Status written = file_.keep_level(level);
+    const auto stored = file_.read();
+    if (stored.ok() ? !*stored : stored.error().code == ErrorCode::Corrupt)
+        written = file_.write(arrival_.record);
+    if (!written.ok()) {
+        log_.error({"node_file_write_failed", "cannot write the node identity file"},
+                   {{"error", written.error().message}});
+    }
 }
 
 // A node that ran alone had one copy of everything; with others to come there are to be more.

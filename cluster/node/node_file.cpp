@@ -1,6 +1,8 @@
 #include "cluster/node/node_file.h"
 
 #include <cerrno>
+#include <charconv>
+#include <cstdio>
 #include <string_view>
 #include <utility>
 
@@ -18,6 +20,7 @@ namespace {
 constexpr uint8_t kVersion = 1;
 constexpr std::size_t kBytesMax = std::size_t{1} << 20U;
 constexpr const char* kName = "node";
+constexpr const char* kLevelName = "LEVEL";
 
 Error damaged(const std::string& path, const char* what) {
     return Error{
@@ -62,6 +65,23 @@ Status NodeFile::write(const NodeRecord& record) const {
     out.u32(crc32c(body));
     out.raw(body);
     return storage::replace_file(directory_, kName, content);
+}
+
+uint32_t NodeFile::level() const {
+    constexpr std::size_t kLevelBytesMax = 16;
+    const Result<std::string> text = read_file_bytes(directory_ + "/" + kLevelName, kLevelBytesMax);
+    uint32_t level = 0;
+    if (text.ok()) std::from_chars(text->data(), text->data() + text->size(), level);
+    return level;
+}
+
+Status NodeFile::keep_level(uint32_t level) const {
+    if (!allows(level, Feature::RepairGrants)) level = 0;
+    if (level == this->level()) return {};
+    if (level != 0)
+        return storage::replace_file(directory_, kLevelName, std::to_string(level) + "\n");
+    const std::string path = directory_ + "/" + kLevelName;
+    return std::remove(path.c_str()) == 0 ? Status() : storage::system_error(path);
 }
 
 Status check_runs_alone(const std::string& data_dir) {

@@ -22,11 +22,13 @@
 #include "cluster/port/node_loop_port.h"
 #include "cluster/routes/directory.h"
 #include "cluster/runtime/cluster_nodes.h"
+#include "cluster/runtime/cluster_survey.h"
 #include "cluster/runtime/damage_watch.h"
 #include "cluster/runtime/node_look.h"
 #include "cluster/runtime/refusal_log.h"
 #include "cluster/runtime/standalone_node.h"
 #include "cluster/runtime/start_check.h"
+#include "cluster/runtime/start_repair.h"
 #include "cluster/runtime/start_survey.h"
 #include "cluster/worker/budget_enforcer.h"
 #include "cluster/worker/history/history_thread.h"
@@ -60,6 +62,8 @@ class Cluster::Impl {
     [[nodiscard]] std::string not_ready() const;
     [[nodiscard]] std::string not_serving() const;
     [[nodiscard]] bool shards_hold_data() const;
+    [[nodiscard]] std::string impairment() const;
+    [[nodiscard]] ClusterSurvey ask_replicas() const;
     void hook_turns();
     void on_each_worker(const std::function<void(WorkerId)>& work);
     void hold_shards(WorkerId worker, bool held);
@@ -111,14 +115,24 @@ Result<SurveyedDisk> Cluster::Impl::survey() {
     if (!done.ok()) return done.error();
     if (!options.repair) {
         Result<SurveyedDisk> disk = survey_data_directory(options);
-        options.repair = !disk.ok() &&
-                         storage::needs_repair(options.host.storage.data_dir, disk.error()) &&
-                         check_data_directory(options).ok() && others_can_rebuild(options);
-        if (!options.repair) return disk;
+        if (disk.ok() || !storage::needs_repair(options.host.storage.data_dir, disk.error()) ||
+            !check_data_directory(options).ok())
+            return disk;
+        options.repair.emplace();
     }
-    if (const Status repaired = repair_data_directory(options, log.as("storage")); !repaired.ok())
-        return repaired.error();
+    const Status repaired = repair_data_directory(options, *options.repair, log.as("storage"));
+    if (!repaired.ok()) return repaired.error();
     return survey_data_directory(options);
+}
+
+std::string Cluster::Impl::impairment() const {
+    return host->disk_state() != storage::DiskState::Ample ? "its disk is full"
+                                                           : nodes->impairment();
+}
+
+ClusterSurvey Cluster::Impl::ask_replicas() const {
+    return survey_cluster(*nodes, {node_of(incarnation), look->replicas(),
+                                   damage->scrubber().state().damaged_groups, impairment()});
 }
 
 Status Cluster::Impl::open() {
@@ -128,12 +142,13 @@ Status Cluster::Impl::open() {
         auto clustered = std::make_unique<ClusterNodes>(
             options, log, disk->stake, disk->member_seed, [this] { return shards_hold_data(); });
         options.host.messages = &clustered->messages();
+        options.host.allows_stateless = &clustered->allows_stateless();
         nodes = std::move(clustered);
     } else {
         nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
     }
     options.host.cadence = &cadence;
-    options.host.repaired = options.repair;
+    options.host.repaired = options.repair.has_value();
     options.host.diverged = [this](GroupId group, const std::string& why) {
         std::call_once(diverged, [&] {
             const std::string text = mark_diverged(options.host.storage.data_dir,
@@ -152,7 +167,9 @@ Status Cluster::Impl::open() {
         [this](GroupId id, Group* group) { group_here(id, group); });
     if (!layout.ok()) return layout.error();
     options.layout = *layout;
-    damage = std::make_unique<DamageWatch>(options, *host, log.as("storage"));
+    damage = std::make_unique<DamageWatch>(
+        options, *host, *nodes, [this] { return ask_replicas(); }, log.as("storage"));
+    nodes->use_grants(damage->grants());
     make_threads();
     if (Status status = make_groups(); !status.ok()) return status;
     hook_turns();
@@ -296,6 +313,7 @@ Status Cluster::Impl::start() {
         hold_shards(w, false);
         report(w);
     });
+    if (options.node.clustered) damage->grants().start(incarnation);
     host->engine().keep_reserve();
     refill_reserve(host->engine(), options.host.disk_marks);
     host->disk_watch().set_starting(false);
@@ -383,6 +401,7 @@ void Cluster::Impl::report(WorkerId worker) {
 
 void Cluster::Impl::stop() {
     if (exchange) exchange->note_loops_stopped();
+    if (damage) damage->grants().stop();
     if (running) nodes->leave();
     if (nodes) nodes->stop();
     if (!std::exchange(running, false)) return;
@@ -724,12 +743,25 @@ Cadence& Cluster::cadence() {
     return impl_->cadence;
 }
 
-bool Cluster::repair_due() {
-    if (impl_->incarnation == Incarnation()) return impl_->damage->awaits_repair();
-    const bool due =
-        impl_->damage->repair_due([this] { return impl_->nodes->summary(); }, SystemClock().now());
-    impl_->nodes->set_damaged(impl_->damage->awaits_repair());
-    return due;
+std::optional<RepairOrder> Cluster::repair_due() {
+    DamageWatch& damage = *impl_->damage;
+    const bool started = impl_->incarnation != Incarnation();
+    const bool due = started ? damage.repair_due(SystemClock().now()) : damage.awaits_repair();
+    impl_->nodes->set_damaged(damage.awaits_repair());
+    return due ? std::optional(damage.order()) : std::nullopt;
+}
+
+std::string Cluster::why_needed(NodeId node) const {
+    const MetaView meta = impl_->nodes->meta().view();
+    ClusterSurvey survey = impl_->ask_replicas();
+    // The others have nothing to take over from a node that is down.
+    if (const MetaNode* known = meta.state->node(node); known != nullptr && !known->up())
+        survey.impaired.clear();
+    for (const auto& [id, group] : meta.state->groups()) {
+        if (const std::string why = cluster::why_needed(node, id, group, survey); !why.empty())
+            return group_display_name(id) + " " + why;
+    }
+    return {};
 }
 
 DamageWatch& Cluster::damage() const {
@@ -741,7 +773,7 @@ DiskVerdict Cluster::disk_verdict() const {
 }
 
 std::string Cluster::impairment() const {
-    return disk_full() ? "its disk is full" : impl_->nodes->impairment();
+    return impl_->impairment();
 }
 
 Status Cluster::flush_now() {

@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -71,6 +72,13 @@ struct NodeOptions {
     std::function<uint64_t()> free_memory{};
 };
 
+// Has a start repair the files of the data directory first.
+struct RepairOrder {
+    bool read_errors_last = false;     // so unreadable files count as damaged
+    std::set<GroupId> granted{};       // replicas that it may give up for those without asking
+    std::set<std::string> suspects{};  // see storage::RepairRequest
+};
+
 struct ClusterOptions {
     GroupHostOptions host;
     NodeOptions node;
@@ -104,9 +112,9 @@ struct ClusterOptions {
     // Asked by open() when the data directory was found usable, before it is changed. An error
     // ends the start.
     std::function<Status()> may_start{};
-    uint64_t scrub_rate = 0;           // see storage::Scrubber
-    bool repair = false;               // the Cluster before this one has asked for it
-    std::function<void()> repaired{};  // by open(), also unasked
+    uint64_t scrub_rate = 0;              // see storage::Scrubber
+    std::optional<RepairOrder> repair{};  // by the start before this one
+    std::function<void()> repaired{};     // by open(), also unasked
     uint64_t seed = 1;
 };
 
@@ -271,9 +279,12 @@ class Cluster {
     void set_client_events(bool clients, bool online);
     void set_disk_marks(storage::DiskMarks marks);
     [[nodiscard]] Cadence& cadence();
-    // About once a second, and after start() has failed. True: stop, and open the next Cluster with
-    // `repair`.
-    [[nodiscard]] bool repair_due();
+    // About once a second, and after start() has failed. If there is one: stop, and open the next
+    // Cluster with it.
+    [[nodiscard]] std::optional<RepairOrder> repair_due();
+    // Why some group is not safe without that node (control/safety.h); empty: all are. Asks the
+    // other nodes, and blocks for some seconds at most. Thread: any but those of the cluster.
+    [[nodiscard]] std::string why_needed(NodeId node) const;
     // These three from any thread.
     [[nodiscard]] DamageWatch& damage() const;
     [[nodiscard]] DiskVerdict disk_verdict() const;

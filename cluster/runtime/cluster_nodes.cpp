@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cluster/meta/replica_id.h"
+#include "cluster/runtime/repair_grants.h"
 #include "cluster/runtime/start_survey.h"
 #include "cluster/steward/lease_items.h"
 #include "proto/base/assert.h"
@@ -100,7 +101,9 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
                &log_, options.node.free_memory, &clock_,
                [this](NodeId from, std::string_view item) {
                    return disk_judge_.heard(clock_.now(), from, item);
-               }}) {
+               }}),
+      allows_stateless_(
+          allows(NodeFile(options.host.storage.data_dir).level(), Feature::RepairGrants)) {
     group_post_.set_large_entries(
         {[this] { return peers_.all_have(Feature::LargeMessages); }, [this] { return running(); }});
     meta_.set_leadership(
@@ -125,6 +128,7 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
     });
     meta_.watch([this](const MetaView& view) {
         peers_.learn_feature_level(view.state->cluster().feature_level);
+        if (peers_.all_have(Feature::RepairGrants)) allows_stateless_.store(true);
         for (const auto& [id, node] : view.state->nodes())
             log_.names().set_node(id, node.name);
         if (meta_lease_ != nullptr) meta_lease_->committed(view.applied);
@@ -140,20 +144,25 @@ ClusterNodes::~ClusterNodes() {
     stop();
 }
 
-Status ClusterNodes::open_links() {
-    const NodeOptions& node = options_.node;
+link::LinkOptions link_options(const ClusterOptions& options) {
+    const NodeOptions& node = options.node;
     link::LinkOptions links;
     links.listen = node.listen;
     links.advertise = node.advertise;
     if (node.tls) links.tls = link::LinkTlsFiles{node.tls->cert, node.tls->key, node.tls->ca};
     links.allow_plaintext = node.allow_plaintext;
-    links.seed = options_.seed;
+    links.seed = options.seed;
+    return links;
+}
+
+Status ClusterNodes::open_links() {
     Metrics* metrics = options_.host.metrics;
     if (metrics == nullptr) {
         own_metrics_ = std::make_unique<Metrics>();
         metrics = own_metrics_.get();
     }
-    auto started = link::LinkHost::start(links, office_, *metrics, *node.logger);
+    auto started =
+        link::LinkHost::start(link_options(options_), office_, *metrics, *options_.node.logger);
     if (!started.ok()) {
         // Not the disk's: the address is in use, or none of this machine.
         const bool taken = started.error().code == ErrorCode::Io;
@@ -188,6 +197,9 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     hooks.may_enter = [this](const BootstrapRecord& self) { return check_seeds(self); };
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };
     hooks.groups.here = [this](GroupId id, Group* group) { group_here(id, group); };
+    hooks.may_replace = [this](std::set<GroupId> lost) {
+        return grants_.load()->may_replace(std::move(lost));
+    };
     hooks.peers = [this](const std::vector<PeerState>& peers) { peers_changed(peers); };
     hooks.speakers = [this](const std::vector<ReplicaId>& replicas) {
         host_->worker_of(kMetaGroup).post_reserved([this, replicas] {
@@ -357,7 +369,6 @@ std::string ClusterNodes::impairment() const {
     constexpr std::chrono::milliseconds kUsualWriteMax{100};
     constexpr std::chrono::milliseconds kProbeLimit{500};
     const NodeCondition now = condition();
-    if (now.damaged) return "its data directory is damaged";
     if (!now.silent_peers.empty())
         return "it has no contact with node " + std::to_string(now.silent_peers.front().value());
     if (standing() != NodeStanding::Serving) return not_ready();
@@ -677,7 +688,8 @@ void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerD
         }
         return door.answer(encode_leads(leads));
     }
-    if (question.kind != kBackupQuestion && question.kind != kBrokerQuestion) {
+    if (question.kind != kBackupQuestion && question.kind != kBrokerQuestion &&
+        question.kind != kRepairQuestion) {
         NodeControl* control = answers_.load(std::memory_order_acquire);
         if (control != nullptr) control->on_question(question, std::move(door));
         return;
@@ -692,6 +704,8 @@ void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerD
     // style-exempt(shared_ptr): a std::function can be copied, a door cannot.
     const auto held = std::make_shared<link::AnswerDoor>(std::move(door));
     const auto reply = [held](Result<std::string> answer) { held->answer(std::move(answer)); };
+    if (question.kind == kRepairQuestion)
+        return grants_.load()->on_question(question.from.peer.node, as_text(question.bytes), reply);
     if (of_broker) return (*brokers)(std::string(as_text(question.bytes)), reply);
     const auto request = decode_cut_request(as_text(question.bytes));
     if (!request.ok()) return reply(request.error());

@@ -30,6 +30,9 @@
 
 namespace quorate::cluster {
 
+// Of the links of such a node.
+[[nodiscard]] link::LinkOptions link_options(const ClusterOptions& options);
+
 class ClusterNodes final : public Membership, private TableLeases {
   public:
     // `options` outlive it. `stake` is that of the data directory; `shards_hold_data` is asked
@@ -40,6 +43,7 @@ class ClusterNodes final : public Membership, private TableLeases {
 
     // For the host's options, before it is opened.
     [[nodiscard]] MessageSink& messages() { return group_post_; }
+    [[nodiscard]] const std::atomic<bool>& allows_stateless() const { return allows_stateless_; }
 
     Result<ShardLayout> enter(GroupHost& host, Machine machine, Here here) override;
     std::string seed_to_join() const override { return seed_to_join_; }
@@ -69,6 +73,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     Result<MetaCode> order(const NodeOrder& order) override;
     MetaRunner& meta() override { return meta_; }
     void answer_backups(StateCuts& cuts) override { cuts_.store(&cuts, std::memory_order_release); }
+    void use_grants(RepairGrants& grants) override { grants_.store(&grants); }
     void answer_brokers(const BrokerAnswer& answer) override {
         brokers_.store(&answer, std::memory_order_release);
     }
@@ -155,6 +160,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<NodeControl*> answers_{nullptr};         // who answers questions,
     std::atomic<StateCuts*> cuts_{nullptr};              // those about backups,
     std::atomic<const BrokerAnswer*> brokers_{nullptr};  // and those of brokers
+    std::atomic<RepairGrants*> grants_{nullptr};
+    std::atomic<bool> allows_stateless_;
     FoundingWait founding_wait_;
     std::atomic<bool> founding_{false};
     std::atomic<bool> damaged_{false};

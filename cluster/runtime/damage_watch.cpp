@@ -2,14 +2,8 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
-#include "cluster/node/address_cache.h"
-#include "cluster/node/names.h"
-#include "cluster/node/node_file.h"
+#include "cluster/runtime/start_repair.h"
 #include "storage/damage/repair.h"
-#include "storage/data_directory.h"
 
 namespace quorate::cluster {
 namespace {
@@ -17,22 +11,11 @@ namespace {
 constexpr std::chrono::seconds kRescanAfter{60};
 // A store that cannot take writes any more does not wait longer for the other nodes.
 constexpr std::chrono::seconds kUrgentWait{20};
-// Nodes that find damage together take turns.
-constexpr std::chrono::seconds kRepairTurn{2};
+constexpr std::chrono::seconds kStuckWrite{2};
 
 bool is_whole(const ClusterSummary& summary) {
     return !summary.stale && summary.moving == 0 && summary.leaderless == 0 &&
            std::ranges::none_of(summary.groups, &GroupSummary::under_replicated);
-}
-
-// This node's own rebuilds may be what the damage holds up.
-bool others_are_whole(const ClusterSummary& summary) {
-    const bool all_run = unreachable_nodes(summary).empty();
-    return !summary.stale && summary.leaderless == 0 &&
-           std::ranges::all_of(summary.groups, [&](const GroupSummary& group) {
-               return (!group.moving && !group.under_replicated()) ||
-                      (all_run && group.learners == std::vector{summary.self});
-           });
 }
 
 bool has_spare_voters(const ClusterSummary& summary) {
@@ -40,49 +23,30 @@ bool has_spare_voters(const ClusterSummary& summary) {
                                [](const GroupSummary& group) { return group.wanted.size() > 2; });
 }
 
+storage::Scrubber::Options scrub_options(const ClusterOptions& options, const Log& log) {
+    const auto found = [&log](const Error& error) {
+        log.error({"storage_damaged", "a stored file is damaged"}, {{"error", error.message}});
+    };
+    const auto rewritten = [&log](const Error& error) {
+        log.warn({"storage_file_rewritten",
+                  "a stored file was damaged or deleted, and was written again from memory"},
+                 {{"error", error.message}});
+    };
+    return {options.host.storage.data_dir, options.scrub_rate, found, rewritten,
+            all_groups(options.layout)};
+}
+
 }  // namespace
 
-bool others_can_rebuild(const ClusterOptions& options) {
-    const std::string& directory = options.host.storage.data_dir;
-    const auto read = NodeFile(directory).read();
-    const std::optional<NodeRecord> record = read.ok() ? *read : std::nullopt;
-    if (!options.node.clustered || !record || options.node.replication_factor < 3) return false;
-    const BootstrapRecord& self = record->bootstrap;
-    return self.node > NodeId(2) || (self.accepted && self.accepted->members.size() > 2) ||
-           AddressCache(directory).addresses().size() >= 2;
-}
-
-Status repair_data_directory(const ClusterOptions& options, const Log& log) {
-    const auto id = storage::read_cluster_id(options.host.storage.data_dir);
-    const auto name = decode_disk_name(id.ok() ? id->value_or("") : "");
-    if (!name) return {};
-    storage::RepairRequest request{
-        options.host.storage, {kMetaGroup, kWildcardsGroup}, others_can_rebuild(options)};
-    for (uint32_t shard = 0; shard < name->layout.shards; ++shard)
-        request.groups.push_back(group_of(ShardId(shard)));
-    const Result<storage::RepairReport> report = storage::repair_stores(request);
-    if (!report.ok()) return report.error();
-    if (report->damage.empty()) return {};
-    log.warn({"storage_repaired",
-              "damaged files were set aside; the replicas that needed them are rebuilt from other "
-              "nodes"},
-             {{"damage", fmt::format("{}", fmt::join(report->damage, "; "))},
-              {"replicas", report->lost.size()},
-              {"kept_in", report->kept_in}});
-    if (options.repaired) options.repaired();
-    return {};
-}
-
-DamageWatch::DamageWatch(const ClusterOptions& options, GroupHost& host, const Log& log)
+DamageWatch::DamageWatch(const ClusterOptions& options, GroupHost& host, Membership& nodes,
+                         std::function<ClusterSurvey()> survey, const Log& log)
     : options_(options),
       host_(host),
+      nodes_(nodes),
       log_(log),
       has_copies_(!storage::damaged_copies(options.host.storage.data_dir).empty()),
-      scrubber_(host.engine(),
-                {options.host.storage.data_dir, options.scrub_rate, [this](const Error& error) {
-                     log_.error({"storage_damaged", "a stored file is damaged"},
-                                {{"error", error.message}});
-                 }}) {}
+      scrubber_(host.engine(), scrub_options(options, log_)),
+      grants_({nodes, host, scrubber_, std::move(survey)}, log) {}
 
 uint64_t DamageWatch::failed_reads() const {
     const storage::StorageCounts& counts = host_.engine().counts();
@@ -94,12 +58,11 @@ bool DamageWatch::found_at_start() {
     if (explained_reads_ == 0 || options_.repair || !others_can_rebuild(options_)) return false;
     scrubber_.request();
     scrubber_.wait();
-    awaits_repair_ = !scrubber_.state().damaged.empty();
+    awaits_repair_ = scrubber_.state().wrong_bytes;
     return awaits_repair_;
 }
 
-bool DamageWatch::repair_due(const std::function<ClusterSummary()>& summary,
-                             std::chrono::nanoseconds now) {
+bool DamageWatch::repair_due(std::chrono::nanoseconds now) {
     const auto lately = [now](const auto& time) { return time && now - *time < kRescanAfter; };
     const storage::ScrubState scrub = scrubber_.state();
     if (failed_reads() != explained_reads_ && !scrub.running && !lately(scanned_at_)) {
@@ -109,27 +72,27 @@ bool DamageWatch::repair_due(const std::function<ClusterSummary()>& summary,
     }
     const uint64_t blocked = host_.engine().counts().blocked_compactions();
     if (std::exchange(blocked_compactions_, blocked) != blocked) blocked_at_ = now;
-    // A node with the only copies serves what it can, until its store would stop taking writes.
-    awaits_repair_ =
-        lately(blocked_at_) ||
-        (!scrub.damaged.empty() && others_can_rebuild(options_) && has_spare_voters(summary()));
+    const bool is_blocked = lately(blocked_at_);
+    const bool damaged = is_blocked || !scrub.damaged.empty();
+    awaits_repair_ = damaged && others_can_rebuild(options_) && has_spare_voters(nodes_.summary());
+    granted_ = grants_.may_restart(awaits_repair_);
     if (!awaits_repair_) {
-        urgent_since_ = whole_since_ = std::nullopt;
-        if (has_copies_) delete_copies(summary());
-        return false;
+        urgent_since_.reset();
+        if (has_copies_ && !damaged) delete_copies(nodes_.summary());
+        // A node with the only copies serves what it can, until its store would stop taking writes.
+        // A repair that loses nothing need not wait for that.
+        return is_blocked || (scrub.wrong_bytes && scrub.damaged_groups.empty());
     }
-    const bool stuck = lately(blocked_at_) && (host_.engine().state().congested() ||
-                                               host_.log_writer().pace().waiting > kRepairTurn);
+    const bool stuck = is_blocked && (host_.engine().state().congested() ||
+                                      host_.log_writer().pace().waiting > kStuckWrite);
     urgent_since_ = stuck ? std::optional(urgent_since_.value_or(now)) : std::nullopt;
-    const ClusterSummary cluster = summary();
-    whole_since_ =
-        others_are_whole(cluster) ? std::optional(whole_since_.value_or(now)) : std::nullopt;
-    const auto turn =
-        kRepairTurn * std::ranges::count_if(cluster.nodes, [&cluster](const NodeSummary& each) {
-            return each.node <= cluster.self && each.running != Incarnation();
-        });
-    return (whole_since_ && now - *whole_since_ >= turn) ||
-           (urgent_since_ && now - *urgent_since_ >= kUrgentWait);
+    return granted_ || (urgent_since_ && now - *urgent_since_ >= kUrgentWait);
+}
+
+RepairOrder DamageWatch::order() const {
+    const storage::ScrubState scrub = scrubber_.state();
+    return {granted_ && !scrub.wrong_bytes && !scrub.damaged.empty(),
+            granted_.value_or(std::set<GroupId>()), scrub.damaged};
 }
 
 // Until every group is whole again, they may hold the last copy of something.

@@ -22,6 +22,8 @@
 
 namespace quorate::cluster {
 
+class RepairGrants;
+
 // The defaults are those of a standalone node.
 class Membership {
   public:
@@ -80,6 +82,8 @@ class Membership {
 
     // Of backups that other nodes make. Before the host starts; stopped after the links.
     virtual void answer_backups(StateCuts& /*cuts*/) {}
+    // Who consents to repairs. As answer_backups().
+    virtual void use_grants(RepairGrants& /*grants*/) {}
     // Of questions that brokers ask each other. As answer_backups().
     virtual void answer_brokers(const BrokerAnswer& /*answer*/) {}
     // Both of another node. Thread: any. `reply` is called once.

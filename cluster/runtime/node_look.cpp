@@ -143,11 +143,13 @@ std::vector<ReplicaLook> NodeLook::replicas() const {
         ReplicaLook& look = out.emplace_back();
         look.group = group.id();
         look.sound = group.health() == GroupHealth::Sound;
+        const bool votes = group.configuration().votes(group.self());
         if (!look.sound) {
             look.failure = group.failure();
+            look.stateless = votes && group.health() == GroupHealth::Stateless;
+            if (look.stateless) look.committed = group.committed();
             return;
         }
-        const bool votes = group.configuration().votes(group.self());
         look.role = group.leading() ? "leader" : votes ? "follower" : "learner";
         look.term = group.term();
         look.committed = group.committed();

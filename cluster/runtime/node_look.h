@@ -72,6 +72,7 @@ struct ReplicaLook {
     GroupId group;
     const char* role = "stopped";  // or leader, follower, learner
     bool sound = false;
+    bool stateless = false;  // a voter of GroupHealth::Stateless
     std::string failure;
     Term term;
     LogIndex committed;

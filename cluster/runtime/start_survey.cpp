@@ -18,6 +18,7 @@
 #include "cluster/node/names.h"
 #include "cluster/node/node_file.h"
 #include "cluster/runtime/start_check.h"
+#include "storage/damage/checksums.h"
 #include "storage/files/durable_file.h"
 #include "storage/keys.h"
 #include "storage/overlay_state.h"
@@ -113,6 +114,9 @@ Status StartSurvey::check_only_replicas(const std::vector<GroupId>& groups) {
     for (std::thread& helper : helpers)
         helper.join();
 
+    for (const std::string& each : damage) {
+        if (Error error{ErrorCode::Io, each}; storage::is_read_error(error)) return error;
+    }
     std::string text;
     std::size_t count = 0;
     for (std::size_t at = 0; at < groups.size(); ++at) {

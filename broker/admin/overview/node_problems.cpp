@@ -87,10 +87,13 @@ class NodeJudge {
     }
 
     void judge_replicas() {
+        const std::string waits = node_.repair_waits_for.empty()
+                                      ? ""
+                                      : " Its repair waits: " + node_.repair_waits_for + ".";
         if (node_.damaged_files > 0)
             add(ProblemKind::StorageDamaged,
-                fmt::format("{} has {}.", node_.name,
-                            count_text(node_.damaged_files, "damaged file")));
+                fmt::format("{} has {}.{}", node_.name,
+                            count_text(node_.damaged_files, "damaged file"), waits));
         if (node_.slow_sync)
             add(ProblemKind::DiskSlow,
                 fmt::format(
@@ -102,8 +105,8 @@ class NodeJudge {
                             count_text(node_.stalled_groups, "Raft group")));
         if (node_.replicas_stopped > 0) {
             add(ProblemKind::ReplicaStopped,
-                fmt::format("{} has stopped {}.", node_.name,
-                            count_text(node_.replicas_stopped, "damaged replica")));
+                fmt::format("{} has stopped {}.{}", node_.name,
+                            count_text(node_.replicas_stopped, "damaged replica"), waits));
         }
         if (node_.follower_lag > kFollowerLagMax) {
             add(ProblemKind::FollowersBehind,

@@ -78,6 +78,7 @@ struct NodeCondition {
     Offline offline;
     uint64_t stalled_groups = 0;
     uint64_t damaged_files = 0;
+    std::string repair_waits_for{};                        // empty: no repair waits for a grant
     std::optional<std::chrono::milliseconds> slow_sync{};  // beside the other nodes
     std::vector<Certificate> overdue_lists{};              // of revocations
     bool hook_failing = false;

@@ -129,8 +129,9 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "Check or replace the disk of {0}, and restart no other node meanwhile. Its leaders return "
      "when it recovers."},
     {ProblemKind::StorageDamaged, "storage_damaged", kSeverityCritical, "QuorateStorageDamaged",
-     "With three nodes or more, {0} repairs itself once all others run. Otherwise follow "
-     "docs/disaster-recovery.md. Check the disk."},
+     "With three nodes or more, {0} repairs itself once its shards are safe without it, so bring "
+     "back any node that it waits for. Otherwise follow docs/disaster-recovery.md. Check the "
+     "disk."},
     {ProblemKind::ConnectorStopped, "connector_stopped", kSeverityCritical,
      "QuorateConnectorNotRunning",
      "Start or undrain a node that may run it. `quoratectl connector show {0}` lists these nodes."},

@@ -10,7 +10,6 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/gathering.h"
-#include "broker/admin_types/failing_replicas.h"
 #include "broker/tracing/trace_join.h"
 
 namespace quorate::broker {
@@ -20,46 +19,12 @@ using cluster::NodeSummary;
 using Question = v1::UpkeepQuestion;
 
 constexpr std::size_t kTokensMax = 256;
-// Entries. A voter further behind would hold its group up until it has them.
-constexpr uint64_t kLagMax = 1000;
 
 template <typename Request>
 v1::NodeQuestion of(Request* (Question::*about)(), const Request& request) {
     v1::NodeQuestion question;
     *(question.mutable_upkeep()->*about)() = request;
     return question;
-}
-
-// What the nodes say of their replicas and of themselves.
-struct Survivors {
-    v1::ReplicaListReply seen;
-    std::set<std::pair<uint32_t, uint32_t>> failing;
-    std::map<uint32_t, std::string> impaired;
-};
-
-grpc::Status goes_on_without(NodeId node, const cluster::GroupSummary& group,
-                             const Survivors& rest) {
-    const auto votes = [&group](NodeId each) { return std::ranges::count(group.voters, each) > 0; };
-    if (!votes(node)) return grpc::Status::OK;
-    uint64_t newest = 0;
-    std::vector<uint64_t> others;
-    std::string causes;
-    for (const v1::Replica& each : rest.seen.replicas()) {
-        if (each.group_id() != group.group.value()) continue;
-        newest = std::max(newest, each.committed());
-        if (each.node() == node.value() || !votes(NodeId(each.node()))) continue;
-        if (const auto why = rest.impaired.find(each.node()); why != rest.impaired.end()) {
-            causes += fmt::format("; node {}: {}", why->first, why->second);
-        } else if (!rest.failing.contains({each.group_id(), each.node()})) {
-            others.push_back(each.committed());
-        }
-    }
-    std::erase_if(others, [newest](uint64_t committed) { return committed + kLagMax < newest; });
-    if (others.size() > group.voters.size() / 2) return grpc::Status::OK;
-    return {grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("{} would lose its quorum: without node {}, only {} of its {} voters are "
-                        "reachable and up to date{}",
-                        group.name, node.value(), others.size(), group.voters.size(), causes)};
 }
 
 void describe(const IssuedToken& token, v1::Token& out) {
@@ -80,27 +45,8 @@ class UpkeepService final : public v1::Upkeep::Service {
         if (!summary.ok()) return status_of(summary.error());
         const NodeSummary* node = find_node(*summary, request->node());
         if (node == nullptr) return not_found("node", request->node());
-        v1::NodeQuestion question;
-        question.mutable_own()->set_replicas(true);
-        Survivors rest;
-        gather_parts(nodes_, chosen(*summary, ""), question, rest.seen);
-        rest.failing = failing_replicas(rest.seen);
-        // They have nothing to take over from a node that is down.
-        std::set<NodeId> others;
-        for (const v1::Replica& each : rest.seen.replicas())
-            others.emplace(each.node());
-        if (others.erase(node->node) == 0 && node->running == Incarnation()) others.clear();
-        question.mutable_own()->set_impairment(true);
-        for (const NodeAnswer& each : nodes_.ask({others.begin(), others.end()}, question)) {
-            if (each.bytes.ok() && !each.bytes->empty())
-                rest.impaired[each.node.value()] = *each.bytes;
-            // An older release does not know the question.
-            if (!each.bytes.ok() && each.bytes.error().code != ErrorCode::InvalidArgument)
-                rest.impaired[each.node.value()] = each.bytes.error().message;
-        }
-        for (const cluster::GroupSummary& group : summary->groups) {
-            if (auto status = goes_on_without(node->node, group, rest); !status.ok()) return status;
-        }
+        if (const std::string why = target_.why_needed(node->node); !why.empty())
+            return {grpc::StatusCode::FAILED_PRECONDITION, why};
         fill(*node, summary->stale, *reply);
         return grpc::Status::OK;
     }

@@ -300,6 +300,8 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
         SetZone{NodeId(3), "a"},
         ChangeUsers{{{"a", "x"}, {"b", std::nullopt}}},
         ChangeRules{{{"a", "x"}}},
+        GrantRepair{NodeId(1), {{kMetaGroup, 2}}, Incarnation(5), Incarnation(4)},
+        EndRepair{NodeId(1), {kMetaGroup}},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {

@@ -1,0 +1,170 @@
+"""A repair beside a second fault: it costs no vote, and waits until the cluster is safe."""
+
+import json
+import os
+import pathlib
+import signal
+import unittest
+
+from lib.case import quorate_only
+from lib.nodes import FORM_DEADLINE
+from lib.read_faults import UnreadableNode
+from lib.recovery import assert_queued, queue_messages
+from lib.shards import named_for
+from lib.sick_disks import DefaultNodes, flip_in
+from lib.wait import wait_until
+
+FAILURE, CONFLICT = 1, 6
+SHARDS = 8
+FIRST, SECOND = named_for(1, SHARDS, "first{}"), named_for(6, SHARDS, "second{}")
+NEW_ID = "replica_rebuilding"
+
+
+def logged(node, event):
+    return sum(event in line for line in node.lines)
+
+
+@quorate_only
+class RepairCase(unittest.TestCase):
+    count = 3
+    options = {}
+
+    def setUp(self):
+        self.nodes = DefaultNodes(self.count, {"cluster.shards": SHARDS, **self.options},
+                                  UnreadableNode)
+        self.addCleanup(self.nodes.stop)
+        self.nodes.start()
+        self.queued = {name: queue_messages(self, self.nodes[0], name, 100)
+                       for name in (FIRST, SECOND)}
+        self.nodes.await_ctl("raft", "hash")
+        self.nodes.await_ctl("raft", "snapshot")
+
+    def flip(self, node, name):
+        return flip_in(node, "state/*.sst", self.queued[name][50])
+
+    def await_event(self, node, event, times=1, deadline=FORM_DEADLINE):
+        wait_until(lambda: logged(node, event) >= times, node.output, deadline)
+
+    def assert_healed(self, *nodes, without):
+        for node in nodes:
+            self.await_event(node, "storage_repair_completed")
+        # No grant is left.
+        for node in self.nodes:
+            self.nodes.await_ctl("node", "restart-safe", f"n{node.number}")
+        without.kill()
+        for name, payloads in self.queued.items():
+            assert_queued(self, self.nodes.others(without)[0], name, payloads)
+
+    def wait_beside_a_hung_node(self):
+        """Damages the first node while the third hangs, and lets that one go on."""
+        damaged, other, hung = self.nodes
+        hung.freeze()
+        path = self.flip(damaged, FIRST)
+        self.nodes.await_ctl("node", "scrub", f"n{damaged.number}", code=FAILURE)
+        self.nodes.await_ctl("-o", "json", "cluster", "overview",
+                             text="Its repair waits: shard-1 would lose its quorum")
+        self.assertEqual(other.ctl("node", "restart-safe", f"n{damaged.number}")[0], CONFLICT)
+        self.assertTrue(path.exists())
+        self.assertEqual(logged(damaged, "storage_repairing"), 0)
+        self.queued[SECOND + "x"] = queue_messages(self, damaged, SECOND + "x", 5)
+        hung.process.send_signal(signal.SIGCONT)
+
+
+class Cluster(RepairCase):
+    def test_a_repair_waits_for_a_node_that_hangs_and_keeps_the_replica_id(self):
+        self.wait_beside_a_hung_node()
+        self.assert_healed(self.nodes[0], without=self.nodes[1])
+        self.assertEqual(logged(self.nodes[0], NEW_ID), 0)
+
+    def test_two_nodes_without_any_state_vote_and_get_that_of_the_third(self):
+        for node in self.nodes:
+            node.kill()
+        for node in self.nodes[:2]:
+            for path in pathlib.Path(node.data_dir).glob("state/*.sst"):
+                os.truncate(path, path.stat().st_size // 2)
+        self.nodes.start()
+        self.assert_healed(*self.nodes[:2], without=self.nodes[2])
+        self.assertEqual([logged(node, NEW_ID) for node in self.nodes], [0, 0, 0])
+
+    def test_a_lost_log_is_replaced_only_when_its_shard_is_safe(self):
+        lost, other, away = self.nodes
+        late = named_for(3, SHARDS, "late{}")
+        self.queued[late] = queue_messages(self, lost, late, 100)
+        self.nodes.await_ctl("raft", "hash")
+        # A start moves the log into a table.
+        for _ in range(2):
+            lost.kill()
+            self.nodes.await_ready([lost.launch()])
+        lost.kill()
+        away.kill()
+        flip_in(lost, "log/*.sst", self.queued[late][50])
+        lost.launch()
+        self.await_event(lost, "storage_repair_waiting")
+        self.assertEqual(logged(lost, "replica_id_requested"), 0)
+        away.launch()
+        self.assert_healed(lost, without=other)
+        self.assertGreater(logged(lost, NEW_ID), 0)
+
+    def test_two_nodes_that_cannot_read_their_wal_for_a_while_discard_nothing(self):
+        for node in self.nodes[:2]:
+            node.kill()
+            node.fail_reads("log/*.log")
+            node.launch()
+        for node in self.nodes[:2]:
+            self.await_event(node, "storage_unreadable", times=3)
+            node.heal_reads()
+        self.nodes.await_ready()
+        self.assert_healed(without=self.nodes[2])
+        for node in self.nodes[:2]:
+            self.assertEqual(logged(node, "storage_repaired") + logged(node, NEW_ID), 0)
+            self.assertEqual(node.metric("quorate_node_rejoins_total"), 0)
+
+
+class LastingErrors(RepairCase):
+    def test_a_node_that_cannot_open_its_stores_gets_a_grant_through_another(self):
+        node, other, away = self.nodes
+        node.kill()
+        away.kill()
+        tables = list(pathlib.Path(node.data_dir).glob("state/*.sst"))
+        node.fail_reads(*(f"state/{each.name}" for each in tables))
+        node.launch()
+        self.await_event(node, "it is not repaired because", deadline=2 * FORM_DEADLINE)
+        self.assertTrue(all(each.exists() for each in tables))
+        self.assertFalse(os.path.exists(f"{node.data_dir}/damaged"))
+        away.launch()
+        self.await_event(node, "storage_repaired")
+        self.assert_healed(node, without=other)
+
+
+class BelowLevel17(RepairCase):
+    options = {"cluster.feature_level": 16}
+
+    def test_a_repair_waits_for_the_same_check_and_takes_a_new_replica_id(self):
+        self.wait_beside_a_hung_node()
+        self.assert_healed(self.nodes[0], without=self.nodes[1])
+        self.assertGreater(logged(self.nodes[0], NEW_ID), 0)
+
+
+class Alone(RepairCase):
+    count = 1
+
+    def test_a_start_waits_until_the_files_can_be_read(self):
+        node = self.nodes[0]
+        for pattern in ("log/*.log", "state/*.sst", "*/MANIFEST-*", "*"):
+            with self.subTest(pattern):
+                node.kill()
+                node.fail_reads(pattern)
+                before = logged(node, "storage_unreadable")
+                node.launch()
+                self.await_event(node, "storage_unreadable", times=before + 2)
+                node.heal_reads()
+                self.nodes.await_ready()
+        self.assertEqual(logged(node, "storage_repaired"), 0)
+        replicas = json.loads(node.ctl("-o", "json", "raft", "status")[1])["replicas"]
+        self.assertEqual({each["role"] for each in replicas}, {"leader"})
+        for name, payloads in self.queued.items():
+            assert_queued(self, node, name, payloads)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,42 @@
+// What feature level 17 adds to the commands and records of `meta`.
+#include "cluster/meta/meta_anew.h"
+#include "tests/unit/formats/golden.h"
+#include "tests/unit/meta/meta_harness.h"
+
+namespace quorate::cluster::formats {
+namespace {
+
+TEST_CASE("The commands and records of a repair keep their bytes", "[formats]") {
+    const GroupId shard = group_of(ShardId(0));
+    const GrantRepair grant{NodeId(2), {{shard, 1}}, make_incarnation(NodeId(2), 1), {}};
+    std::string granted;
+    encode_meta_command(granted, 1001, grant);
+    std::string ended;
+    encode_meta_command(ended, 1002, EndRepair{NodeId(2), {shard}});
+    check_golden("level17/repair_commands.txt", {{"GrantRepair", granted}, {"EndRepair", ended}});
+
+    cluster::test::Meta meta;
+    meta.ask(cluster::test::form_of({"n1", "n2", "n3"}, 3, 1));
+    for (uint32_t node = 1; node <= 3; ++node)
+        meta.ask(StartNode{NodeId(node), "n" + std::to_string(node), 17});
+    REQUIRE(meta.code(grant) == MetaCode::Applied);
+    check_golden("level17/repair_records.txt", dump_records(meta.store));
+
+    storage::MemoryStateStore stored;
+    fill_store(stored, read_golden("level17/repair_records.txt"));
+    MetaState loaded;
+    REQUIRE(loaded.load(stored).ok());
+    CHECK(loaded.group(shard)->repairs_on(NodeId(2)));
+    CHECK(loaded.cluster().restarting == grant.restarts);
+    CHECK(loaded.digest() == meta.state.digest());
+
+    // A restored cluster repairs nothing.
+    storage::StateBatch batch;
+    write_anew(loaded, 78, "restored", batch);
+    REQUIRE((stored.write(batch).ok() && loaded.load(stored).ok()));
+    CHECK(loaded.group(shard)->repairing.empty());
+    CHECK(loaded.cluster().restarting == Incarnation());
+}
+
+}  // namespace
+}  // namespace quorate::cluster::formats
