@@ -32,6 +32,42 @@ std::vector<ReplicaId> founding_replicas(const std::vector<NodeId>& nodes) {
     return out;
 }
 
+void mark_replaced(MetaNode& node, NodeId by) {
+    node.replaced_by = by;
+    node.state = NodeState::Leaving;
+    node.note = "replaced by node " + std::to_string(by.value());
+}
+
+// A machine that once started without its volume has replaced itself. When it runs with the volume
+// again, its replicas could move only to a successor that will never return. This finds the node
+// that runs at the address of `successor`, which is down, and is to take its place back. 0: none.
+NodeId returned_for(const MetaState& meta, NodeId successor) {
+    const MetaNode* absent = meta.node(successor);
+    if (!allows(meta.cluster().feature_level, Feature::RepairGrants) || absent == nullptr ||
+        absent->up() || !absent->stays()) {
+        return {};
+    }
+    const MetaGroup& table = *meta.group(kMetaGroup);
+    for (const auto& [id, node] : meta.nodes()) {
+        // Without a replica of `meta` it would never hear of that, and is about to be gone.
+        const bool hears =
+            table.target_on(id) != ReplicaId() || table.configured_on(id) != ReplicaId();
+        if (node.up() && node.replaced_by != NodeId() && node.name == absent->name &&
+            node.address == absent->address && hears) {
+            return id;
+        }
+    }
+    return {};
+}
+
+// Nothing is discarded: replicas move as after any replacement, and it can be reversed again.
+void take_place_back(NodeId id, MetaNode& returned, MetaNode& successor) {
+    returned.replaced_by = NodeId();
+    returned.state = successor.state;
+    returned.note = successor.note;
+    mark_replaced(successor, id);
+}
+
 }  // namespace
 
 bool MetaState::could_be(const FormCluster& body) {
@@ -144,10 +180,7 @@ void MetaState::on(const JoinNode& body, MetaAnswer& answer) {
     joined.join_token = answer.token;
     if (before.value() == 0) return;
     // It has lost its disk, or somebody else has taken its place: what it held is made anew.
-    MetaNode& replaced = *change_node(before);
-    replaced.replaced_by = answer.node;
-    replaced.state = NodeState::Leaving;
-    replaced.note = "replaced by node " + std::to_string(answer.node.value());
+    mark_replaced(*change_node(before), answer.node);
 }
 
 void MetaState::on(const StartNode& body, MetaAnswer& answer) {
@@ -179,6 +212,9 @@ void MetaState::on(const StartNode& body, MetaAnswer& answer) {
     node->address = body.address;
     node->start_token = answer.token;
     answer.incarnation = node->running;
+    const NodeId successor = node_named(node->name);
+    if (returned_for(*this, successor) == body.node)
+        take_place_back(body.node, *node, *change_node(successor));
 }
 
 NodeId MetaState::node_named(std::string_view name) const {
@@ -359,6 +395,8 @@ void MetaState::on(const IncarnationDown& body, MetaAnswer& answer) {
     if (body.incarnation < node->first_up) return;
     node->first_up = body.incarnation.next();
     if (node->running <= body.incarnation) node->running = Incarnation();
+    if (const NodeId returned = returned_for(*this, id); returned != NodeId())
+        take_place_back(returned, *change_node(returned), *node);
 }
 
 }  // namespace quorate::cluster
