@@ -190,13 +190,35 @@ Planner::Nodes Planner::step(GroupId id, const Nodes& base, const Nodes& wanted)
 
 Planner::Nodes Planner::next_voters(GroupId id, const Nodes& base) const {
     if (spread_ != nullptr)
-        return spread_->next_voters(id, base, [this](NodeId node) { return has_room(node); });
+        return spread_->next_voters(id, base, [&](NodeId node) { return has_room(id, node); });
     return step(id, base, everywhere(id) ? wanted_everywhere(id, base) : wanted_of_shard(id, base));
 }
 
-bool Planner::has_room(NodeId id) const {
-    const auto moves = traffic_.to.find(id);
-    return moves == traffic_.to.end() || moves->second < options_.moves_per_node_max;
+bool Planner::is_quick(GroupId id, const MetaGroup& group) const {
+    const auto lost = [this](ReplicaId replica) {
+        return !keeps(node_of(replica)) && !state_->node(node_of(replica))->up();
+    };
+    return is_small_ && !everywhere(id) && std::ranges::any_of(group.configured.voters, lost) &&
+           is_small_(id);
+}
+
+bool Planner::can_move(const MetaGroup& group) const {
+    return group.configured.quorum([&](ReplicaId replica) {
+        const NodeId node = node_of(replica);
+        return state_->node(node)->up() && group.configured_on(node) == replica;  // and is not void
+    });
+}
+
+Planner::Traffic& Planner::traffic_of(GroupId id) {
+    return quick_.contains(id) ? quick_traffic_ : traffic_;
+}
+
+bool Planner::has_room(GroupId id, NodeId node) const {
+    const bool quick = quick_.contains(id);
+    const std::map<NodeId, uint32_t>& to = (quick ? quick_traffic_ : traffic_).to;
+    const auto moves = to.find(node);
+    return moves == to.end() || moves->second < (quick ? options_.quick_moves_per_node_max
+                                                       : options_.moves_per_node_max);
 }
 
 // It waits for a newcomer that will not come; or a change that was under way when the target was
@@ -216,13 +238,17 @@ bool Planner::stuck(const MetaGroup& group) const {
 }
 
 void Planner::count_moves() {
-    traffic_ = Traffic{};
+    traffic_ = quick_traffic_ = Traffic{};
+    quick_.clear();
     for (const auto& [id, group] : state_->groups()) {
+        if (!can_move(group)) continue;
+        if (is_quick(id, group)) quick_.insert(id);
         const raft::Configuration target = group.target();
         if (target.voters == group.configured.voters && !group.configured.joint()) continue;
-        ++traffic_.moves;
+        Traffic& traffic = traffic_of(id);
+        ++traffic.moves;
         for (const ReplicaId replica : target.voters) {
-            if (!group.configured.votes(replica)) ++traffic_.to[node_of(replica)];
+            if (!group.configured.votes(replica)) ++traffic.to[node_of(replica)];
         }
     }
 }
@@ -230,6 +256,7 @@ void Planner::count_moves() {
 void Planner::draft_voters(GroupId id, const MetaGroup& group, bool repairs) {
     const bool moving = group.target().voters != group.configured.voters;
     if (group.configured.joint() || (moving && !stuck(group))) return;
+    if (!moving && !everywhere(id) && !can_move(group)) return;
     const Nodes base = nodes_of(group.configured.voters);
     const bool lacks = !std::ranges::all_of(base, [this](NodeId node) { return keeps(node); });
     if (lacks != repairs) return;
@@ -246,12 +273,14 @@ bool Planner::draft_move(GroupId id, const Nodes& next, bool moving) {
     const Nodes base = nodes_of(state_->group(id)->configured.voters);
     Nodes fresh = next;
     std::erase_if(fresh, [&](NodeId node) { return has(base, node); });
-    const bool room = std::ranges::all_of(fresh, [this](NodeId node) { return has_room(node); });
+    const bool room = std::ranges::all_of(fresh, [&](NodeId node) { return has_room(id, node); });
     const bool exempt = moving || everywhere(id);
-    if (!exempt && (!room || traffic_.moves >= options_.moves_max)) return false;
-    if (!moving) ++traffic_.moves;
+    Traffic& traffic = traffic_of(id);
+    const uint32_t most = quick_.contains(id) ? options_.quick_moves_max : options_.moves_max;
+    if (!exempt && (!room || traffic.moves >= most)) return false;
+    if (!moving) ++traffic.moves;
     for (const NodeId node : fresh)
-        ++traffic_.to[node];
+        ++traffic.to[node];
     drafts_[id].voters = next;
     if (spread_ != nullptr) spread_->place(id, next);
     return true;

@@ -7,6 +7,10 @@
 // the reason for fewer copies. A node on its way out keeps `meta` and `wildcards`, which it needs
 // to serve, until it holds nothing else.
 //
+// A move of a small shard takes a few ticks and hardly any bytes. Where such a shard has lost a
+// voter, its move is *quick*, and has wider limits of its own. A group without a running majority
+// cannot move, and takes no room from those that can.
+//
 // From Feature::Zones on, Spread chooses the voters. Below it they are the owners by weight, so
 // that an older leader of `meta` wants the same.
 //
@@ -22,8 +26,11 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster/meta/meta_state.h"
@@ -37,7 +44,9 @@ struct PlannerOptions {
     std::chrono::nanoseconds replace_after = std::chrono::minutes(10);
     uint32_t moves_max = 4;           // groups whose voters change at a time
     uint32_t moves_per_node_max = 2;  // of these, to the same node
-    std::size_t commands_max = 64;    // of one plan
+    uint32_t quick_moves_max = 32;    // the same two, for quick moves
+    uint32_t quick_moves_per_node_max = 16;
+    std::size_t commands_max = 64;  // of one plan
     // While only some nodes have a zone, the others may report one for this long after a change:
     // a node has just joined, or a rolling restart is setting the zones.
     std::chrono::nanoseconds zones_within = std::chrono::minutes(5);
@@ -45,8 +54,12 @@ struct PlannerOptions {
 
 class Planner {
   public:
+    // Whether a shard is known to hold little. Empty: none is.
+    using IsSmall = std::function<bool(GroupId)>;
+
     explicit Planner(const PlannerOptions& options = {}) : options_(options) {}
 
+    void set_small_probe(IsSmall is_small) { is_small_ = std::move(is_small); }
     void begin();
     [[nodiscard]] std::vector<MetaCommandBody> plan(const MetaState& state,
                                                     std::chrono::nanoseconds now);
@@ -74,7 +87,10 @@ class Planner {
     [[nodiscard]] Nodes learners_everywhere(const Nodes& voters) const;
     [[nodiscard]] Nodes step(GroupId id, const Nodes& base, const Nodes& wanted) const;
     [[nodiscard]] Nodes next_voters(GroupId id, const Nodes& base) const;
-    [[nodiscard]] bool has_room(NodeId id) const;
+    [[nodiscard]] bool is_quick(GroupId id, const MetaGroup& group) const;
+    [[nodiscard]] bool can_move(const MetaGroup& group) const;
+    [[nodiscard]] Traffic& traffic_of(GroupId id);
+    [[nodiscard]] bool has_room(GroupId id, NodeId node) const;
     [[nodiscard]] bool stuck(const MetaGroup& group) const;
     [[nodiscard]] bool holds_shard(NodeId id) const;
     void count_moves();
@@ -86,6 +102,7 @@ class Planner {
     void draft_leaders();
 
     PlannerOptions options_;
+    IsSmall is_small_;
     std::map<NodeId, std::chrono::nanoseconds> down_since_;
     std::map<NodeId, std::string> zones_;  // of the nodes that stay
     std::chrono::nanoseconds zones_since_{};
@@ -95,7 +112,9 @@ class Planner {
     std::chrono::nanoseconds now_{};
     Spread* spread_ = nullptr;  // null below Feature::Zones
     bool postponed_ = false;    // a move had no room
+    std::set<GroupId> quick_;
     Traffic traffic_;
+    Traffic quick_traffic_;
     std::map<GroupId, Draft> drafts_;
 };
 

@@ -67,6 +67,8 @@ class MetaRunner final : public StateMachine {
     void set_reports(Reports reports) { reports_ = std::move(reports); }
     // What the links know of a node's start, asked on the worker while it leads.
     void set_contacts(Contacts contacts) { contacts_ = std::move(contacts); }
+    // Asked on the worker while it leads.
+    void set_small_probe(Planner::IsSmall probe) { planner_.set_small_probe(std::move(probe)); }
     // A change of users, access rules or connectors is answered by the leader alone, once made()
     // has come for it. On the worker: `obeyed`, this node acts on everything up to an entry;
     // `behind`: obey() is awaited.

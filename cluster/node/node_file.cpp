@@ -97,10 +97,9 @@ Status check_runs_alone(const std::string& data_dir) {
 }
 
 Error node_was_removed(NodeId node) {
-    return Error{
-        ErrorCode::Corrupt,
-        "node " + std::to_string(node.value()) +
-            " was decommissioned; start with an empty data directory to join as a new node"};
+    return Error{ErrorCode::Corrupt, "node " + std::to_string(node.value()) +
+                                         " was decommissioned or replaced; start with an empty "
+                                         "data directory to join as a new node"};
 }
 
 Error node_is_too_old(uint32_t feature_level) {

@@ -693,7 +693,8 @@ const std::atomic<int64_t>& Cluster::sessions() const {
 std::string Cluster::Impl::not_ready() const {
     // Before that clients come to empty their queues, which is what frees the disk.
     if (host->disk_state() == storage::DiskState::Stop) return "the disk is full";
-    return not_serving();
+    const std::string reason = not_serving();
+    return reason.empty() ? nodes->still_replacing() : reason;
 }
 
 std::string Cluster::Impl::not_serving() const {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "cluster/meta/replica_id.h"
+#include "cluster/node/replacing.h"
 #include "cluster/runtime/repair_grants.h"
 #include "cluster/runtime/start_survey.h"
 #include "cluster/steward/lease_items.h"
@@ -126,6 +127,7 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
     meta_.set_contacts([this](NodeId node, Incarnation incarnation) {
         return links_ != nullptr ? links_->contact(node, incarnation) : std::nullopt;
     });
+    meta_.set_small_probe([this](GroupId group) { return stewards_.at(group)->is_small(); });
     meta_.watch([this](const MetaView& view) {
         peers_.learn_feature_level(view.state->cluster().feature_level);
         if (peers_.all_have(Feature::RepairGrants)) allows_stateless_.store(true);
@@ -311,6 +313,7 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     const auto incarnation = control_->start_incarnation();
     if (!incarnation.ok()) return incarnation.error();
     founding_.store(*incarnation == make_incarnation(others_->self, 1));
+    out_of_touch_at_.store(clock_.now());
     incarnation_.store(*incarnation);
     if (seed_watch_ && options_.node.fenced) {
         // The next start decides, when no client can add data any more.
@@ -400,6 +403,7 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
         const Group* group = host_->group(kMetaGroup);
         meta_leader_.store(group != nullptr ? node_of(group->leader()) : NodeId());
         if (condition.founding) watch_founding(*meta.state, condition);
+        if (standing() != NodeStanding::Serving) out_of_touch_at_.store(clock_.now());
         judge_disk(condition);
         watch_rollback();
     }
@@ -555,6 +559,15 @@ std::string ClusterNodes::not_ready() const {
     return leaders_.at(kWildcardsGroup).node == NodeId() ? "the wildcards group has no leader" : "";
 }
 
+std::string ClusterNodes::still_replacing() const {
+    const auto leaderless_for = [this](GroupId group) {
+        if (current_leader(group) != NodeId()) return std::chrono::nanoseconds();
+        return clock_.now() - std::max(leaders_.announced_at(group), out_of_touch_at_.load());
+    };
+    const MetaView meta = meta_.view();
+    return replacing_text(*meta.state, node_of(incarnation_.load()), leaderless_for);
+}
+
 bool ClusterNodes::all_shards_led(const ShardLayout& layout) const {
     for (uint32_t shard = 0; shard < layout.shards; ++shard) {
         if (leaders_.at(group_of(ShardId(shard))).node == NodeId()) return false;
@@ -649,6 +662,7 @@ ClusterSummary ClusterNodes::summary() const {
     out.stale = !meta_lease_->valid(clock_.now());
     out.self = others_->self;
     out.not_ready = not_ready();
+    if (out.not_ready.empty()) out.not_ready = still_replacing();
     if (zone_unrecorded(*meta.state)) out.moving = std::max(out.moving, 1U);
     return out;
 }

@@ -63,6 +63,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     // Somebody else may lead; see not_ready().
     bool healthy(const GroupRunnerBase& /*runner*/) const override { return true; }
     std::string not_ready() const override;
+    std::string still_replacing() const override;
     bool all_shards_led(const ShardLayout& layout) const override;
     DiskVerdict disk_verdict() const override { return disk_judge_.verdict(); }
     std::string impairment() const override;
@@ -164,6 +165,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<bool> allows_stateless_;
     FoundingWait founding_wait_;
     std::atomic<bool> founding_{false};
+    // The last tick at which it did not serve, and so may not have heard the leaders of groups.
+    std::atomic<std::chrono::nanoseconds> out_of_touch_at_{clock_.now()};
     std::atomic<bool> damaged_{false};
     std::atomic<bool> leases_open_{false};
     std::atomic<bool> handing_over_{false};

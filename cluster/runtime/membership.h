@@ -56,6 +56,8 @@ class Membership {
     [[nodiscard]] virtual bool healthy(const GroupRunnerBase& runner) const = 0;
     // Thread: any. Empty: this node serves.
     [[nodiscard]] virtual std::string not_ready() const { return ""; }
+    // Thread: any. Why a node that serves is not ready yet; empty: it is.
+    [[nodiscard]] virtual std::string still_replacing() const { return ""; }
     [[nodiscard]] virtual bool all_shards_led(const ShardLayout& /*layout*/) const { return true; }
     // As those of the Cluster. Thread: any.
     [[nodiscard]] virtual DiskVerdict disk_verdict() const { return {}; }

@@ -25,6 +25,7 @@ GroupSteward::GroupSteward(GroupId group, const Clock& clock, const Log& log, Re
 
 void GroupSteward::set_group(Group* group) {
     group_ = group;
+    small_.store(false, std::memory_order_relaxed);
     learnt_.reset();
     term_ = Term();
     if (group_ != nullptr) group_->set_priority(priority_);
@@ -47,6 +48,16 @@ void GroupSteward::take_fitness() {
     const bool slow = now == Fitness::Unfit && condition_.disk == DiskSpeed::Slow;
     const uint32_t priority = slow ? raft::kSlowDiskPriority : priority_of(now);
     if (std::exchange(priority_, priority) != priority) group_->set_priority(priority);
+}
+
+// A replica that is still being filled, or has no leader to follow, says nothing of the group's
+// size.
+void GroupSteward::measure(const MetaState& meta) {
+    const MetaGroup* group = meta.group(id_);
+    const bool tells = group != nullptr && group->configured.votes(group_->self()) &&
+                       group_->leader() != ReplicaId() && group_->applied() != LogIndex();
+    const uint64_t bytes = group_->stored_bytes() + group_->log_bytes();
+    small_.store(tells && bytes <= options_.small_bytes_max, std::memory_order_relaxed);
 }
 
 // Once: Raft repeats the pre-vote. The others keep their timeouts, in case this node dies.
@@ -83,6 +94,7 @@ void GroupSteward::tick(const MetaState& meta, LogIndex as_of) {
         learn(meta);
     }
     take_fitness();
+    measure(meta);
     if (condition_.founding) campaign_if_preferred(meta);
     if (!group_->leading()) return;
     if (group_->term() != term_) {

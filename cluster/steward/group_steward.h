@@ -23,6 +23,7 @@
 // Spec: R-8 (move), R-10 (who leaves), Raft §3.10, §4.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <optional>
@@ -59,6 +60,8 @@ class GroupSteward {
         std::chrono::milliseconds fresh{3000};
         // A successor would begin a broadcast again, so a transfer waits this long for its end.
         std::chrono::milliseconds broadcast_wait{60'000};
+        // Messages and log of a group that is small: see Planner.
+        uint64_t small_bytes_max = uint64_t{4} << 20U;
     };
 
     // `lease`: of a table's group; null for others. Clock and lease outlive this.
@@ -77,10 +80,13 @@ class GroupSteward {
     void tick(const MetaState& meta, LogIndex as_of);
     // This replica leads, and another one that is not leaving could take over.
     [[nodiscard]] bool awaits_successor() const;
+    // As of the last tick. False where this node has no voter to tell by. Thread: any.
+    [[nodiscard]] bool is_small() const { return small_.load(std::memory_order_relaxed); }
 
   private:
     void learn(const MetaState& meta);
     void take_fitness();
+    void measure(const MetaState& meta);
     void campaign_if_preferred(const MetaState& meta);
     [[nodiscard]] bool accepts(const GroupFollower& follower) const;
     [[nodiscard]] LedGroupView view() const;
@@ -105,6 +111,7 @@ class GroupSteward {
     uint32_t priority_ = priority_of(fitness_);
     std::chrono::nanoseconds doubtful_until_{};
     bool campaigned_ = false;
+    std::atomic<bool> small_{false};
     std::optional<LogIndex> learnt_;  // as of which state of `meta`
 
     Term term_;  // that `catch_up_` is of

@@ -143,7 +143,8 @@ class Replacing(ClusterCase):
         code, out, err = asked.ctl("node", "forget", "n3", "--yes")
         self.assertEqual((code, out), (OK, "deleted the record of the node\n"), err)
         wait_until(lambda: asked.listed()["n4"]["replicas"] == 10, "n4 holds all", MOVES)
-        self.assertEqual(sorted(asked.listed()), ["n1", "n2", "n4"])
+        # The leader of `meta` has answered, and this node's replica may be a moment behind.
+        wait_until(lambda: sorted(asked.listed()) == ["n1", "n2", "n4"], "n3 is forgotten")
         # With another one dead, what is left is the newcomer's copies and one old node's.
         self.nodes[0].kill()
         reader = self.connect_when_possible(self.nodes[2], identity)

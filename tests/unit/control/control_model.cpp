@@ -30,6 +30,18 @@ NodeId ControlModel::join() {
     return node;
 }
 
+NodeId ControlModel::replace(NodeId node) {
+    take_down(node);
+    nodes_[node].lost = true;
+    for (auto& [id, group] : groups_)
+        group.copies.erase(node);
+    const std::string name = state().node(node)->name;
+    const NodeId successor = meta_.ask(JoinNode{name, name}).node;
+    nodes_[successor].founded = true;
+    bring_up(successor);
+    return successor;
+}
+
 void ControlModel::decommission(NodeId node) {
     meta_.ask(DecommissionNode{node, "test", true});
 }
@@ -40,7 +52,7 @@ void ControlModel::take_down(NodeId node) {
 }
 
 void ControlModel::bring_up(NodeId node) {
-    if (meta_.code(StartNode{node, "n"}) != MetaCode::Applied) return;
+    if (nodes_[node].lost || meta_.code(StartNode{node, "n"}) != MetaCode::Applied) return;
     nodes_[node].up = true;
     nodes_[node].first_unused = state().node(node)->next_replica;
     nodes_[node].view = state();
@@ -67,12 +79,12 @@ const raft::Configuration& ControlModel::in_force(const Group& group) const {
     return group.pending ? *group.pending : group.committed;
 }
 
-void ControlModel::act() {
+void ControlModel::act_among(uint64_t choices) {
     peace_ = false;
     now_ += std::chrono::milliseconds(random_.below(2'000));
     auto group = groups_.begin();
     std::advance(group, static_cast<std::ptrdiff_t>(random_.below(groups_.size())));
-    const uint64_t choice = random_.below(100);
+    const uint64_t choice = random_.below(choices);
     if (choice < 10) {
         plan();
     } else if (choice < 45) {
@@ -81,7 +93,7 @@ void ControlModel::act() {
         replicate(group->first, group->second);
     } else if (choice < 85) {
         keep_disk(any_node());
-    } else if (choice < 92) {
+    } else if (choice < kFirstFault) {
         nodes_[any_node()].view = state();
     } else if (choice < 94) {
         lose_copy();

@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "cluster/control/group_keeper.h"
 #include "cluster/control/group_reconciler.h"
@@ -29,12 +30,17 @@ class ControlModel {
     ControlModel(uint32_t nodes, uint32_t replication, uint32_t shards, uint64_t seed);
 
     // One act of anybody, faults and operators included.
-    void act();
+    void act() { act_among(100); }
+    // One act of planner, leaders, followers or keepers.
+    void act_without_faults() { act_among(kFirstFault); }
     // Everybody up, nothing new: until nothing is to be done any more, or `acts` are over.
     [[nodiscard]] bool settle(int acts);
 
     NodeId join();
+    // Its disk is lost, and an empty node of the same name starts, which is returned.
+    NodeId replace(NodeId node);
     void decommission(NodeId node);
+    void set_small_probe(Planner::IsSmall probe) { planner_.set_small_probe(std::move(probe)); }
     void set_zone(NodeId node, std::string_view zone) { meta_.ask(SetZone{node, zone}); }
     void take_down(NodeId node);
     void bring_up(NodeId node);
@@ -55,6 +61,8 @@ class ControlModel {
     uint64_t set_back = 0;  // copies that were lost a second time
 
   private:
+    static constexpr uint64_t kFirstFault = 92;  // of the 100 choices of an act
+
     struct Copy {
         ReplicaId id;
         bool sound = true;
@@ -74,10 +82,12 @@ class ControlModel {
     struct Node {
         bool up = false;
         bool founded = false;
+        bool lost = false;          // with its disk
         uint32_t first_unused = 0;  // see KeptDisk
         MetaState view;             // as far as it has applied `meta`
     };
 
+    void act_among(uint64_t choices);
     void plan();
     void lead(GroupId id, Group& group);
     void carry_out(GroupId id, Group& group, const GroupStep& step);

@@ -85,6 +85,10 @@ Process::Process(World world)
             return std::vector<cluster::TableGranter::Report>();
         return meta_lease_.report();
     });
+    meta_.set_small_probe([this](GroupId group) {
+        const auto steward = stewards_.find(group);
+        return steward != stewards_.end() && steward->second->is_small();
+    });
     meta_.set_contacts([this](NodeId node, Incarnation incarnation) {
         return world_.links.contact(world_.node, index_of(node), incarnation);
     });
