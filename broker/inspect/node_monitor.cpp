@@ -6,6 +6,7 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/inspect/node_report.h"
+#include "broker/net/listener.h"
 #include "cluster/runtime/damage_watch.h"
 #include "cluster/steward/disk_judge.h"
 #include "storage/disk_watch.h"
@@ -164,6 +165,10 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
                        readable(found.largest.front().client_id)};
     }
     add_certificates(facts, out);
+    for (const ListenerGroup* listener : facts.listeners) {
+        if (listener->full()) out.full_listeners.push_back(readable(listener->text()));
+        if (listener->out_of_descriptors()) out.out_of_descriptors = true;
+    }
     out.stalled_groups = metrics.total(Metric::RaftStalled);
     out.damaged_files = parts_.cluster.damage().scrubber().state().damaged.size();
     out.repair_waits_for = parts_.cluster.damage().grants().waits_for();

@@ -63,6 +63,11 @@ std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint3
     out.set_replicas_stopped(
         static_cast<uint32_t>(std::ranges::count(replicas, false, &cluster::ReplicaLook::sound)));
     add_faults(cluster, replicas, out);
+    if (std::ranges::any_of(facts.listeners, &ListenerGroup::out_of_descriptors))
+        out.add_faults("out of file descriptors, so it accepts no connections");
+    for (const ListenerGroup* each : facts.listeners) {
+        if (each->full()) out.add_faults(readable(each->text()) + " is at max_connections");
+    }
     return reply.SerializeAsString();
 }
 

@@ -222,6 +222,10 @@ ListenerCounts ListenerGroup::counts() const {
     return counts;
 }
 
+bool ListenerGroup::full() const {
+    return enabled() && counts_.connections.load(std::memory_order_relaxed) >= connections_max();
+}
+
 UniqueFd ListenerGroup::take_socket(std::size_t loop) {
     return loop < sockets_.size() ? std::move(sockets_[loop]) : UniqueFd();
 }
@@ -267,6 +271,7 @@ void Listener::stop() {
     retry_.stop();
     next_look_.stop();
     waiting_ = {};
+    starved_ = {};
     poll_.reset();
     socket_.reset();
 }
@@ -477,6 +482,7 @@ void Listener::report(LogMessage message, const PeerAddress& peer, std::string_v
 void Listener::pause_because(Pause reason) {
     pause_ = reason;
     if (reason == Pause::Descriptors) {
+        starved_ = OpenCount(group_.starved_loops_);
         group_.counts_.paused_descriptors.fetch_add(1, std::memory_order_relaxed);
         report({"file_descriptors_exhausted",
                 "connections delayed: out of file descriptors; raise the open file limit"},
@@ -498,6 +504,7 @@ void Listener::try_again() {
         return;
     }
     pause_ = Pause::None;
+    starved_ = {};
     update_watch();
 }
 

@@ -99,6 +99,10 @@ class ListenerGroup {
     // The URL with the real port.
     [[nodiscard]] std::string text() const { return options_.address.text(); }
     [[nodiscard]] ListenerCounts counts() const;
+    // Thread: any. It is enabled, and would close the next connection.
+    [[nodiscard]] bool full() const;
+    // Thread: any. Some loop accepts nothing until descriptors are free.
+    [[nodiscard]] bool out_of_descriptors() const { return starved_loops_.load() > 0; }
     // Hands a loop's socket over, once; none if that loop has none.
     [[nodiscard]] UniqueFd take_socket(std::size_t loop);
 
@@ -136,6 +140,7 @@ class ListenerGroup {
     std::atomic<uint32_t> connections_max_;
     std::atomic<bool> enabled_{true};
     Atomics counts_;
+    std::atomic<uint64_t> starved_loops_{0};
     mutable std::mutex allow_from_mutex_;
     std::shared_ptr<const AllowList> allow_from_;
 };
@@ -233,6 +238,7 @@ class Listener final : public PollHandle::Target {
     std::function<void(const LimitEvent&)> report_;
     int highest_descriptor_;
     Pause pause_ = Pause::None;
+    OpenCount starved_;  // during Pause::Descriptors
 };
 
 }  // namespace quorate::broker

@@ -1,11 +1,23 @@
 #include "broker/server/node_health.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "broker/admin/status_page.h"
 #include "broker/metrics/memory_watch.h"
 
 namespace quorate::broker {
+namespace {
+
+bool was_replaced(const cluster::Cluster& cluster) {
+    if (cluster.wish() != cluster::NodeWish::Leave) return false;
+    const auto summary = cluster.summary();
+    return summary.ok() && std::ranges::any_of(summary->nodes, [&summary](const auto& node) {
+               return node.node == summary->self && node.replaced_by != NodeId();
+           });
+}
+
+}  // namespace
 
 void NodeHealth::note_waiting(const std::string& waits_for) {
     const std::lock_guard lock(waits_mutex_);
@@ -20,8 +32,12 @@ Readiness NodeHealth::readiness() const {
         return {false, waits_for_.empty() ? phase : phase + ": " + waits_for_};
     }
     if (node_.status.draining.load()) return {false, "draining"};
-    if (node_.status.sends_away.load() != 0)
-        return {false, "draining, as requested by an operator"};
+    if (node_.status.sends_away.load() != 0) {
+        return {false, was_replaced(*cluster)
+                           ? "draining, because a node with an empty data directory has taken its "
+                             "name; `quoratectl cluster overview` says what to do"
+                           : "draining, as requested by an operator"};
+    }
     if (std::string reason = cluster->not_ready(); !reason.empty()) {
         return {false, std::move(reason)};
     }

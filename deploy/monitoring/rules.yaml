@@ -334,6 +334,15 @@ groups:
       summary: Node {{ or $labels.pod $labels.instance }} is at {{ $value | humanizePercentage }} of its
         connection limit
       description: At the limit it closes new connections.
+  - alert: QuorateListenerFull
+    expr: increase(quorate_listener_full_total[3m]) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Node {{ or $labels.pod $labels.instance }} closes new connections to {{ $labels.listener
+        }}
+      description: The listener is at its max_connections, or is disabled.
   - alert: QuorateLoopsLate
     expr: histogram_quantile(0.99, sum by (namespace, job, cluster, pod, instance, le) (rate(quorate_event_loop_delay_seconds_bucket[2m])))
       > 0.1

@@ -153,6 +153,7 @@ FAULTS = (
     ("QuorateRefusesConnects", {"quorate_overload_level": "0x10 2x100"}, 12),
     ("QuorateFileDescriptors", {"process_open_fds": level(900000)}, 15),
     ("QuorateConnectionLimit", {'quorate_sockets{transport="tcp"}': level(90000)}, 15),
+    ("QuorateListenerFull", {'quorate_listener_full_total{listener="tcp"}': rising(5)}, 10),
     ("QuorateLoopsLate", observed("quorate_event_loop_delay_seconds", 0.25), 20),
     ("QuorateLinksMissing", {'quorate_link_streams_out{class="consensus"}': "2x10 1x100"}, 15),
     ("QuorateLinksRefused", {'quorate_link_refused_total{reason="cluster_id"}': rising(1)}, 10),

@@ -1,5 +1,7 @@
 """When nobody can log in, the overview and the metrics say so, and the node stays ready."""
 
+import contextlib
+import json
 import unittest
 
 from lib.broker import Broker
@@ -25,6 +27,10 @@ class LoginHealth(OverviewCase):
             revoke(made.folder, made.authority, seconds=seconds)
             self.await_reply(broker, "overview", lambda told, wanted=expected: wanted == [
                 each for each in codes(told) if each.startswith("crl")])
+            code, out, _ = ctl(broker, "cluster", "health")
+            self.assertEqual((code, "revocation list" in out), (0, bool(status)), out)
+            self.assertEqual(json.loads(ctl(broker, "-o", "json", "cluster", "health")[1]),
+                             {"healthy": True, "problems": []})
             code, out, _ = ctl(broker, "check", "cert", "--warn", "0", "--crit", "0")
             self.assertEqual((code, "revocation list" in out), (status, bool(status)), out)
             self.assertEqual(broker.metric("quorate_tls_crl_ending"), min(status, 1))
@@ -50,6 +56,23 @@ class LoginHealth(OverviewCase):
         wait_until(lambda: reports("logins_blocked"), "only the outcome is left")
         hook.answer = lambda _: reply(200, b'{"allowed": true}')
         wait_until(reports, "logins work")
+
+    def test_a_listener_that_is_full_or_out_of_descriptors(self):
+        for code, text, more in (
+                ("listener_full", "is at max_connections",
+                 {"listener": {"tcp": {"max_connections": 2}}}),
+                ("out_of_descriptors", "out of file descriptors", {"file_limit": 400})):
+            broker = Broker({"cluster.shards": 4}, **more)
+            self.addCleanup(broker.stop)
+            broker.start()
+            with contextlib.ExitStack() as sockets:
+                for _ in range(250):
+                    sockets.callback(broker.stream().close)
+                self.await_overview(broker, [code])
+                status, out, _ = ctl(broker, "cluster", "health")
+                self.assertEqual((status, text in out), (1, True), out)
+            self.await_overview(broker, [])
+            self.assertEqual(ctl(broker, "cluster", "health")[0], 0)
 
 
 if __name__ == "__main__":

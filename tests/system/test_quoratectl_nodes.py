@@ -34,7 +34,8 @@ class Running(CtlCase):
     options = {"cluster.shards": 3, "mqtt.max_subscriptions": 77}
 
     def test_each_node_says_how_it_is(self):
-        wait_until(lambda: self.nodes[0].ctl("cluster", "health")[:2] == (OK, "healthy\n"), "well")
+        wait_until(lambda: self.nodes[0].ctl("cluster", "health")[0] == OK, "well")
+        self.assertRegex(self.nodes[0].ctl("cluster", "health")[1], "^healthy")
         self.client(self.nodes[2])
         shown, = self.asked("node", "show", "n3")["nodes"]
         self.assertEqual((shown["node"], shown["replicas"]), (3, 5))

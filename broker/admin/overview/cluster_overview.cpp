@@ -34,6 +34,10 @@ std::string names_are(const std::vector<std::string>& names) {
                        names.back());
 }
 
+std::string name_of(const NodeSummary& node) {
+    return node.name + (node.replaced_by == NodeId() ? "" : " (replaced)");
+}
+
 // A planned drain is listed, but is no reason for alarm.
 int urgency_of(const v1::Problem& problem) {
     if (is_kind(problem, ProblemKind::NodeDraining)) return 0;
@@ -82,12 +86,28 @@ class ClusterJudge {
                          replaced ? std::to_string(node->node.value()) : node->name, problem);
         problem.set_node(node->node.value());
         const bool departs = replaced || node->state == cluster::NodeState::Leaving;
-        if ((kind == ProblemKind::NodeDown && departs) ||
-            (kind == ProblemKind::NodeDraining && replaced)) {
+        if ((kind == ProblemKind::NodeDown || kind == ProblemKind::NodeDraining) &&
+            runs_with_older_data(node->name)) {
+            advise_on_return(problem, node->name);
+        } else if ((kind == ProblemKind::NodeDown && departs) ||
+                   (kind == ProblemKind::NodeDraining && replaced)) {
             advise_on_departure(problem);
         } else if (kind == ProblemKind::NodeDraining && node->state == cluster::NodeState::Active) {
             advise_on_shutdown(problem);
         }
+    }
+
+    // A node of this name was replaced and runs, while the one that replaced it is down.
+    [[nodiscard]] bool runs_with_older_data(const std::string& name) const {
+        bool older_runs = false;
+        bool newer_is_down = false;
+        for (const NodeSummary& node : summary_.nodes) {
+            if (node.name != name || node.state == cluster::NodeState::Gone) continue;
+            const bool runs = node.running != Incarnation();
+            if (node.replaced_by != NodeId()) older_runs = older_runs || runs;
+            if (node.replaced_by == NodeId()) newer_is_down = !runs && !node.unreachable;
+        }
+        return older_runs && newer_is_down;
     }
 
     [[nodiscard]] std::string groups_have(std::size_t count) const {
@@ -194,11 +214,19 @@ class ClusterJudge {
         v1::MissingNode& missing = *out_.add_missing();
         missing.set_node(node.node.value());
         missing.set_why(why_absent(node));
-        const std::string name = node.name + (node.replaced_by == NodeId() ? "" : " (replaced)");
+        const std::string name = name_of(node);
         if (node.unreachable) {
             unreachable_.push_back(name);
             add(ProblemKind::NodeUnreachable,
                 fmt::format("{} is unreachable from {}.", name, own_name()), &node);
+        } else if (node.replaced_by == NodeId() && runs_with_older_data(node.name)) {
+            down_.push_back("The node that replaced " + name);
+            add(ProblemKind::NodeDown,
+                fmt::format(
+                    "{0} was replaced by a start with an empty data directory. That node "
+                    "is down, and {0} runs with its older directory, which takes no clients.",
+                    name),
+                &node);
         } else {
             down_.push_back(name);
             add(ProblemKind::NodeDown, name + " is down.", &node);
@@ -231,7 +259,7 @@ class ClusterJudge {
         // A node that runs but did not answer may well be serving.
         if (ready || (!shown.answered() && node.running != Incarnation())) any_serves_ = true;
         if (node.state == cluster::NodeState::Leaving) {
-            add(ProblemKind::NodeDraining, node.name + " is leaving the cluster.", &node);
+            add(ProblemKind::NodeDraining, name_of(node) + " is leaving the cluster.", &node);
         } else if (node.state == cluster::NodeState::Draining) {
             add(ProblemKind::NodeDraining, node.name + " is drained and takes no clients.", &node);
         } else if (shown.not_ready().starts_with("draining")) {
@@ -240,6 +268,8 @@ class ClusterJudge {
                    !reports_full_disk(node)) {
             add(ProblemKind::NodeNotReady,
                 fmt::format("{} is not ready: {}.", node.name, shown.not_ready()), &node);
+            if (shown.not_ready().starts_with("replacing"))
+                advise_on_replacing(*out_.mutable_problems()->rbegin());
         }
     }
 

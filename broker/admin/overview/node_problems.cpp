@@ -60,6 +60,17 @@ class NodeJudge {
         }
     }
 
+    void judge_listeners() {
+        if (node_.out_of_descriptors)
+            add(ProblemKind::OutOfDescriptors,
+                node_.name + " is out of file descriptors and accepts no connections.");
+        for (const std::string& url : node_.full_listeners) {
+            add(ProblemKind::ListenerFull,
+                fmt::format("The listener {} of {} is at max_connections and closes new ones.", url,
+                            node_.name));
+        }
+    }
+
     void judge_outcomes() {
         for (const NodeCondition::Certificate& list : node_.overdue_lists) {
             const bool expired = list.left.count() <= 0;
@@ -193,6 +204,7 @@ void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {
     NodeJudge judge(condition, out);
     judge.judge_replicas();
     judge.judge_resources();
+    judge.judge_listeners();
     judge.judge_certificates();
     add_certificate_problems(condition, out);
     judge.judge_events();

@@ -83,6 +83,8 @@ struct NodeCondition {
     std::vector<Certificate> overdue_lists{};              // of revocations
     bool hook_failing = false;
     Outcomes outcomes{};
+    std::vector<std::string> full_listeners{};  // URLs
+    bool out_of_descriptors = false;
 };
 
 void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out);

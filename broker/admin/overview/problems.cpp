@@ -111,6 +111,13 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::LoginsBlocked, "logins_blocked", kSeverityWarning, "QuorateLoginsBlocked",
      "The log of {0} gives the cause. Check the last change of users, passwords and certificates, "
      "and the node's limits."},
+    {ProblemKind::ListenerFull, "listener_full", kSeverityWarning, "QuorateListenerFull",
+     "Raise the listener's max_connections and run `quoratectl config reload`, or add nodes. "
+     "`quoratectl listener list` counts the refused connections."},
+    {ProblemKind::OutOfDescriptors, "out_of_descriptors", kSeverityCritical,
+     "QuorateFileDescriptors",
+     "Raise the open-file limit of {0} (LimitNOFILE with systemd), or add nodes. It accepts "
+     "connections again as soon as others close."},
     {ProblemKind::AuthHookFailing, "auth_hook_failing", kSeverityCritical, "QuorateAuthHookFailing",
      "Repair the service that auth.hook names, or the way to it. The log of {0} has the error."},
     {ProblemKind::AclRemoved, "acl_removed", kSeverityWarning, "QuorateAclRemoved",
@@ -222,6 +229,19 @@ void advise_on_stopped_writes(v1::Problem& problem) {
         "The node has stopped writing, so it cannot purge queues. Add disk space, remove other "
         "programs' files, or raise storage.disk_stop if it is set. It resumes by itself.");
     problem.set_runbook("QuorateAppendsRefused");
+}
+
+void advise_on_replacing(v1::Problem& problem) {
+    problem.set_advice(
+        "It becomes ready by itself. Until then, restart or replace no other node. `quoratectl "
+        "raft groups` shows the progress.");
+}
+
+void advise_on_return(v1::Problem& problem, std::string_view name) {
+    problem.set_advice(fmt::format(
+        "Start {0} with its newer data directory. If that is lost, wait until all other nodes run, "
+        "move the older directory of {0} aside, and start it with an empty one.",
+        name));
 }
 
 bool is_kind(const v1::Problem& problem, ProblemKind kind) {

@@ -44,6 +44,8 @@ enum class ProblemKind : uint8_t {
     OfflineSessionsQueueing,
     LoginsFail,
     LoginsBlocked,
+    ListenerFull,
+    OutOfDescriptors,
     AuthHookFailing,
     AclRemoved,
     CrlEnds,
@@ -75,6 +77,10 @@ void advise_on_shutdown(v1::Problem& problem);
 void advise_without_quorum(v1::Problem& problem);
 // The same for a full disk on which the node has stopped writing, so that it cannot purge.
 void advise_on_stopped_writes(v1::Problem& problem);
+// The same for a node that still copies what the one before it held, and for one that was replaced
+// and runs again while its successor is down.
+void advise_on_replacing(v1::Problem& problem);
+void advise_on_return(v1::Problem& problem, std::string_view name);
 [[nodiscard]] bool is_kind(const v1::Problem& problem, ProblemKind kind);
 
 // "1 message", "2 messages"

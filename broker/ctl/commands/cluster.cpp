@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include <quorate/v1/diagnostics.pb.h>
 #include <quorate/v1/views.pb.h>
 
 #include <fmt/chrono.h>
@@ -33,6 +34,18 @@ const char* check_goal(const std::string& text) {
                : "healthy, settled, leader, nodes=N, members=N or version=X";
 }
 
+// What the overview has against a cluster whose nodes and replicas are sound, such as slow
+// publishes.
+std::vector<std::string> warnings_of_overview(AdminClient& client) {
+    v1::OverviewReply overview;
+    std::vector<std::string> out;
+    // An older server has no overview.
+    if (client.call({"Overview.ClusterOverview"}, overview)) return out;
+    for (const v1::Problem& problem : overview.problems())
+        out.push_back(problem.severity() + ": " + problem.text());
+    return out;
+}
+
 Answer<ExitCode> show_health(AdminClient& client, const Request& request) {
     v1::HealthReply reply;
     if (auto refusal = client.call({"Nodes.ClusterHealth"}, reply)) return *refusal;
@@ -40,6 +53,12 @@ Answer<ExitCode> show_health(AdminClient& client, const Request& request) {
     Rows out{{}, {{word}}, {word}};
     for (const std::string& problem : reply.problems())
         out.rows.push_back({with_node_names(plain_reason(problem), request.output)});
+    if (reply.healthy() && request.output.for_people()) {
+        for (std::string& warning : warnings_of_overview(client)) {
+            out.rows.front() = {"healthy, with warnings"};
+            out.rows.push_back({std::move(warning)});
+        }
+    }
     const ExitCode code = tell(request, reply, std::move(out));
     return reply.healthy() ? code : ExitCode::Failure;
 }
@@ -197,8 +216,9 @@ void add_cluster_commands(CommandTable& table) {
     table.add("cluster status", show_cluster_status, "Summarize the nodes, shards and leaders.",
               "--watch 2s", table.watch);
     table.add("cluster health", show_health,
-              "Ask every node and list the problems. Exits with 1 if there are any.", "",
-              table.watch);
+              "Ask every node and list the problems. Exits with 1 if there are any. Otherwise a "
+              "table also has the warnings of `cluster overview`.",
+              "", table.watch);
     table.add_lasting("cluster wait", show_cluster_status,
                       "Wait until the cluster reaches a state.",
                       "--for settled --timeout 10m\n--for nodes=3",

@@ -318,6 +318,14 @@
       annotations:
         summary: "Node {{ NODE }} is at {{ $value | humanizePercentage }} of its connection limit"
         description: "At the limit it closes new connections."
+    - alert: QuorateListenerFull
+      expr: >-
+        increase(quorate_listener_full_total{SELF}[3m]) > 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "Node {{ NODE }} closes new connections to {{ $labels.listener }}"
+        description: "The listener is at its max_connections, or is disabled."
     - alert: QuorateLoopsLate
       expr: >-
         histogram_quantile(0.99, sum by (NODE, le)

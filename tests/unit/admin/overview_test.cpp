@@ -361,6 +361,33 @@ TEST_CASE("a drain is listed without an alarm, unlike a node that is not ready",
     CHECK(scene.reply().status() == "critical");
 }
 
+TEST_CASE("a listener that takes no connections is a problem", "[overview]") {
+    CHECK(problem_after([](NodeCondition& node) { node.out_of_descriptors = true; }) ==
+          "out_of_descriptors: n2 is out of file descriptors and accepts no connections.");
+    CHECK(problem_after([](NodeCondition& node) { node.full_listeners = {"tcp://*:1883"}; }) ==
+          "listener_full: The listener tcp://*:1883 of n2 is at max_connections and closes new "
+          "ones.");
+}
+
+TEST_CASE("a node that runs with the directory that was replaced is not called down",
+          "[overview]") {
+    Scene scene(4);
+    scene.node(4).name = "n2";
+    scene.stop(4);
+    scene.node(2).replaced_by = NodeId(4);
+    scene.node(2).state = cluster::NodeState::Leaving;
+    const v1::OverviewReply reply = scene.reply();
+    CHECK(reply.summary().starts_with("The node that replaced n2 is down;"));
+    CHECK(reply.problems(0).text().find("runs with its older directory") != std::string::npos);
+    CHECK(reply.problems(0).advice().starts_with("Start n2 with its newer data directory."));
+}
+
+TEST_CASE("a replacement that still copies asks to leave the other nodes alone", "[overview]") {
+    Scene scene(3);
+    scene.parts[2].mutable_node()->set_not_ready("replacing a lost node: still copying shard-0");
+    CHECK(scene.reply().problems(0).advice().find("replace no other node") != std::string::npos);
+}
+
 TEST_CASE("the list of problems is bounded and keeps the worst", "[overview]") {
     Scene scene(3);
     for (int count = 0; count < 2 * kOverviewProblemsMax; ++count)
