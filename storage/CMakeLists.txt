@@ -11,6 +11,7 @@ target_sources(storage_files PRIVATE
     data_directory.cpp disk_plan.cpp files/allocating_files.cpp files/compaction_reserve.cpp
     files/durable_file.cpp files/read_only_files.cpp files/reserve_file.cpp files/wal_prefill.cpp
     manual_compaction.cpp overlay_state.cpp read_only_engine.cpp rocks_open.cpp wal_tail.cpp)
+target_sources(storage_files PRIVATE files/patient_reads.cpp)
 target_sources(storage_files PRIVATE
     damage/checksums.cpp damage/readable_state.cpp damage/repair.cpp damage/scrubber.cpp
     damage/store_copy.cpp damage/store_rewrite.cpp)

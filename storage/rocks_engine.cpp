@@ -31,6 +31,7 @@
 #include "storage/files/allocating_files.h"
 #include "storage/files/compaction_reserve.h"
 #include "storage/files/durable_file.h"
+#include "storage/files/patient_reads.h"
 #include "storage/files/reserve_file.h"
 #include "storage/files/wal_prefill.h"
 #include "storage/keys.h"
@@ -79,8 +80,9 @@ Result<std::string> make_secret() {
 // Reports the first background error, and keeps `state` behind the log when that is not synced.
 class Listener final : public rocksdb::EventListener {
   public:
-    Listener(StorageCounts& counts, const StorageOptions& options)
+    Listener(StorageCounts& counts, const PatientReads& reads, const StorageOptions& options)
         : counts_(counts),
+          reads_(reads),
           on_error_(options.on_background_error),
           on_compaction_(options.on_compaction) {}
 
@@ -89,11 +91,18 @@ class Listener final : public rocksdb::EventListener {
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason,
                            rocksdb::Status* status) override {
         const Error error = rocks_error("storage", *status);
-        const bool unread =
-            is_read_error(error) && (error.message.find("pread") != std::string::npos ||
-                                     error.message.find("random read") != std::string::npos);
+        if (is_failed_read(error)) {
+            counts_.count(StorageOp::Read, error);
+            // RocksDB tries a compaction again after a second. An error that stands ends all writes
+            // and flushes of the database, which releases whoever waits for them at a stop.
+            if (reason == rocksdb::BackgroundErrorReason::kCompaction &&
+                reads_.patience() != PatientReads::Patience::None) {
+                *status = rocksdb::Status::OK();
+            }
+            return;
+        }
         if (reason == rocksdb::BackgroundErrorReason::kCompaction &&
-            (status->IsNoSpace() || unread || error.code == ErrorCode::Corrupt)) {
+            (status->IsNoSpace() || error.code == ErrorCode::Corrupt)) {
             // What it read is untouched, and it is tried again. Damage is left to a repair.
             counts_.count(StorageOp::Compact, error);
             *status = rocksdb::Status::OK();
@@ -123,6 +132,7 @@ class Listener final : public rocksdb::EventListener {
 
   private:
     StorageCounts& counts_;
+    const PatientReads& reads_;
     const std::function<void(const Error&)> on_error_;
     const decltype(StorageOptions::on_compaction) on_compaction_;
     std::function<void()> before_flush_;
@@ -161,6 +171,7 @@ class RocksEngine::Impl {
   public:
     explicit Impl(StorageOptions options) : options_(std::move(options)) {}
     ~Impl() {
+        give_up_reads();
         if (reserve_) reserve_->stop();
         // The state's flush may still ask the log to sync.
         state_.reset();
@@ -182,7 +193,7 @@ class RocksEngine::Impl {
         files_ = options_.file_system ? options_.file_system
                                       : allocating_files(*reserve_file_, plan_, wait_for_space_);
         if (!options_.log_sync_interval) files_ = with_wal_prefill(files_);
-        reserve_.emplace(files_, kept_from_compactions_);
+        reserve_.emplace(reads_.file_system(files_), kept_from_compactions_);
         env_ = rocksdb::NewCompositeEnv(reserve_->file_system());
         // The thread pools belong to the process. Each database runs one flush and one compaction
         // at a time, so with two threads in each pool neither waits for the other database.
@@ -271,7 +282,11 @@ class RocksEngine::Impl {
     void refill_reserve() {
         if (keeps_reserve_) reserve_file_->refill();
     }
-    void set_wait_for_space(bool wait) { wait_for_space_ = wait; }
+    void give_up_reads() { reads_.set_patience(PatientReads::Patience::None); }
+    void set_wait_for_space(bool wait) {
+        wait_for_space_ = wait;
+        reads_.set_patience(wait ? PatientReads::Patience::Endless : PatientReads::Patience::None);
+    }
 
   private:
     // Growth must end while level 0 can still be compacted, or no removal would ever reach the
@@ -319,6 +334,7 @@ class RocksEngine::Impl {
                                                        const std::string& name) {
         const std::string path = options_.data_dir + "/" + name;
         options.listeners.push_back(reserve_->make_listener(options));
+        options.listeners.push_back(PatientReads::make_listener());
         auto db = open_rocks(options, path);
         if (db) databases_.push_back(db->get());
         return db;
@@ -332,13 +348,14 @@ class RocksEngine::Impl {
         if (!torn) return torn.error();
         log_torn_ = *torn;
         rocksdb::Options options = log_options(env_.get(), cache_, plan_);
-        options.listeners.push_back(std::make_shared<Listener>(counts_, options_));
+        options.listeners.push_back(std::make_shared<Listener>(counts_, reads_, options_));
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log");
         if (!db) return db.error();
         auto log =
             RocksLogStore::open(std::move(*db), *files_, options_.data_dir + "/DURABLE", counts_);
         if (!log) return log.error();
         log_ = std::move(*log);
+        log_->set_patient_reads(reads_);
         if (!secret.empty()) {
             log_->set_secret(std::move(secret));
             return {};
@@ -352,7 +369,7 @@ class RocksEngine::Impl {
 
     Status open_state() {
         rocksdb::Options options = state_options(env_.get(), cache_, plan_);
-        auto listener = std::make_shared<Listener>(counts_, options_);
+        auto listener = std::make_shared<Listener>(counts_, reads_, options_);
         if (options_.log_sync_interval) {
             listener->set_before_flush([this] {
                 const Status synced = log_->sync();
@@ -371,6 +388,7 @@ class RocksEngine::Impl {
 
     const StorageOptions options_;
     StorageCounts counts_;
+    PatientReads reads_{[this](const Error& error) { counts_.count(StorageOp::Read, error); }};
     std::optional<UniqueFd> lock_;
     std::string cluster_id_;
     DiskPlan plan_;
@@ -463,6 +481,9 @@ void RocksEngine::refill_reserve() {
 }
 void RocksEngine::set_wait_for_space(bool wait) {
     impl_->set_wait_for_space(wait);
+}
+void RocksEngine::give_up_reads() {
+    impl_->give_up_reads();
 }
 Status RocksEngine::compact_log(std::atomic<bool>& cancel) {
     rocksdb::FlushOptions options;

@@ -51,8 +51,8 @@ struct StorageOptions {
     // Instead of the operating system's, for tests of power loss and disk faults.
     std::shared_ptr<rocksdb::FileSystem> file_system;
     // Called once, from a RocksDB thread, when an instance meets an error in the background (failed
-    // flush or compaction): the node must stop. A compaction that finds no room, or damage, is only
-    // counted. Default: fatal.
+    // flush or compaction): the node must stop. A failed read, and a compaction that finds no room
+    // or damage, are only counted. Default: fatal.
     std::function<void(const Error&)> on_background_error;
     // Called after each compaction, from RocksDB's threads, also two at once. May be null.
     std::function<void(bool ok, std::chrono::nanoseconds took)> on_compaction{};
@@ -154,8 +154,11 @@ class RocksEngine {
     void keep_reserve();
     // Creates the reserve, or takes back what it has given. Does nothing before `keep_reserve`.
     void refill_reserve();
-    // Whether a write that finds no space waits for it, or fails. At first it fails.
+    // Whether a write that finds no space waits for it, or fails. At first it fails. The same holds
+    // for a write or a flush that needs a read which fails, but at first that waits briefly.
     void set_wait_for_space(bool wait);
+    // Ends only the wait for reads: see is_failed_read.
+    void give_up_reads();
 
     // Both compact in steps that need little free space, and return when removed data has left the
     // disk, or soon after `cancel` turns true. No groups: all. *Thread*: one that may block.

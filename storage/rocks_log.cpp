@@ -6,6 +6,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 
+#include "storage/files/patient_reads.h"
 #include "storage/memtable/append_hints.h"
 #include "storage/records.h"
 #include "storage/rocks_engine.h"
@@ -16,13 +17,18 @@ namespace {
 
 class DatabaseRecords final : public LogRecords {
   public:
-    explicit DatabaseRecords(rocksdb::DB& db) : db_(db) {}
+    // With `reads`, get() waits and tries again.
+    explicit DatabaseRecords(rocksdb::DB& db, PatientReads* reads = nullptr)
+        : db_(db), reads_(reads) {}
 
     [[nodiscard]] Result<bool> get(std::string_view key, std::string& value) const override {
-        const rocksdb::Status status = db_.Get(rocksdb::ReadOptions(), key, &value);
-        if (status.IsNotFound()) return false;
-        if (!status.ok()) return rocks_error("reading the log", status);
-        return true;
+        for (uint32_t failures = 0;; ++failures) {
+            const rocksdb::Status status = db_.Get(rocksdb::ReadOptions(), key, &value);
+            if (status.ok() || status.IsNotFound()) return status.ok();
+            Error error = rocks_error("reading the log", status);
+            if (reads_ == nullptr || !is_failed_read(error) || !reads_->pause(error, failures))
+                return error;
+        }
     }
     [[nodiscard]] Status scan(std::string_view from, std::string_view to,
                               const Callback& callback) const override {
@@ -39,6 +45,7 @@ class DatabaseRecords final : public LogRecords {
 
   private:
     rocksdb::DB& db_;
+    PatientReads* reads_;
 };
 
 void add(rocksdb::WriteBatch& out, const LogOperation& operation) {
@@ -104,7 +111,7 @@ Status RocksLogStore::read_marks() {
 Status RocksLogStore::write(std::span<const LogBatch> batches, Durability durability) {
     const std::lock_guard lock(mutex_);
     operations_.clear();
-    const DatabaseRecords records(*db_);
+    const DatabaseRecords records(*db_, reads_);
     for (const LogBatch& batch : batches) {
         const Status translated = table_.translate(batch, records, operations_);
         if (!translated) return translated;

@@ -20,6 +20,7 @@ class FileSystem;
 
 namespace quorate::storage {
 
+class PatientReads;
 class StorageCounts;
 enum class StorageOp : uint8_t;
 
@@ -38,6 +39,8 @@ class RocksLogStore final : public LogStore {
 
     // Stands in front of each write from now on: see wal_tail.h. Before the first one.
     void set_secret(std::string secret) { secret_ = std::move(secret); }
+    // From now on a write outlasts the failure of a read that it needs. `reads` outlives the store.
+    void set_patient_reads(PatientReads& reads) { reads_ = &reads; }
 
     [[nodiscard]] Status write(std::span<const LogBatch> batches, Durability durability) override;
     [[nodiscard]] Status sync() override;
@@ -61,6 +64,7 @@ class RocksLogStore final : public LogStore {
     rocksdb::FileSystem& files_;
     const std::string mark_path_;
     StorageCounts& counts_;
+    PatientReads* reads_ = nullptr;
     std::string secret_;
 
     mutable std::mutex mutex_;  // held over a write, so that a mark never runs ahead of the disk

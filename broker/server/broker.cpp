@@ -589,6 +589,7 @@ void Broker::stop() {
     if (std::exchange(stopped_, true)) return;
     const bool served = health_.serving() != nullptr;
     health_.set_serving(nullptr);
+    if (cluster_ != nullptr) cluster_->give_up_reads();
     if (http_ != nullptr) http_->stop();
     health_server_.reset();
     if (connectors_) connectors_->store().stop_waiting();

@@ -1,6 +1,7 @@
 #include "cluster/group/group_host.h"
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <latch>
 #include <map>
@@ -11,6 +12,7 @@
 #include "cluster/group/housekeeper.h"
 #include "cluster/group/load_thread.h"
 #include "proto/base/assert.h"
+#include "storage/files/patient_reads.h"
 #include "storage/keys.h"
 
 namespace quorate::cluster {
@@ -44,6 +46,10 @@ class GroupHost::Impl {
     Status start();
     void stop();
     Status flush() { return house_->flush(); }
+    void give_up_reads() {
+        stopping_ = true;
+        engine_->give_up_reads();
+    }
 
     [[nodiscard]] uint32_t workers() const { return options_.workers; }
     Worker& worker(WorkerId id) { return *workers_.at(id.value()); }
@@ -100,6 +106,7 @@ class GroupHost::Impl {
     std::map<GroupId, Plan> plan_;  // constant once it runs
     MetricsShard* writer_metrics_ = nullptr;
     bool running_ = false;
+    std::atomic<bool> stopping_{false};
     std::unique_ptr<Housekeeper> house_;  // gone before those it keeps house for
 };
 
@@ -127,7 +134,11 @@ Status GroupHost::Impl::open() {
     }
     storage::LogWriterOptions writer;
     writer.sync_interval = options_.sync_interval;
-    writer.on_failure = [this](const Error& error) { failed(error); };
+    writer.on_failure = [this](const Error& error) {
+        failed(error);
+        for (const auto& worker : workers_)
+            worker->abandon_log();
+    };
     if (writer_metrics_ != nullptr) {
         writer.on_round = [this](const storage::LogRound& round) {
             writer_metrics_->observe<Metric::RaftFsync>(round.write);
@@ -213,6 +224,8 @@ void GroupHost::Impl::make_house() {
 }
 
 void GroupHost::Impl::failed(const Error& error) {
+    // A stop ends the wait for a read. What was not written has not been promised to anybody.
+    if (stopping_ && storage::is_failed_read(error)) return;
     if (options_.log != nullptr)
         options_.log->error({"storage_failed", "storage failed"}, {{"error", error.message}});
     if (!options_.on_failure) QUORATE_FATAL(error.message.c_str());
@@ -357,6 +370,7 @@ std::vector<GroupReport> GroupHost::Impl::reports() {
 
 void GroupHost::Impl::stop() {
     if (!running_) return;
+    give_up_reads();
     engine_->set_wait_for_space(false);
     loads_.stop();
     house_->stop();
@@ -369,7 +383,9 @@ void GroupHost::Impl::stop() {
     Status flushed = engine_->state().flush();
     if (flushed) flushed = engine_->log().write_durable_mark();
     if (flushed) return;
-    if (flushed.error().code != ErrorCode::LimitExceeded) return failed(flushed.error());
+    if (flushed.error().code != ErrorCode::LimitExceeded &&
+        !storage::is_failed_read(flushed.error()))
+        return failed(flushed.error());
     if (options_.log != nullptr) {
         options_.log->warn(
             {"shutdown_flush_failed",
@@ -446,6 +462,9 @@ storage::DiskWatch& GroupHost::disk_watch() {
 }
 void GroupHost::set_disk_marks(storage::DiskMarks marks) {
     impl_->set_disk_marks(marks);
+}
+void GroupHost::give_up_reads() {
+    impl_->give_up_reads();
 }
 Status GroupHost::flush_now() {
     return impl_->flush();

@@ -116,6 +116,9 @@ class GroupHost {
     // Not called when the host stops before. Requires: started.
     void remove(GroupId id, std::function<void(Status)> done);
 
+    // When a stop begins, before it waits for any thread that may itself wait for a flush or a
+    // write. Those fail from now on if they need a read that fails. Thread: any.
+    void give_up_reads();
     // Clean: no more tasks, what is under way becomes durable, state flushed, mark written.
     // Nothing acknowledged depends on it.
     void stop();

@@ -64,6 +64,15 @@ class Worker::Impl final : InlineWork {
         thread_.join();
     }
 
+    void abandon_log() {
+        {
+            const std::lock_guard lock(mutex_);
+            log_abandoned_ = true;
+            signalled_ = true;
+        }
+        alarm_->ring();
+    }
+
     bool post(Task& task) {
         Posted posted{std::move(task), InlineRunner::active()};
         if (mailbox_.try_push(posted)) return true;
@@ -319,7 +328,8 @@ class Worker::Impl final : InlineWork {
     // Stopping, and nothing is posted, proposed or with the log writer any more.
     bool finished() {
         const std::lock_guard lock(mutex_);
-        return stopping_ && runner_.requests_in_flight() == 0 && mailbox_.size() == 0;
+        return stopping_ && (log_abandoned_ || runner_.requests_in_flight() == 0) &&
+               mailbox_.size() == 0;
     }
 
     const WorkerOptions options_;
@@ -330,6 +340,7 @@ class Worker::Impl final : InlineWork {
     bool running_ = true;         // some thread runs the turns; its own at first and after the stop
     bool signalled_ = false;
     bool stopping_ = false;
+    bool log_abandoned_ = false;
     Mailbox<Posted> mailbox_;
     std::thread thread_;
     std::atomic<uint64_t> turns_{0};
@@ -353,6 +364,9 @@ Worker::Worker(WorkerOptions options, GroupContext context, storage::LogSink& si
 Worker::~Worker() = default;
 void Worker::start() {
     impl_->start();
+}
+void Worker::abandon_log() {
+    impl_->abandon_log();
 }
 void Worker::stop() {
     impl_->stop();

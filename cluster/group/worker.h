@@ -57,6 +57,8 @@ class Worker {
     // Runs what is posted until then, finishes what is with the log writer, ends the thread.
     // Requires: the log writer still runs.
     void stop();
+    // From any thread. The log writer has ended, so `stop` must not wait for it.
+    void abandon_log();
 
     // False, and the task untouched, when the mailbox is full: never blocks.
     [[nodiscard]] bool post(Task& task);

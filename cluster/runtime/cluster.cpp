@@ -400,6 +400,7 @@ void Cluster::Impl::report(WorkerId worker) {
 }
 
 void Cluster::Impl::stop() {
+    if (running) host->give_up_reads();
     if (exchange) exchange->note_loops_stopped();
     if (damage) damage->grants().stop();
     if (running) nodes->leave();
@@ -464,6 +465,10 @@ bool Cluster::wait_until_serving(std::chrono::milliseconds limit) {
 
 void Cluster::hand_over() {
     if (impl_->running) impl_->nodes->hand_over();
+}
+
+void Cluster::give_up_reads() {
+    if (impl_->running) impl_->host->give_up_reads();
 }
 
 void Cluster::stop() {

@@ -181,6 +181,8 @@ class Cluster {
     [[nodiscard]] bool wait_until_serving(std::chrono::milliseconds limit);
     // Before the clients are told of a wanted stop: other nodes shall lead from now on.
     void hand_over();
+    // As GroupHost::give_up_reads.
+    void give_up_reads();
     // After the loops have stopped. Idempotent.
     void stop();
 
