@@ -57,6 +57,10 @@ class HistoryScan::Reader {
         bool whole = code_ == HistoryCode::Ok;
         for (auto span = scan_.spans_.begin(); whole && span != scan_.spans_.end(); ++span)
             whole = read_span({span->segment, std::max(span->from, from_), span->to});
+        if (failed_read_) {
+            code_ = HistoryCode::Unavailable;
+            if (scan_.report_) scan_.report_(*failed_read_);
+        }
         HistoryPage page = scan_.last_page(from_);
         page.code = code_;
         page.complete = page.complete && whole;
@@ -92,11 +96,18 @@ class HistoryScan::Reader {
                                history_index_prefix(session, end).view());
     }
 
+    // Whether the store has answered without an error.
+    template <typename Read>
+    bool succeeded(const Read& read) {
+        if (!read.ok() && read.error().code != ErrorCode::Corrupt) failed_read_ = read.error();
+        return read.ok();
+    }
+
     // Raises `first` to the oldest number that the store has now.
     HistoryCode stored_first(uint64_t& first) {
         const Result<bool> found =
             store_.get(history_segment_key(scan_.session_, 0).view(), value_);
-        if (!found.ok()) return HistoryCode::Failed;
+        if (!succeeded(found)) return HistoryCode::Failed;
         // The history or this replica has gone. The next plan says which.
         if (!*found) return HistoryCode::Unavailable;
         const auto head = HistoryHead::read(value_);
@@ -131,12 +142,12 @@ class HistoryScan::Reader {
                                                                  : HistoryCode::Ok;
     }
 
-    // Its view lives until the next call. Nothing: it is missing or damaged.
+    // Its view lives until the next call. Nothing: it is missing, damaged or unreadable.
     std::optional<HistoryRecord> fetch(uint64_t number) {
         const StateKey key = history_message_key(scan_.session_, number);
         if (messages_ == nullptr) {
             const Result<bool> found = store_.get(key.view(), value_);
-            return found.ok() && *found ? HistoryRecord::read(value_) : std::nullopt;
+            return succeeded(found) && *found ? HistoryRecord::read(value_) : std::nullopt;
         }
         if (fetched_ != 0 && fetched_ + 1 == number && messages_->valid()) {
             messages_->next();
@@ -144,7 +155,9 @@ class HistoryScan::Reader {
             messages_->seek(key.view());
         }
         fetched_ = number;
-        if (!messages_->valid() || messages_->key() != key.view()) return std::nullopt;
+        if (!succeeded(messages_->status()) || !messages_->valid() ||
+            messages_->key() != key.view())
+            return std::nullopt;
         return HistoryRecord::read(messages_->value());
     }
 
@@ -197,7 +210,7 @@ class HistoryScan::Reader {
             if (++matched > kIndexMatchesMax) return false;
             if (number >= span.from && number < span.to) matches_.push_back(number);
         }
-        return index_->status().ok() || fail();
+        return succeeded(index_->status()) || fail();
     }
 
     // False: the page ends before this message.
@@ -242,6 +255,7 @@ class HistoryScan::Reader {
     std::unique_ptr<storage::StateCursor> messages_;  // null: they are read singly
     std::unique_ptr<storage::StateCursor> index_;     // null: it would not help
     HistoryCode code_ = HistoryCode::Ok;
+    std::optional<Error> failed_read_;
     uint64_t from_;
     uint64_t fetched_ = 0;   // where `messages_` stands
     uint64_t position_ = 0;  // HistoryPage::next, if the page ends now

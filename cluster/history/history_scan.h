@@ -12,10 +12,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "cluster/history/history_query.h"
 #include "cluster/history/history_records.h"
+#include "proto/base/result.h"
 
 namespace quorate::storage {
 class StateStore;
@@ -38,6 +40,9 @@ class HistoryScan {
     // is not dropped during the call. `out_of_time` ends the page early, after some progress.
     [[nodiscard]] HistoryPage read(const storage::StateStore& store,
                                    const std::function<bool()>& out_of_time) const;
+    // A read that fails and may pass makes the page Unavailable. `report` is told the cause, on the
+    // thread of read().
+    void on_failed_read(std::function<void(const Error&)> report) { report_ = std::move(report); }
     // Whether read() would use the store. If not, the worker may call it itself.
     [[nodiscard]] bool reads_store() const { return aging_end_ != 0 || !spans_.empty(); }
 
@@ -69,6 +74,7 @@ class HistoryScan {
     uint64_t aging_end_ = 0;   // messages from `from_` up to here may be too old; 0: none is
     std::vector<Span> spans_;  // in the order of reading; the times of other segments do not match
     bool more_spans_ = false;  // than kSpansMax
+    std::function<void(const Error&)> report_;
 };
 
 }  // namespace quorate::cluster

@@ -198,10 +198,11 @@ void NodeLook::read_topic(const ShardRunner& shard, const std::string& name, Top
     if (shard.shard() == out.shard) {
         TopicOwner& owner = out.owner.emplace();
         (void)shard.services().match(name, owner.destinations, false);
-        // A damaged record is told by the shard itself.
-        (void)state.retained_get(name, state.now(), [&owner](const RetainedView& retained) {
+        const auto found = state.retained_get(name, state.now(), [&](const RetainedView& retained) {
             owner.retained_bytes = retained.message.payload.size();
         });
+        // The index knows that there is one, and its size together with topic and properties.
+        if (!found.ok()) owner.retained_bytes = state.retained_from(name, state.now()).second;
     }
     for (const SessionId id : state.subscribers(name)) {
         if (out.subscribers.size() >= kSubscribersMax) {

@@ -252,18 +252,19 @@ Status Outbox::load(const storage::StateStore& store, MessageStore& bodies) {
                              result = load_entry(key, value, bodies);
                              return result.ok();
                          });
-    if (scanned.ok() && result.ok()) index_loaded(store, bodies);
-    return scanned.ok() ? result : scanned;
+    if (!scanned.ok() || !result.ok()) return scanned.ok() ? result : scanned;
+    return index_loaded(store, bodies);
 }
 
-// A body that cannot be read is reported when its entry is handed over.
-void Outbox::index_loaded(const storage::StateStore& store, const MessageStore& bodies) {
+// A damaged body is reported when its entry is handed over.
+Status Outbox::index_loaded(const storage::StateStore& store, const MessageStore& bodies) {
     std::string scratch;
     for (auto& [name, target] : targets_) {
         if (name.kind != OutboxTargetKind::Topic) continue;
         for (auto& [number, entry] : target.entries) {
             if (entry.event) continue;
             const auto flat = bodies.read(entry.body, store, scratch);
+            if (!flat.ok() && flat.error().code != ErrorCode::Corrupt) return flat.error();
             const auto message = flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
             if (!message || (message->author.empty() && !message->retain)) continue;
             entry.awaited = await_key(message->publisher, !message->author.empty());
@@ -271,6 +272,7 @@ void Outbox::index_loaded(const storage::StateStore& store, const MessageStore& 
             awaited_.emplace(entry.awaited, entry.body);
         }
     }
+    return {};
 }
 
 std::vector<BodyId> Outbox::awaited(AwaitKey key, std::size_t max) const {

@@ -151,7 +151,7 @@ class Outbox {
                                          OutboxNumber number) const;
     void mark_dirty(const OutboxTarget& name, Target& target);
     void account(const OutboxEntry& entry, bool added);
-    void index_loaded(const storage::StateStore& store, const MessageStore& bodies);
+    [[nodiscard]] Status index_loaded(const storage::StateStore& store, const MessageStore& bodies);
 
     ShardId source_;
     Limits limits_;

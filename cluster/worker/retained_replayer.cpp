@@ -115,7 +115,11 @@ void RetainedReplayer::read_page(const RetainedQuery& query) {
         auto* runner = static_cast<ShardRunner*>(at->second);
         if (part.at.shard != runner->shard()) part.at = {runner->shard(), {}};
         const Result<bool> all = runner->retained(part, room, page);
-        if (!all.ok()) return;  // it is asked for again, where the shard is led then
+        if (!all.ok()) {
+            // After damage it is asked for again where the shard is led then.
+            if (all.error().code != ErrorCode::Corrupt) ask_later(query);
+            return;
+        }
         if (!*all || !query.whole_worker) break;
         if (page.messages.size() >= room && std::next(at) != runners_.all.end()) {
             page.next =

@@ -1,7 +1,8 @@
 // Reads pages of retained messages, for loops and into the queues of durable sessions.
 //
-// Thread: the worker's. Owner: the WorkerMode. Errors: a page that cannot be read is not answered,
-// and is asked for again. Spec: G4.
+// Thread: the worker's. Owner: the WorkerMode. Errors: a page with a damaged record is not
+// answered, and one whose read has failed is answered as `full`. Both are asked for again. Spec:
+// G4.
 #pragma once
 
 #include <cstdint>

@@ -139,7 +139,7 @@ grpc::Status HistorySource::read(const cluster::HistoryQuery& query, cluster::Hi
     }
     return {UNAVAILABLE,
             fmt::format("history {} did not answer: shard {} has no leader confirmed by a quorum, "
-                        "or too many reads are waiting",
+                        "too many reads are waiting, or its disk fails to read",
                         name_, shard_.value())};
 }
 

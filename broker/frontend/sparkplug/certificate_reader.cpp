@@ -63,7 +63,7 @@ bool CertificateReader::begin(const Client& client, const sparkplug::Topic& topi
 
 void CertificateReader::on_page(const cluster::RetainedPage& page) {
     const auto found = queries_.find(page.token);
-    if (found == queries_.end()) return;
+    if (found == queries_.end() || page.full) return;  // a failed read is asked for again
     silent_until_.erase(found->second.shard);
     std::string_view certificate;
     if (!page.messages.empty()) {

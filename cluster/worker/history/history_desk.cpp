@@ -140,6 +140,11 @@ void HistoryDesk::begin_scan(uint64_t id) {
             answer(id, std::move(held));
         });
     };
+    scan.on_failed_read([this, shard = request.shard](const Error& error) {
+        worker_.post_reserved([this, shard, error] {
+            if (ShardRunner* leader = serving(shard)) leader->warn_of_read(error);
+        });
+    });
     executor_.submit({request.shard, std::move(scan), &runner->store(), share, done});
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/worker/leader/read_retry.h"
 #include "proto/mqtt/origin.h"
 
 namespace quorate::cluster {
@@ -33,6 +34,7 @@ void OutboxDriver::stop() {
     positions_.clear();
     touched_.clear();
     paused_.clear();
+    unreadable_.clear();
     done_.clear();
     returned_.clear();
     denied_.clear();
@@ -70,16 +72,19 @@ bool OutboxDriver::has_ended(const OutboxTarget& target) const {
 
 Status OutboxDriver::drive(const ShardState& state, ClusterTime now) {
     if (std::exchange(all_touched_, false)) touch(state.outbox_targets());
+    Status result;
     for (const OutboxTarget& target : std::exchange(touched_, {})) {
         if (has_ended(target)) continue;  // NodeDown takes its entries back
+        if (unreadable_.contains(target)) continue;
         Position& position = positions_[target];
         if (position.attempt == 0) position.attempt = ++attempts_;
-        Status status = target.kind == OutboxTargetKind::Node
-                            ? drive_node(target, position, state, now)
-                            : drive_shard(target, position, state, now);
-        if (!status.ok()) return status;
+        const Status status = target.kind == OutboxTargetKind::Node
+                                  ? drive_node(target, position, state, now)
+                                  : drive_shard(target, position, state, now);
+        if (!status.ok()) unreadable_.insert(target);
+        keep_worse(result, status);
     }
-    return {};
+    return result;
 }
 
 Status OutboxDriver::drive_shard(const OutboxTarget& target, Position& position,

@@ -4,7 +4,7 @@
 // Volatile: a new leader starts at the first unfinished entry, and targets recognize repeats.
 //
 // Thread: the shard's worker. Owner: the ShardRunner. Errors: drive() answers Corrupt with the key
-// of a damaged record. Spec: R-5.
+// of a damaged record, or Io. That target then waits where it is for retry_reads(). Spec: R-5.
 #pragma once
 
 #include <cstdint>
@@ -45,6 +45,7 @@ class OutboxDriver {
     // Some targets wait for access rules or for their link; resume() is due a little later.
     [[nodiscard]] bool paused() const { return !paused_.empty(); }
     void resume();
+    void retry_reads() { touched_.merge(std::exchange(unreadable_, {})); }
 
     void end(const OutboxTarget& target, OutboxNumber number, Ending /*why*/) {
         done_[target].push_back(number);
@@ -100,6 +101,7 @@ class OutboxDriver {
     std::map<OutboxTarget, Position> positions_;
     std::set<OutboxTarget> touched_;
     std::set<OutboxTarget> paused_;
+    std::set<OutboxTarget> unreadable_;
     bool all_touched_ = false;
     uint32_t attempts_ = 0;
     Numbers done_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/sessions/queue.h"
+#include "cluster/worker/leader/read_retry.h"
 
 namespace quorate::cluster {
 namespace {
@@ -63,6 +64,19 @@ void SessionFeed::windows_moved() {
         found->second.at_window = false;
         touch(session);
     }
+}
+
+void SessionFeed::retry_reads() {
+    for (const SessionId session : std::exchange(unreadable_, {}))
+        touch(session);
+}
+
+void SessionFeed::clear() {
+    feeds_.clear();
+    touched_.clear();
+    at_window_.clear();
+    at_gate_.clear();
+    unreadable_.clear();
 }
 
 void SessionFeed::await_window(SessionId session, Feed& feed) {
@@ -125,8 +139,10 @@ Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
         const auto found = feeds_.find(session);
         if (found == feeds_.end()) continue;
         found->second.touched = false;
+        if (unreadable_.contains(session)) continue;
         const Status sent = send_one(state, session, found->second, leader_now, expired);
-        if (!sent.ok()) result = sent;
+        if (!sent.ok()) unreadable_.insert(session);
+        keep_worse(result, sent);
     }
     return result;
 }

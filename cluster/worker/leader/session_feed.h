@@ -13,12 +13,14 @@
 // Volatile: a new leader starts with none and the loops ask again.
 //
 // Thread: the shard's worker. Owner: the shard's runner. Errors: send() answers Corrupt with the
-// key of a damaged queue entry, which is never sent. Spec: R-6; MQTT 5 §4.9 (Flow Control).
+// key of a damaged queue entry, which is never sent, or Io. That session then waits where it is
+// for retry_reads(). Spec: R-6; MQTT 5 §4.9 (Flow Control).
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "cluster/exchange/traffic.h"
@@ -40,7 +42,8 @@ class SessionFeed {
     void ended(SessionId session) { feeds_.erase(session); }
     // The committed window of some session moved: tries those that waited for it.
     void windows_moved();
-    void clear() { feeds_.clear(), touched_.clear(), at_window_.clear(), at_gate_.clear(); }
+    void retry_reads();
+    void clear();
 
     [[nodiscard]] std::size_t size() const { return feeds_.size(); }
     [[nodiscard]] bool idle() const { return touched_.empty() && at_gate_.empty(); }
@@ -111,6 +114,7 @@ class SessionFeed {
     std::vector<SessionId> at_window_;
     std::vector<SessionId> at_gate_;  // wait for the worker's budget, or for memory
     ClusterTime gate_due_;
+    std::set<SessionId> unreadable_;
 };
 
 }  // namespace quorate::cluster

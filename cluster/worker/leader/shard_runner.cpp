@@ -399,10 +399,9 @@ void ShardRunner::send_answers() {
         if (auto* attach = std::get_if<AttachResult>(&answer.result)) {
             attach->will_unfinished = state_->will_unfinished(attach->session) &&
                                       services_.mode().has(Feature::PublishOrder);
-            if (attach->gateway) {
-                Result<std::string> will = state_->stored_will(attach->session);
-                if (!will.ok()) return damaged(will.error());
-                attach->gateway->will = std::move(*will);
+            if (attach->gateway && !add_will(answer)) {
+                without_will_.push_back(std::move(answer));
+                continue;
             }
         }
         const auto waiting = waiting_.find(at);
@@ -425,6 +424,60 @@ void ShardRunner::send_answers() {
         ops.push_back(directory_op(filter, state_->routes().routes_of(filter)));
     }
     show(std::move(ops), std::move(when_shown));
+}
+
+bool ShardRunner::add_will(Answer& answer) {
+    const auto& attach = std::get<AttachResult>(answer.result);
+    Result<std::string> will = state_->stored_will(attach.session);
+    if (will.ok()) {
+        attach.gateway->will = std::move(*will);
+        return true;
+    }
+    check_read(will.error());
+    // A connection that has lost its session needs none, and its answer must not pile up.
+    const auto session = state_->session(attach.session);
+    return !session || session->epoch != attach.epoch;
+}
+
+void ShardRunner::check_read(const Status& read) {
+    if (read.ok()) return;
+    if (read.error().code == ErrorCode::Corrupt) return damaged(read.error());
+    warn_of_read(read.error());
+    read_retry_.failed(group_->time());
+    schedule_read_retry();
+}
+
+void ShardRunner::warn_of_read(const Error& error) {
+    constexpr uint64_t kWarnEveryMs = 60'000;
+    const ClusterTime now = group_->time();
+    if (warned_of_read_at_ && now.value() < warned_of_read_at_->value() + kWarnEveryMs) return;
+    warned_of_read_at_ = now;
+    log_.warn({"state_read_failed", "cannot read the state; trying again"},
+              {{"shard", shard_.value()}, {"error", error.message}});
+}
+
+void ShardRunner::retry_reads() {
+    if (!read_retry_.take_due(group_->time())) return schedule_read_retry();
+    feed_.retry_reads();
+    shared_.retry_reads();
+    outbox_.retry_reads();
+    for (Answer& answer : std::exchange(without_will_, {})) {
+        if (add_will(answer)) {
+            services_.route_answer({group_id(), std::move(answer)});
+        } else {
+            without_will_.push_back(std::move(answer));
+        }
+    }
+}
+
+// Any turn does what is due, so the timer only has to cause one.
+void ShardRunner::schedule_read_retry() {
+    const auto due_at = read_retry_.due_at();
+    if (!due_at || retry_scheduled_ || worker_ == nullptr) return;
+    const std::chrono::milliseconds wait(due_at->value() -
+                                         std::min(*due_at, group_->time()).value());
+    retry_scheduled_ =
+        worker_->call_later(wait + kTimerSlack, [this] { retry_scheduled_ = false; }).ok();
 }
 
 std::vector<DirectoryOp> ShardRunner::table_ops() const {
@@ -459,6 +512,7 @@ void ShardRunner::begin_leading() {
     for (const LetGo& request : requests)
         let_gos_.ask(request);
     owe_node_downs();
+    if (!without_will_.empty()) read_retry_.failed(group_->time());
     shared_.start(term());
     for (const std::string& group : state_->groups())
         shared_.restore(group, *state_);
@@ -485,6 +539,8 @@ void ShardRunner::end_leading() {
     // Some may yet be committed; alone, all are.
     if (policy().lanes_resend) services_.exchange().count_lost(promotions_.clear());
     let_gos_.clear();
+    read_retry_ = {};
+    if (policy().lanes_resend) without_will_.clear();
     if (policy().lanes_resend) claims_.clear();  // alone, what waits is still proposed
     supervisor_.clear();
     rule_holds_.clear();
@@ -553,8 +609,9 @@ void ShardRunner::report_done() {
 }
 
 bool ShardRunner::has_work() const {
-    return leading() && (limits_unsettled() || !gate_.open() || !shared_.idle() || !feed_.idle() ||
-                         outbox_.has_work() || announcer_.has_work(*state_));
+    return leading() &&
+           (limits_unsettled() || !gate_.open() || !shared_.idle() || !feed_.idle() ||
+            outbox_.has_work() || announcer_.has_work(*state_) || read_retry_.active());
 }
 
 void ShardRunner::work() {
@@ -565,16 +622,15 @@ void ShardRunner::work() {
         presence_dirty_ = true;
     }
     if (!gate_.open()) open_gate();
+    if (read_retry_.active()) retry_reads();
     report_qos0();
     schedule_flow();
     if (!held_) deal_with_others();
     if (announcer_.has_work(*state_)) announce_clients();
     if (shared_.idle() && feed_.idle()) return log_drops();
     const ClusterTime now = group_->time();
-    if (announced_ && !held_) {
-        if (const Status worked = shared_.work(*state_, now); !worked.ok()) damaged(worked.error());
-    }
-    if (const Status sent = feed_.send(*state_, now, expired_); !sent.ok()) damaged(sent.error());
+    if (announced_ && !held_) check_read(shared_.work(*state_, now));
+    check_read(feed_.send(*state_, now, expired_));
     settle_expired();
     log_drops();
     schedule_flow();
@@ -999,7 +1055,7 @@ Result<bool> ShardRunner::retained(const RetainedQuery& query, uint32_t room, Re
     const auto next =
         state_->retained_scan(query.filter, query.at.after, kRetainedSteps, group_->time(), take);
     if (!next.ok()) {
-        damaged(next.error());
+        check_read(next.error());
         return next.error();
     }
     if (!next->has_value()) return true;
@@ -1008,8 +1064,7 @@ Result<bool> ShardRunner::retained(const RetainedQuery& query, uint32_t room, Re
 }
 
 bool ShardRunner::has_retained(std::string_view topic) const {
-    const auto found = state_->retained_get(topic, group_->time(), [](const RetainedView&) {});
-    return found.ok() && *found;
+    return state_->retained_from(topic, group_->time()).first == topic;
 }
 
 void ShardRunner::route_answered(uint32_t token) {
@@ -1072,8 +1127,7 @@ void ShardRunner::on_timer() {
 }
 
 void ShardRunner::drive_outbox() {
-    if (const Status sent = outbox_.drive(*state_, group_->time()); !sent.ok())
-        return damaged(sent.error());
+    check_read(outbox_.drive(*state_, group_->time()));
     if (!outbox_.paused() || resume_scheduled_ || worker_ == nullptr) return;
     const auto resume = [this] {
         resume_scheduled_ = false;
@@ -1102,7 +1156,7 @@ void ShardRunner::hand_over_done(const HandOverDone& done) {
             if (entry.source.number == done.number)
                 supervisor_.pace_publisher(entry.message.publisher, done.hold_ms, now);
         });
-    if (!read.ok()) damaged(read.error());
+    check_read(read);  // not tried again: the next message of the publisher brings another hold
 }
 
 }  // namespace quorate::cluster

@@ -5,6 +5,9 @@
 // deliveries, routes, the outbox, timers. Nothing of that is needed for safety: a new leader finds
 // what is owed in the state.
 //
+// A read of the state that fails holds up only what needs it, and is tried again (ReadRetry). Only
+// a damaged or missing record stops the replica.
+//
 // Thread: the shard's worker. Owner: the Cluster. Errors: see StateMachine.
 // Spec.
 #pragma once
@@ -37,6 +40,7 @@
 #include "cluster/worker/leader/outbox_driver.h"
 #include "cluster/worker/leader/outbox_watch.h"
 #include "cluster/worker/leader/promotion_budget.h"
+#include "cluster/worker/leader/read_retry.h"
 #include "cluster/worker/leader/route_driver.h"
 #include "cluster/worker/leader/session_feed.h"
 #include "cluster/worker/leader/shared_leader.h"
@@ -76,7 +80,7 @@ class ShardRunner final : public GroupRunnerBase {
     void presence(const SharedPresence& presence);
     void query_outbox(const OutboxQuery& query) { outbox_watch_.query(query, *state_); }
     // Adds a page of at most `room` messages; false when this shard has more (see `page.next`).
-    // Corrupt: nobody knows what it has.
+    // Corrupt or Io: nobody knows what it has.
     [[nodiscard]] Result<bool> retained(const RetainedQuery& query, uint32_t room,
                                         RetainedPage& page);
     // See ShardState::replay_room.
@@ -111,6 +115,8 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] bool order(std::span<const CommandBody> bodies, OrderDone done);
     // A scan has found a record missing or damaged. Requires: serving().
     void history_unreadable(std::string_view client_id);
+    // A read has failed, and may pass. Logs it, at most once a minute.
+    void warn_of_read(const Error& error);
     void drop_kept_qos0(SessionId session) { kept_qos0_.drop(session); }
     // What expiry is compared with. Requires: serving().
     [[nodiscard]] ClusterTime time() const { return group_->time(); }
@@ -177,6 +183,12 @@ class ShardRunner final : public GroupRunnerBase {
     void report_live(const mqtt::MessageView& message);
     void report_unpromoted(const mqtt::MessageView& message, std::span<const SessionId> sessions);
     void send_answers();
+    // Adds the stored will to the answer for an MQTT-SN client. False: it could not be read.
+    [[nodiscard]] bool add_will(Answer& answer);
+    // If `read` has failed: stops the replica for damage, or else plans retry_reads().
+    void check_read(const Status& read);
+    void retry_reads();
+    void schedule_read_retry();
     void drive_outbox();
     void report_done();
     void repeat_let_gos();
@@ -226,8 +238,12 @@ class ShardRunner final : public GroupRunnerBase {
     // Positions in actions_.answers of those that wait for routes, and for which.
     std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
     std::vector<SessionFeed::Expired> expired_;
-    uint64_t retained_count_ = 0;  // as last told to the worker, without the exempt ones
-    uint64_t session_count_ = 0;   // the same
+    ReadRetry read_retry_;
+    std::vector<Answer> without_will_;  // wait for add_will()
+    std::optional<ClusterTime> warned_of_read_at_;
+    bool retry_scheduled_ = false;  // of read_retry_
+    uint64_t retained_count_ = 0;   // as last told to the worker, without the exempt ones
+    uint64_t session_count_ = 0;    // the same
     // Other nodes know who leads. What they answer to this shard's leader found nobody before.
     bool announced_ = !policy().announces;
     bool held_ = false;

@@ -9,6 +9,7 @@
 #include "cluster/mutants.h"
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/leader/read_retry.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
 
@@ -310,6 +311,12 @@ void SharedLeader::retry() {
     if (!std::exchange(waits_, false)) return;
     for (const auto& [name, group] : groups_) {
         if (std::exchange(group->waits, false)) look_at(*group);
+    }
+}
+
+void SharedLeader::retry_reads() {
+    for (const auto& [name, group] : groups_) {
+        if (std::exchange(group->unreadable, false)) look_at(*group);
     }
 }
 
@@ -866,7 +873,9 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         drain(*to, state);
         trim(*to, state, leader_now);
         if (to->dispatcher.watches_absences()) recall_from_absent(*to, leader_now);
-        if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
+        const Status picked = pick(*to, state, leader_now);
+        if (!picked.ok()) to->unreadable = true;
+        keep_worse(result, picked);
         if (!to->barriers.empty()) answer_barriers(*to, state);
         const bool watched = to->spread.work(status_of(*to, state)) || !to->barriers.empty();
         if (watched) waits_ = to->waits = true;
@@ -945,7 +954,7 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
 // Whoever the members are: what was queued for a durable one outlives it.
 Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime leader_now) {
     group.more = false;
-    if (group.outbox_full || group.dispatcher.members() == 0) return {};
+    if (group.outbox_full || group.unreadable || group.dispatcher.members() == 0) return {};
     if (!group.denied.empty()) {
         if (Status picked = pick_denied(group, state, leader_now); !picked.ok()) return picked;
     }

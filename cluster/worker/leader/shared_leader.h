@@ -19,7 +19,8 @@
 //
 // Thread: the shard's worker. Owner: the shard's runner. Bounded: messages held per group; beyond
 // that the publish is refused with Quota Exceeded. Groups: those with a member or a message.
-// Errors: work() answers Corrupt with the key of a damaged record. Spec: MQTT 5 §4.8.2
+// Errors: work() answers Corrupt with the key of a damaged record, or Io. That group then picks
+// nothing from its queue until retry_reads(). Spec: MQTT 5 §4.8.2
 // [MQTT-4.8.2-3] to [MQTT-4.8.2-6].
 #pragma once
 
@@ -105,6 +106,7 @@ struct LedSharedGroup {
     bool more = false;                // picking goes on when one of them is through
     uint64_t consumed = 0;            // messages given to members
     bool outbox_full = false;         // picking goes on when the outbox moves
+    bool unreadable = false;          // picking goes on with SharedLeader::retry_reads()
     // Queued messages by their Denials. They wait aside, so that they hold up no others.
     std::map<std::string, std::set<MessageNumber>> denied;
     HomeBarriers barriers;
@@ -137,6 +139,7 @@ class SharedLeader {
     // Some group waits for a member that may have hung: retry() is to be called soon.
     [[nodiscard]] bool waits() const { return waits_; }
     void retry();
+    void retry_reads();
 
     // Leads in this term.
     void start(Term term) { term_ = term; }

@@ -1,6 +1,7 @@
 // What the simulation of histories (tests/sim/history) does not come across.
 #include "cluster/history/histories.h"
 #include "tests/unit/history/connector_shard.h"
+#include "tests/unit/storage/failing_store.h"
 
 namespace quorate::cluster::testing {
 namespace {
@@ -180,6 +181,29 @@ TEST_CASE("A read goes through more segments than one plan holds", "[G13]") {
         }
         CHECK(numbers.size() == 600);
         CHECK(numbers.back() == (newest_first ? 1U : 600U));
+    }
+}
+
+TEST_CASE("A page whose read fails is unavailable, and neither damaged nor partial", "[G13]") {
+    HistoryShard shard;
+    const std::size_t count = GENERATE(3U, 70U);  // read singly, and by cursors
+    for (std::size_t i = 0; i < count; ++i)
+        shard.publish("t/a", "m");
+    shard.query.filter = GENERATE("", "t/a");
+    HistoryScan scan = shard.state().plan_history_read(shard.query, shard.now);
+    bool reported = false;
+    scan.on_failed_read([&reported](const Error&) { reported = true; });
+    for (uint64_t good = 0;; ++good) {
+        test::FailingStore store(shard.store());
+        store.fail_after(good);
+        const HistoryPage page = scan.read(store, {});
+        if (store.failures() == 0) {
+            CHECK(page.messages.size() == count);
+            break;
+        }
+        CHECK(page.code == HistoryCode::Unavailable);
+        CHECK(page.messages.empty());
+        CHECK(std::exchange(reported, false));
     }
 }
 

@@ -16,6 +16,7 @@
 #include "storage/memory_stores.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/router/node.h"
+#include "tests/unit/storage/failing_store.h"
 
 namespace quorate::cluster::testing {
 
@@ -66,7 +67,7 @@ class LedShard {
         GroupRunnerOptions runner_options;
         runner_options.post_log_done = [this] { runner_->log_done(); };
         MessageSink* links = among == nullptr ? nullptr : &links_;
-        runner_ = std::make_unique<GroupRunner>(GroupContext{log_, state_, clock_, &disk_, links},
+        runner_ = std::make_unique<GroupRunner>(GroupContext{log_, store_, clock_, &disk_, links},
                                                 sink_, runner_options);
         shard_ = std::make_unique<ShardRunner>(ShardId(0), shard_options, SharedLeaderOptions{},
                                                node_.router, Log(*logger_, "test"));
@@ -132,6 +133,9 @@ class LedShard {
         for (const auto& parcel : node_.to_loop) {
             for (const GroupAnswer& answer : parcel->answers)
                 answers[answer.answer.number.value()] = answer.answer;
+            parcel->deliveries.for_each([this](const DeliveryView& delivery) {
+                delivered.emplace_back(delivery.message.payload);
+            });
             pages.insert(pages.end(), parcel->retained.begin(), parcel->retained.end());
             taken.insert(taken.end(), parcel->taken.taken.begin(), parcel->taken.taken.end());
         }
@@ -161,9 +165,11 @@ class LedShard {
     [[nodiscard]] GroupHealth health() const { return group_->health(); }
     [[nodiscard]] ShardRunner& runner() { return *shard_; }
     [[nodiscard]] const ShardState& state() const { return shard_->state(); }
+    [[nodiscard]] test::FailingStore& store() { return store_; }
     [[nodiscard]] Node& node() { return node_; }
 
     std::map<uint64_t, Answer> answers;
+    std::vector<std::string> delivered;  // payloads
     std::vector<RetainedPage> pages;
     std::vector<TakenBatch::Taken> taken;
 
@@ -172,6 +178,7 @@ class LedShard {
     Node node_;
     storage::MemoryLogStore log_;
     storage::MemoryStateStore state_;
+    test::FailingStore store_{state_};
     StillClock clock_;
     NoLinks links_;
     PromptLog sink_{log_};

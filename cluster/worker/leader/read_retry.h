@@ -1,0 +1,46 @@
+// When a shard's leader tries again what it could not read. The delay doubles while attempts fail.
+//
+// Pure. Thread: the shard's worker. Owner: the ShardRunner.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+
+#include "proto/base/ids.h"
+#include "proto/base/result.h"
+
+namespace quorate::cluster {
+
+// Of several reads, damage must not hide behind an error that may pass.
+inline void keep_worse(Status& result, const Status& next) {
+    if (!next.ok() && (result.ok() || result.error().code != ErrorCode::Corrupt)) result = next;
+}
+
+class ReadRetry {
+  public:
+    static constexpr uint64_t kDelayMinMs = 50;
+    static constexpr uint64_t kDelayMaxMs = 5'000;
+
+    void failed(ClusterTime now) {
+        if (due_at_) return;
+        delay_ms_ = std::clamp(2 * delay_ms_, kDelayMinMs, kDelayMaxMs);
+        due_at_ = ClusterTime(now.value() + delay_ms_);
+    }
+    // Once a turn, before it reads. True: everything that has failed is to be tried in this turn.
+    [[nodiscard]] bool take_due(ClusterTime now) {
+        if (!due_at_) delay_ms_ = 0;  // the last attempt has succeeded
+        if (!due_at_ || now < *due_at_) return false;
+        due_at_.reset();
+        return true;
+    }
+    [[nodiscard]] std::optional<ClusterTime> due_at() const { return due_at_; }
+    // Whether take_due() has anything to do.
+    [[nodiscard]] bool active() const { return delay_ms_ != 0; }
+
+  private:
+    std::optional<ClusterTime> due_at_;
+    uint64_t delay_ms_ = 0;
+};
+
+}  // namespace quorate::cluster
