@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/history/histories.h"
+#include "cluster/worker/flow/mutants.h"
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/services/worker_services.h"
@@ -20,18 +21,43 @@ constexpr uint64_t kTrimStepsMax = 64;  // of one queue in a round
 // Caps are lifted when this part of both budgets has been free for so long.
 constexpr uint64_t kRoomParts = 10;
 constexpr std::chrono::milliseconds kLiftAfter{3'000};
+// A worker that has had no turn for so long has fallen behind, whatever it had proved.
+constexpr std::chrono::milliseconds kStalledAfter{2'000};
+
+// Its state follows its log.
+bool applies(const ShardRunner& shard) {
+    return shard.loaded() && shard.replica() != nullptr &&
+           shard.replica()->health() == GroupHealth::Sound;
+}
+
+// Entries or a snapshot may be on their way to it.
+bool receives(const ShardRunner& shard) {
+    const Group* replica = shard.replica();
+    return replica != nullptr && replica->health() == GroupHealth::Sound &&
+           replica->leader() != ReplicaId();
+}
+
+bool holds_messages(const ShardRunner& shard) {
+    const QueueUsage usage = shard.loaded() ? shard.state().usage() : QueueUsage();
+    return usage.disk != 0 || usage.index != 0;
+}
 
 }  // namespace
 
 BudgetEnforcer::Wake BudgetEnforcer::enforce(std::chrono::milliseconds now) {
-    now_ = now;
+    if (now - std::exchange(now_, now) > kStalledAfter) {
+        for (ShardRunner* shard : shards_)
+            shard->probe().lapse();
+    }
     if (!walk_) return look_for_work();
     Walk& walk = *walk_;
-    for (std::size_t steps = 0; walk.shard < shards_.size();) {
+    if (walk.phase == Phase::Probe && !probes_settled()) return Wake::Nobody;
+    for (std::size_t steps = 0; walk.phase != Phase::Probe && walk.shard < shards_.size();) {
         if (steps >= kBudgetStepsPerTurn) return Wake::ThisWorker;
-        const ShardRunner& shard = *shards_[walk.shard];
-        if (shard.loaded()) steps += advance(walk, shard, kBudgetStepsPerTurn - steps);
-        if (shard.loaded() && !walk.cursor.done) continue;
+        if (ShardRunner& shard = *shards_[walk.shard]; covers(walk, shard)) {
+            steps += advance(walk, shard, kBudgetStepsPerTurn - steps);
+            if (!walk.cursor.done) continue;
+        }
         ++walk.shard;
         walk.cursor = {};
         walk.used = UINT64_MAX;
@@ -48,10 +74,8 @@ BudgetEnforcer::Wake BudgetEnforcer::enforce(std::chrono::milliseconds now) {
 BudgetEnforcer::Wake BudgetEnforcer::look_for_work() {
     TrimRounds& rounds = budgets_.rounds();
     const uint64_t step = rounds.step();
-    if (std::exchange(step_, step) != step && TrimRounds::phase_of(step) != Phase::Idle) {
-        walk_ = Walk{TrimRounds::phase_of(step)};
-        return Wake::ThisWorker;
-    }
+    if (std::exchange(step_, step) != step) begin_walk(TrimRounds::phase_of(step));
+    if (walk_) return Wake::ThisWorker;
     if (now_ < next_look_) return Wake::Nobody;
     next_look_ = now_ + kBudgetLookEvery;
 
@@ -64,25 +88,84 @@ BudgetEnforcer::Wake BudgetEnforcer::look_for_work() {
         walk_ = Walk{Phase::Idle};
         return Wake::ThisWorker;
     }
+    const bool alone =
+        services_.context().others == nullptr || mutated(FlowMutant::StaleReplicaTrims);
     for (const ShardRunner* shard : shards_) {
         if (shard->replica() == nullptr) continue;
         DiskCeiling::Reading reading;
         if (const storage::DiskWatch* disk = shard->replica()->disk_watch())
             reading = {disk->headroom(), disk->plan().unit};
-        return rounds.begin(now_, reading) ? Wake::AllWorkers : Wake::Nobody;
+        const bool begun = rounds.begin(now_, reading, alone ? Basis::Alone : Basis::Trial);
+        return begun ? Wake::AllWorkers : Wake::Nobody;
     }
     return Wake::Nobody;
 }
 
-std::size_t BudgetEnforcer::advance(Walk& walk, const ShardRunner& shard, std::size_t steps_max) {
+void BudgetEnforcer::begin_walk(Phase phase) {
+    if (phase == Phase::Idle) {
+        for (ShardRunner* shard : shards_)
+            shard->probe().lapse();
+        return;
+    }
+    walk_ = Walk{phase};
+    if (phase == Phase::Probe) send_probes();
+    if (phase != Phase::Cut) return;
+    const Basis basis = budgets_.rounds().round().basis;
+    if (basis == Basis::Proven) walk_->capped = capped_by_total_;
+    // One phase early, so that every worker watches before any probe leaves.
+    for (ShardRunner* shard : shards_) {
+        if (basis == Basis::Trial && applies(*shard)) shard->probe().watch(shard->state().usage());
+    }
+}
+
+void BudgetEnforcer::send_probes() {
+    // An empty replica adds to no sum, but what it has yet to receive fills the disk.
+    const bool empty_too = budgets_.rounds().round().disk_short;
+    WorkerLanes& lanes = services_.lanes();
+    const uint64_t token = lane_token(LaneUser::Unwatched, step_);
+    for (ShardRunner* shard : shards_) {
+        const GroupId group = shard->group_id();
+        if (!applies(*shard) || !(empty_too || holds_messages(*shard))) {
+            shard->probe().lapse();
+        } else if (shard->probe().ask(lanes.lane(group, LaneClass::Control).lane(), token, now_)) {
+            lanes.submit(group, LaneClass::Control, token, std::nullopt, Void{});
+        }
+    }
+}
+
+bool BudgetEnforcer::probes_settled() {
+    bool awaited = false;
+    for (ShardRunner* shard : shards_)
+        awaited = shard->probe().awaited(now_) || awaited;
+    if (awaited) return false;
+    TrimRounds& rounds = budgets_.rounds();
+    for (ShardRunner* shard : shards_) {
+        if (covers(*walk_, *shard)) continue;
+        if (holds_messages(*shard)) rounds.note_unproven();
+        if (rounds.round().disk_short && receives(*shard)) rounds.catching_up();
+    }
+    return true;
+}
+
+bool BudgetEnforcer::covers(const Walk& walk, ShardRunner& shard) const {
+    if (walk.phase == Phase::Idle) return shard.loaded();
+    const TrimRounds::Round& round = budgets_.rounds().round();
+    if (round.basis != Basis::Proven) return shard.loaded();
+    // No floor is kept for each user, so the states of a total have to be close in time.
+    return applies(shard) && shard.probe().proven() &&
+           (round.budget != QueueBudget::Total || shard.probe().prompt() || shard.leading());
+}
+
+std::size_t BudgetEnforcer::advance(Walk& walk, ShardRunner& shard, std::size_t steps_max) {
     std::vector<Holding> holdings;
     const std::size_t steps = shard.state().holdings(walk.cursor, steps_max, holdings);
     if (walk.phase == Phase::Cut) return steps + cut_all(walk, shard, holdings);
     if (walk.phase == Phase::Count) {
         TrimRounds& rounds = budgets_.rounds();
         const QueueUsage usage = shard.state().usage();
-        walk.used = std::min(walk.used,
-                             rounds.round().budget == QueueBudget::Disk ? usage.disk : usage.index);
+        const QueueBudget budget = rounds.round().budget;
+        walk.used = std::min(walk.used, budget == QueueBudget::Disk ? usage.disk : usage.index);
+        if (rounds.round().basis == Basis::Proven) walk.used = shard.probe().floor(budget);
         rounds.count(holdings, steps, walk.cursor.done ? walk.used : 0);
         return steps;
     }
@@ -106,7 +189,8 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
         const uint64_t cost = round.cost(each);
         const uint64_t due = cost - std::min(cost, verdicts[at].allowed);
         const auto key = [&] { return CapKey{shard.group_id(), each.session, each.group}; };
-        if (of_totals && capped_by_total_.contains(key())) {
+        // The sums of a proven round may lack shards, and so do not show that there is room.
+        if (of_totals && round.basis != Basis::Proven && capped_by_total_.contains(key())) {
             if (verdicts[at].has_room) send(shard, CapQueue{each.session, each.group, 0});
             if (!verdicts[at].has_room) walk.capped.insert(key());
         }
@@ -123,8 +207,9 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
         if (each.kind == Holding::Kind::History) {
             const HistoryLog& log = *shard.state().histories().find(each.session);
             if (const uint64_t spare = log.spare_bytes(); spare > 0)
-                send(shard, TrimHistory{each.session, log.trim_point(spare - std::min(spare, due)),
-                                        HistoryTrim::Budget});
+                send_cut(shard,
+                         TrimHistory{each.session, log.trim_point(spare - std::min(spare, due)),
+                                     HistoryTrim::Budget});
         } else if (due <= walk.surplus) {
             walk.surplus -= due;
         } else {
@@ -132,10 +217,20 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
             if (each.cap == 0)
                 walk.surplus += std::max(cost - share_of(cost, keep, each.messages), due) - due;
             steps += (each.messages - keep) / 64;
-            if (cut(shard, each, keep, round.budget) && of_totals) walk.capped.insert(key());
+            const uint64_t cuts = walk.cuts;
+            const bool capped = cut(shard, each, keep, round.budget);
+            const bool withheld = round.basis == Basis::Trial && walk.cuts != cuts;
+            if (capped && of_totals && !withheld) walk.capped.insert(key());
         }
     }
     return steps;
+}
+
+void BudgetEnforcer::send_cut(const ShardRunner& shard, const CommandBody& body) {
+    ++walk_->cuts;
+    TrimRounds& rounds = budgets_.rounds();
+    rounds.note_cut();
+    if (rounds.round().basis != Basis::Trial) send(shard, body);
 }
 
 void BudgetEnforcer::send(const ShardRunner& shard, const CommandBody& body) {
@@ -158,10 +253,11 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
     }
     if (holding.kind == Holding::Kind::DeadLetters) {
         const uint64_t drop = std::min<uint64_t>(holding.messages - keep, TakeDeadLetters::kStep);
-        send(shard, TakeDeadLetters{session,
-                                    budget == QueueBudget::Disk ? DeadLetterFate::OverDiskBudget
-                                                                : DeadLetterFate::OverIndexBudget,
-                                    state.dead_letter_trim_point(session, drop)});
+        send_cut(shard,
+                 TakeDeadLetters{session,
+                                 budget == QueueBudget::Disk ? DeadLetterFate::OverDiskBudget
+                                                             : DeadLetterFate::OverIndexBudget,
+                                 state.dead_letter_trim_point(session, drop)});
         return false;
     }
     const auto status = state.queue_status(session);
@@ -174,14 +270,14 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
                           status->receive_maximum > keep && state.limits().isolation);
     const auto cap = static_cast<uint32_t>(std::max<uint64_t>(keep, 1));
     if (capped && (holding.cap == 0 || (!status && cap < holding.cap)))
-        send(shard, CapQueue{session, holding.group, cap, budget});
+        send_cut(shard, CapQueue{session, holding.group, cap, budget});
     if (never_trimmed || (capped && holding.messages <= status->receive_maximum)) return true;
     if (status->limits.policy == QueuePolicy::Pace && status->connection && !status->evicted)
-        send(shard, Evict{session, status->epoch, budget});
+        send_cut(shard, Evict{session, status->epoch, budget});
     const uint64_t excess = std::min(holding.messages - keep, kTrimStepsMax * TrimQueue::kStep);
     const MessageNumber before = state.trim_point(session, holding.messages - excess);
     for (uint64_t done = 0; done < excess; done += TrimQueue::kStep)
-        send(shard, TrimQueue{session, status->epoch, before, budget});
+        send_cut(shard, TrimQueue{session, status->epoch, before, budget});
     return capped;
 }
 

@@ -2,7 +2,8 @@
 //
 // It changes nothing itself: it proposes TrimHistory, TrimQueue, Evict and CapQueue to each shard's
 // leader, wherever that is, so the node with the smallest budget decides and all replicas stay
-// equal. Below Feature::FlowControl it only logs what it would do.
+// equal. It counts and cuts only replicas that have just proved to be current; see ReplicaProbe.
+// Below Feature::FlowControl it only logs what it would do.
 //
 // Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: a turn looks at 1,024 sessions,
 // and a shard has about as many commands unanswered.
@@ -30,10 +31,11 @@ class BudgetEnforcer {
         : services_(services), budgets_(budgets), log_(log) {}
 
     // The runner outlives this object's use.
-    void add_shard(const ShardRunner& shard) { shards_.push_back(&shard); }
+    void add_shard(ShardRunner& shard) { shards_.push_back(&shard); }
     // False: enforce() would do nothing. Cheap.
     [[nodiscard]] bool has_work() const {
-        return may_have_caps_ || walk_ || budgets_.rounds().has_work();
+        const TrimRounds& rounds = budgets_.rounds();
+        return may_have_caps_ || walk_ || rounds.step() != step_ || rounds.has_work();
     }
     // Who needs another turn.
     enum class Wake : uint8_t { Nobody, ThisWorker, AllWorkers };
@@ -42,6 +44,7 @@ class BudgetEnforcer {
 
   private:
     using Phase = TrimRounds::Phase;
+    using Basis = TrimRounds::Basis;
     using CapKey = std::tuple<GroupId, SessionId, std::string>;
 
     // Over the holdings of all shards. In the phase Idle it lifts caps.
@@ -51,21 +54,30 @@ class BudgetEnforcer {
         HoldingCursor cursor{};
         uint64_t used = UINT64_MAX;  // by that shard: the least that was seen
         uint64_t surplus = 0;        // freed beyond the plan, since messages are dropped whole
+        uint64_t cuts = 0;           // commands that were sent, or withheld in a trial
         std::set<CapKey> capped{};   // the next capped_by_total_
     };
 
     [[nodiscard]] Wake look_for_work();
+    void begin_walk(Phase phase);
+    void send_probes();
+    // False: some are still awaited.
+    [[nodiscard]] bool probes_settled();
+    // Whether the walk looks at this replica.
+    [[nodiscard]] bool covers(const Walk& walk, ShardRunner& shard) const;
     // Returns the steps that it has taken.
-    std::size_t advance(Walk& walk, const ShardRunner& shard, std::size_t steps_max);
+    std::size_t advance(Walk& walk, ShardRunner& shard, std::size_t steps_max);
     std::size_t cut_all(Walk& walk, const ShardRunner& shard, std::span<const Holding> holdings);
     // True: the queue is capped.
     bool cut(const ShardRunner& shard, const Holding& holding, uint64_t keep, QueueBudget budget);
+    // A command that drops, evicts or caps; a trial withholds it. Requires: a walk.
+    void send_cut(const ShardRunner& shard, const CommandBody& body);
     void send(const ShardRunner& shard, const CommandBody& body);
 
     WorkerServices& services_;
     QueueBudgets& budgets_;
     LimitLog log_;
-    std::vector<const ShardRunner*> shards_;
+    std::vector<ShardRunner*> shards_;
     std::optional<Walk> walk_;
     uint64_t step_ = 0;  // of TrimRounds, the last that it has begun
     // Only who has set such a cap lifts it, since nodes differ in their sums.

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 namespace quorate::cluster {
 
@@ -18,10 +19,18 @@ class DiskCeiling {
         uint64_t unit = 0;               // see DiskPlan::unit
     };
 
+    // The disk holds more than the cluster's state: a backlog of entries, or a snapshot beside what
+    // it replaces. That is given the time of a step to go away.
+    void start_over() { starts_over_ = true; }
+
     // UINT64_MAX: there is none.
     [[nodiscard]] uint64_t update(const Reading& disk, uint64_t stored,
                                   std::chrono::milliseconds now) {
         const uint64_t margin = std::clamp(kMarginUnits * disk.unit, kMarginMin, kMarginMax);
+        if (std::exchange(starts_over_, false)) {
+            step_.reset();
+            if (disk.headroom < margin) step_ = Step{UINT64_MAX, disk.headroom, now};
+        }
         if (disk.headroom >= margin) {
             // It is kept for the time of a step, or each dip during a compaction would be a new
             // one.
@@ -53,6 +62,7 @@ class DiskCeiling {
     };
 
     std::optional<Step> step_;
+    bool starts_over_ = false;
 };
 
 }  // namespace quorate::cluster

@@ -8,6 +8,8 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::milliseconds kTrimPause{100};
+// An old state can keep a budget exceeded for long, and each round then writes to every shard.
+constexpr std::chrono::milliseconds kUnprovenPause{1'000};
 // The pause grows with the sessions, so that rounds take a small part of a worker's time.
 constexpr std::size_t kSessionsPerPauseMs = 100;
 constexpr std::size_t kHoldersFreedPerTurn = 4096;
@@ -30,18 +32,21 @@ bool TrimRounds::has_work() const {
            recount_ || metered_ != budgets_.metered();
 }
 
-bool TrimRounds::begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk) {
+bool TrimRounds::begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk,
+                       Basis basis) {
     const std::lock_guard lock(mutex_);
     if (phase_of(step()) != Phase::Idle || now < next_round_) return false;
     const QueueBudgetLimits& limits = budgets_.limits();
     const uint64_t stored = budgets_.used(QueueBudget::Disk);
+    if (catching_up_.exchange(false) && basis != Basis::Alone) ceiling_.start_over();
     const uint64_t ceiling = ceiling_.update(disk, stored, now);
     const std::array<std::pair<bool, Round>, 4> kinds{{
         {recount_ || metered_ != budgets_.metered(), {QueueBudget::Total}},
         {budgets_.used(QueueBudget::Index) > limits.index,
-         {QueueBudget::Index, trim_goal(limits.index)}},
-        {stored > limits.disk, {QueueBudget::Disk, trim_goal(limits.disk)}},
-        {stored > ceiling && budgets_.history_spare() > 0, {QueueBudget::Disk, ceiling, true}},
+         {QueueBudget::Index, limits.index, trim_goal(limits.index)}},
+        {stored > limits.disk, {QueueBudget::Disk, limits.disk, trim_goal(limits.disk)}},
+        {stored > ceiling && budgets_.history_spare() > 0,
+         {QueueBudget::Disk, ceiling, ceiling, true}},
     }};
     // In turns: a capped queue can keep one budget exceeded for good.
     for (std::size_t tried = 0; tried < kinds.size(); ++tried) {
@@ -52,8 +57,9 @@ bool TrimRounds::begin(std::chrono::milliseconds now, const DiskCeiling::Reading
             metered_ = budgets_.metered();
         }
         round_ = round;
+        round_.basis = basis;
         used_ = walked_ = 0;
-        ++step_;
+        step_ += 2;  // to Count
         return true;
     }
     return false;
@@ -93,22 +99,43 @@ bool TrimRounds::finish(std::chrono::milliseconds now) {
         ++finished_;
         return true;
     }
-    if (phase_of(step()) == Phase::Count) {
-        const uint64_t held = plan_.holders().sum();
-        const uint64_t excess = used_ - std::min(used_, round_.goal);
-        // If something else is the cause, such as outboxes, emptying the holders would not help.
-        const uint64_t least =
-            round_.disk_short ? (used_ - std::min(used_, held)) / 8 : round_.goal / 4;
-        level_ = plan_.holders().level(std::max(held - std::min(held, excess), least));
-        if (excess == 0) level_ = UINT64_MAX;
-    } else if (!plan_.clear_some(kHoldersFreedPerTurn)) {
-        return false;
-    }
-    next_round_ =
-        now + kTrimPause + std::chrono::milliseconds(walked_ / workers_ / kSessionsPerPauseMs);
+    const Phase phase = phase_of(step());
+    if (phase == Phase::Cut && !plan_.clear_some(kHoldersFreedPerTurn)) return false;
     finished_ = 0;
-    ++step_;
+    if (phase == Phase::Count) level_ = plan_level();
+    if (phase == Phase::Cut) {
+        end_cut(now);
+    } else {
+        ++step_;
+    }
     return true;
+}
+
+uint64_t TrimRounds::plan_level() const {
+    // What began the round may have been a sum of old states.
+    if (round_.basis == Basis::Proven &&
+        (used_ <= round_.limit || (round_.disk_short && catching_up_)))
+        return UINT64_MAX;
+    if (used_ <= round_.goal) return UINT64_MAX;
+    const uint64_t held = plan_.holders().sum();
+    // If something else is the cause, such as outboxes, emptying the holders would not help.
+    const uint64_t least =
+        round_.disk_short ? (used_ - std::min(used_, held)) / 8 : round_.goal / 4;
+    return plan_.holders().level(std::max(held - std::min(held, used_ - round_.goal), least));
+}
+
+void TrimRounds::end_cut(std::chrono::milliseconds now) {
+    const bool cut = cut_.exchange(false);
+    if (round_.basis == Basis::Trial && cut) {
+        round_.basis = Basis::Proven;
+        used_ = 0;
+        step_ += 2;  // to Probe
+        return;
+    }
+    const bool in_vain = unproven_.exchange(false) && !cut;
+    next_round_ = now + (in_vain ? kUnprovenPause : kTrimPause) +
+                  std::chrono::milliseconds(walked_ / workers_ / kSessionsPerPauseMs);
+    ++step_;
 }
 
 }  // namespace quorate::cluster

@@ -2,6 +2,12 @@
 // have counted, since the largest holder may be another worker's.
 //
 //   Idle ──something is short──► Count ──all workers──► Cut ──all workers──► Idle
+//                                  ▲                     │
+//                                  └─────── Probe ◄──────┘ a trial would have cut
+//
+// Among other nodes a round begins as a *trial*, which drops nothing. If it would have, it is
+// repeated over the replicas that prove to be current (see ReplicaProbe). So a budget that stays
+// exceeded with nothing to cut costs no log entries.
 //
 // Thread: the workers'. Owner: QueueBudgets. Errors: none. Spec: G17.
 #pragma once
@@ -25,13 +31,21 @@ class QueueBudgets;
 
 class TrimRounds {
   public:
-    enum class Phase : uint8_t { Idle, Count, Cut };
+    enum class Phase : uint8_t { Idle, Probe, Count, Cut };
+    // Which replicas a round counts, and whether it cuts.
+    enum class Basis : uint8_t {
+        Alone,   // all, and it cuts: no other node can be ahead
+        Trial,   // all, and it cuts nothing
+        Proven,  // the current ones, and it cuts those
+    };
     struct Round {
         QueueBudget budget = QueueBudget::Disk;
-        uint64_t goal = 0;  // of the node's use; not of Total
+        uint64_t limit = 0;  // of the node's use, and what it is cut to; not of Total
+        uint64_t goal = 0;
         // The disk itself is short. That caps all queues by refusing publishes, so only histories
         // are cut.
         bool disk_short = false;
+        Basis basis = Basis::Alone;
 
         [[nodiscard]] uint64_t cost(const Holding& holding) const;
     };
@@ -45,11 +59,14 @@ class TrimRounds {
 
     // Rises with each phase.
     [[nodiscard]] uint64_t step() const { return step_.load(); }
-    [[nodiscard]] static Phase phase_of(uint64_t step) { return static_cast<Phase>(step % 3); }
+    [[nodiscard]] static Phase phase_of(uint64_t step) { return static_cast<Phase>(step % 4); }
     // False: no round is under way, and begin() would start none.
     [[nodiscard]] bool has_work() const;
-    // True: a round has begun.
-    [[nodiscard]] bool begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk);
+    // True: a round has begun. Requires: `basis` is not Proven.
+    [[nodiscard]] bool begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk,
+                             Basis basis);
+    // A replica is behind, or has just loaded a state. A short disk may be due to that alone.
+    void catching_up() { catching_up_ = true; }
     // Totals get another round, also if no queue grows.
     void recount() { recount_ = true; }
 
@@ -58,15 +75,25 @@ class TrimRounds {
     // `used`: by the shards that the worker has now walked to their end.
     void count(std::span<const Holding> holdings, std::size_t steps, uint64_t used);
     [[nodiscard]] std::vector<Verdict> judge(std::span<const Holding> holdings);
+    // It has sent a cut, or would have in a trial.
+    void note_cut() { cut_ = true; }
+    // A replica that holds something is not proven.
+    void note_unproven() { unproven_ = true; }
     // False: to be called again, since the last worker frees the plan in steps.
     [[nodiscard]] bool finish(std::chrono::milliseconds now);
 
   private:
+    [[nodiscard]] uint64_t plan_level() const;
+    void end_cut(std::chrono::milliseconds now);
+
     const QueueBudgets& budgets_;
     const std::size_t workers_;
     std::atomic<uint64_t> step_{0};
     std::atomic<uint64_t> metered_{0};  // as of the last round for totals
     std::atomic<bool> recount_{false};
+    std::atomic<bool> catching_up_{false};
+    std::atomic<bool> cut_{false};
+    std::atomic<bool> unproven_{false};
     std::mutex mutex_;  // guards the rest
     Round round_;
     TrimPlan plan_;

@@ -112,6 +112,8 @@ class ShardRunner::Staged final : public StagedState {
         runner_.state_ = std::move(state_);
         runner_.store_ = &store;
         runner_.report_usage(runner_.state_->usage());
+        runner_.probe_.replaced();
+        if (QueueBudgets* budgets = runner_.services_.budgets()) budgets->rounds().catching_up();
         return status_;
     }
 
@@ -146,6 +148,7 @@ void ShardRunner::unloaded() {
     state_.reset();
     store_ = nullptr;
     report_usage({});
+    probe_.replaced();
     services_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
     services_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
 }
@@ -163,6 +166,7 @@ Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch)
     state_->begin_entry(reader.wall_ms());
     if (mutated(RuleMutant::EventsByOwnClock) && services_.clock() != nullptr)
         state_->begin_entry(wall_ms_of(*services_.clock()));
+    const std::size_t answered = actions_.answers.size();
     while (const auto command = reader.next()) {
         const std::size_t first = actions_.answers.size();
         if (Status status = state_->apply(entry.time, *command, batch, actions_); !status.ok()) {
@@ -172,6 +176,8 @@ Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch)
         note_waiting_answers(*command, first);
     }
     state_->end_entry(batch);
+    if (probe_.attends())
+        probe_.applied(state_->usage(), std::span(actions_.answers).subspan(answered));
     if (!reader.finished())
         return Error{ErrorCode::Corrupt, "a Raft log entry contains corrupt commands"};
     return {};

@@ -29,6 +29,7 @@
 #include "cluster/worker/flow/forward_allowance.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/flow/replica_probe.h"
 #include "cluster/worker/flow/rule_holds.h"
 #include "cluster/worker/leader/client_announcer.h"
 #include "cluster/worker/leader/downtime_meter.h"
@@ -130,6 +131,7 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] const storage::StateStore& store() const { return *store_; }
     [[nodiscard]] bool loaded() const { return state_ != nullptr; }
     [[nodiscard]] const QueueSupervisor& supervisor() const { return supervisor_; }
+    [[nodiscard]] ReplicaProbe& probe() { return probe_; }
     // Cluster time is stored only with entries. Without one now and then, a restart would take
     // from offline sessions the time that they have been away. Requires: serving().
     void stamp_time();
@@ -225,6 +227,7 @@ class ShardRunner final : public GroupRunnerBase {
     RuleHolds rule_holds_{shard_, services_};
     QueueSupervisor supervisor_;
     PublishGate gate_;
+    ReplicaProbe probe_;
     mutable ForwardAllowance forwards_;  // may_refuse() begins its use
     SessionClaims claims_;
     QueueUsage usage_;    // as last told to the node's budgets

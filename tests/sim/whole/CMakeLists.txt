@@ -11,10 +11,11 @@ target_sources(whole_sim_1 PRIVATE
     scale/survey.cpp scale/targets.cpp simulation.cpp stage.cpp)
 target_sources(whole_simulation_test_1 PRIVATE
     scale/retained_search_test.cpp scale/scale_test.cpp service/adoption_test.cpp
-    service/bystander.cpp service/claimant.cpp service/copies_test.cpp
+    service/bystander.cpp service/catch_up_budget_test.cpp service/claimant.cpp
+    service/copies_test.cpp
     service/history_read_test.cpp service/partitions_test.cpp service/service_test.cpp
     service/sick_disk_test.cpp whole_simulation_test.cpp
-    ../../unit/auth/signing_key.cpp)
+    ../../unit/router/flow_test.cpp ../../unit/auth/signing_key.cpp)
 target_sources(whole_sim_2 PRIVATE
     checkers/access.cpp checkers/wrap.cpp node/process_wires.cpp node/questions.cpp)
 quorate_executable(quorate-sim-scale SOURCES scale/main.cpp DEPS quorate_whole_sim)

@@ -2,8 +2,10 @@
 #include <string>
 #include <vector>
 
+#include "cluster/worker/flow/mutants.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_budgets.h"
+#include "cluster/worker/flow/replica_probe.h"
 #include "cluster/worker/flow/trim_plan.h"
 #include "proto/base/environment.h"
 #include "tests/unit/catch.h"
@@ -93,7 +95,7 @@ TEST_CASE("No worker trims before all have said how large their queues are", "[G
     const std::vector<Holding> small{{.kind = Holding::Kind::History, .disk = 200'000}};
     const std::vector<Holding> large{{.holder = 1, .disk = 500'000},
                                      {.holder = 1, .disk = 500'000}};
-    REQUIRE(rounds.begin(GateTime(0), {}));
+    REQUIRE(rounds.begin(GateTime(0), {}, TrimRounds::Basis::Alone));
     rounds.count(small, 1, 200'000);
     REQUIRE(rounds.finish(GateTime(0)));
     CHECK(TrimRounds::phase_of(rounds.step()) == TrimRounds::Phase::Count);
@@ -102,6 +104,121 @@ TEST_CASE("No worker trims before all have said how large their queues are", "[G
     CHECK(TrimRounds::phase_of(rounds.step()) == TrimRounds::Phase::Cut);
     CHECK(rounds.judge(small).at(0).allowed >= 200'000);
     CHECK(rounds.judge(large).at(0).allowed == 375'000);
+}
+
+// One worker with one queue, whose trial would have cut. Ends in the phase Count.
+void pass_trial(TrimRounds& rounds, GateTime now, const DiskCeiling::Reading& disk = {}) {
+    REQUIRE(rounds.begin(now, disk, TrimRounds::Basis::Trial));
+    REQUIRE(rounds.finish(now));
+    rounds.note_cut();
+    REQUIRE(rounds.finish(now));
+    REQUIRE(TrimRounds::phase_of(rounds.step()) == TrimRounds::Phase::Probe);
+    REQUIRE(rounds.finish(now));
+    REQUIRE(rounds.round().basis == TrimRounds::Basis::Proven);
+}
+
+// Counts it, and ends the round. Returns what it may keep.
+uint64_t allowed_to(TrimRounds& rounds, const Holding& holding, GateTime now) {
+    rounds.count({&holding, 1}, 1, holding.disk);
+    REQUIRE(rounds.finish(now));
+    const uint64_t allowed = rounds.judge({&holding, 1}).at(0).allowed;
+    REQUIRE(rounds.finish(now));
+    return allowed;
+}
+
+TEST_CASE("A trial that finds nothing to cut sends no probes", "[G17]") {
+    QueueBudgets budgets({1'000, UINT64_MAX}, 1);
+    budgets.change({}, {.disk = 1'200});
+    REQUIRE(budgets.rounds().begin(GateTime(0), {}, TrimRounds::Basis::Trial));
+    (void)allowed_to(budgets.rounds(), {.disk = 1'200}, GateTime(0));
+    CHECK(TrimRounds::phase_of(budgets.rounds().step()) == TrimRounds::Phase::Idle);
+}
+
+TEST_CASE("Current replicas are cut only if they exceed the budget by themselves", "[G17]") {
+    QueueBudgets budgets({1'000, UINT64_MAX}, 1);
+    TrimRounds& rounds = budgets.rounds();
+    budgets.change({}, {.disk = 1'600});
+    pass_trial(rounds, GateTime(0));
+    rounds.note_unproven();
+    CHECK(allowed_to(rounds, {.disk = 990}, GateTime(0)) == UINT64_MAX);
+    CHECK_FALSE(rounds.begin(GateTime(500), {}, TrimRounds::Basis::Trial));
+    pass_trial(rounds, GateTime(1'000));
+    CHECK(allowed_to(rounds, {.disk = 1'010}, GateTime(1'000)) == 950);
+}
+
+TEST_CASE("A disk that is short while a replica catches up costs no history", "[G13]") {
+    constexpr uint64_t kUnit = uint64_t{1} << 20U;
+    const DiskCeiling::Reading disk{7 * kUnit, kUnit};
+    const Holding history{.kind = Holding::Kind::History, .disk = 100 * kUnit};
+    QueueBudgets budgets({}, 1);
+    TrimRounds& rounds = budgets.rounds();
+    budgets.change({}, {.disk = history.disk, .history_spare = history.disk});
+    pass_trial(rounds, GateTime(0), disk);
+    rounds.catching_up();
+    CHECK(allowed_to(rounds, history, GateTime(0)) == UINT64_MAX);
+    CHECK_FALSE(rounds.begin(GateTime(1'000), disk, TrimRounds::Basis::Trial));
+    CHECK_FALSE(rounds.begin(GateTime(15'000), disk, TrimRounds::Basis::Trial));
+    pass_trial(rounds, GateTime(16'000), disk);
+    CHECK(allowed_to(rounds, history, GateTime(16'000)) == 97 * kUnit);
+}
+
+constexpr Lane kProbeLane{Incarnation(7), 1, LaneClass::Control};
+
+void apply_probe(ReplicaProbe& probe, uint64_t token, const Lane& lane = kProbeLane) {
+    Answer answer;
+    answer.lane = lane;
+    answer.token = token;
+    probe.applied({.disk = 500}, {&answer, 1});
+}
+
+bool send_probe(ReplicaProbe& probe, uint64_t token, int64_t at_ms) {
+    probe.watch({.disk = 500});
+    return probe.ask(kProbeLane, token, GateTime(at_ms));
+}
+
+TEST_CASE("Only its own probe proves a replica, which then counts with its least use", "[G17]") {
+    const auto floor = [] {
+        ReplicaProbe probe;
+        REQUIRE(send_probe(probe, 2, 0));
+        apply_probe(probe, 1);
+        apply_probe(probe, 2, {Incarnation(6), 1, LaneClass::Control});
+        probe.applied({.disk = 100}, {});
+        CHECK(probe.awaited(GateTime(10)));
+        apply_probe(probe, 2);
+        CHECK_FALSE(probe.awaited(GateTime(20)));
+        REQUIRE(probe.proven());
+        return probe.floor(QueueBudget::Disk);
+    };
+    CHECK(floor() == 100);
+    flow_mutant = FlowMutant::PeaksAddUp;
+    CHECK(floor() != 100);
+    flow_mutant = FlowMutant::None;
+}
+
+TEST_CASE("A late probe proves nothing, is not repeated, and gives the next more time", "[G17]") {
+    ReplicaProbe probe;
+    REQUIRE(send_probe(probe, 1, 0));
+    CHECK_FALSE(probe.awaited(GateTime(1'001)));
+    CHECK_FALSE(send_probe(probe, 2, 2'000));
+    apply_probe(probe, 1);
+    CHECK_FALSE(probe.awaited(GateTime(3'000)));
+    CHECK_FALSE(probe.proven());
+    REQUIRE(send_probe(probe, 3, 3'000));
+    CHECK(probe.awaited(GateTime(6'000)));
+    apply_probe(probe, 3);
+    CHECK_FALSE(probe.awaited(GateTime(6'000)));
+    CHECK(probe.proven());
+    CHECK_FALSE(probe.prompt());
+}
+
+TEST_CASE("A snapshot voids a probe, and the next round may send another", "[G17]") {
+    ReplicaProbe probe;
+    REQUIRE(send_probe(probe, 1, 0));
+    probe.replaced();
+    apply_probe(probe, 1);
+    CHECK_FALSE(probe.awaited(GateTime(10)));
+    CHECK_FALSE(probe.proven());
+    CHECK(send_probe(probe, 2, 20));
 }
 
 TEST_CASE("Buffers that take all they may stay within their pool, and leave room for another",
