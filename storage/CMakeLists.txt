@@ -13,5 +13,6 @@ target_sources(storage_files PRIVATE
     manual_compaction.cpp overlay_state.cpp read_only_engine.cpp rocks_open.cpp wal_tail.cpp)
 target_sources(storage_files PRIVATE files/patient_reads.cpp)
 target_sources(storage_files PRIVATE
-    damage/checksums.cpp damage/readable_state.cpp damage/repair.cpp damage/scrubber.cpp
-    damage/store_copy.cpp damage/store_rewrite.cpp)
+    damage/checked_footers.cpp damage/checksums.cpp damage/damaged_store.cpp damage/judge.cpp
+    damage/live_files.cpp damage/manifest.cpp damage/readable_state.cpp damage/repair.cpp
+    damage/scrubber.cpp damage/store_copy.cpp damage/store_rewrite.cpp)

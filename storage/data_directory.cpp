@@ -10,6 +10,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/text_file.h"
 #include "proto/base/unique_fd.h"
+#include "storage/damage/checksums.h"
 #include "storage/files/durable_file.h"
 #include "storage/records.h"
 #include "storage/wal_tail.h"
@@ -22,11 +23,16 @@ Result<std::optional<std::string>> read_cluster_id(const std::string& data_dir) 
     std::error_code failure;
     if (std::filesystem::exists(path, failure)) {
         const Result<std::string> text = read_file_bytes(path, kFormatBytesMax);
-        if (!text) return Error{ErrorCode::Corrupt, text.error().message};
+        if (!text) {
+            return Error{is_read_error(text.error()) ? ErrorCode::Io : ErrorCode::Corrupt,
+                         text.error().message};
+        }
         Result<std::string> id = decode_format(path, *text);
         if (!id) return id.error();
         return std::optional(std::move(*id));
     }
+    if (const Error error{ErrorCode::Io, path + ": " + failure.message()}; is_read_error(error))
+        return error;
     if (std::filesystem::exists(data_dir + "/log", failure) ||
         std::filesystem::exists(data_dir + "/state", failure)) {
         return Error{ErrorCode::Corrupt,

@@ -15,6 +15,8 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
+#include "storage/damage/damaged_store.h"
+#include "storage/damage/judge.h"
 #include "storage/data_directory.h"
 #include "storage/files/durable_file.h"
 #include "storage/files/read_only_files.h"
@@ -34,14 +36,16 @@ bool may_exist(const std::string& path) {
     return ::stat(path.c_str(), &status) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
-Status check_store_present(const std::string& data_dir, const char* name, bool required) {
-    const std::string path = data_dir + "/" + name;
-    if (may_exist(path + "/CURRENT")) return {};
-    if (!required && newest_file(path, ".sst").empty()) return {};
-    return Error{ErrorCode::Corrupt,
-                 fmt::format("{} is damaged: {}{} is missing; put it back, restore a backup, or "
-                             "start with an empty data directory",
-                             data_dir, path, may_exist(path) ? "/CURRENT" : "")};
+Error part_is_missing(const std::string& data_dir, const std::string& part) {
+    return {ErrorCode::Corrupt,
+            fmt::format("{0} is damaged: {0}/{1} is missing; put it back, restore a backup, or "
+                        "start with an empty data directory",
+                        data_dir, part)};
+}
+
+bool any_may_hold(const std::vector<TableFile>& tables, const std::string& prefix) {
+    return std::ranges::any_of(
+        tables, [&prefix](const TableFile& table) { return may_hold(table, prefix); });
 }
 
 }  // namespace
@@ -49,8 +53,7 @@ Status check_store_present(const std::string& data_dir, const char* name, bool r
 Status check_stores_present(const std::string& data_dir, bool named) {
     // A directory is named, and has a state, only after its log was made.
     const bool had_log = named || !newest_file(data_dir + "/state", ".sst").empty();
-    if (Status log = check_store_present(data_dir, "log", had_log); !log) return log;
-    return check_store_present(data_dir, "state", false);
+    return !had_log || has_store(data_dir + "/log") ? Status() : part_is_missing(data_dir, "log");
 }
 
 class ReadOnlyEngine::Impl {
@@ -105,10 +108,32 @@ class ReadOnlyEngine::Impl {
         return groups->empty() ? Status(interrupted_restore(options_.data_dir)) : Status();
     }
 
+    // Of a loss that leaves a log which opens.
+    Status note_lost_writes(Error error) {
+        if (!skips_) return error;
+        log_whole = false;
+        damage.push_back(std::move(error.message));
+        return {};
+    }
+
     // Where RocksEngine would cut the newest write-ahead file.
     Result<FileEnd> find_log_end() {
         const std::string directory = options_.data_dir + "/log";
+        const Result<LastStop> stop = last_stop(directory);
+        if (!stop && !skips_) return stop.error();
+        if (const auto listed = files_in(directory); !listed) return listed.error();
         const std::string path = newest_file(directory, ".log");
+        if (stop && *stop == LastStop::Flushed) return FileEnd{path, 0};
+        Status whole;
+        if (stop && *stop == LastStop::ManifestCut) {
+            whole =
+                note_lost_writes({ErrorCode::Corrupt, "the manifest in " + directory +
+                                                          " has changed since the node stopped"});
+        } else if (path.empty() && !cluster_id.empty()) {
+            // The durable marks cannot tell: they have no votes, and lack the last second.
+            whole = note_lost_writes(part_is_missing(options_.data_dir, "log/*.log"));
+        }
+        if (!whole) return whole.error();
         if (path.empty()) return FileEnd();
         std::string content;
         const rocksdb::Status read = rocksdb::ReadFileToString(files_.get(), path, &content);
@@ -127,17 +152,44 @@ class ReadOnlyEngine::Impl {
         return FileEnd{path, tail.whole_bytes};
     }
 
-    Result<std::unique_ptr<rocksdb::DB>> open_database(rocksdb::Options options, const char* name,
+    Result<std::unique_ptr<rocksdb::DB>> open_around_damage(DamagedStore::Request request,
+                                                            const Manifest& manifest,
+                                                            std::vector<TableFile>& left_out) {
+        Result<DamagedStore> store = DamagedStore::open(request, manifest);
+        // Slower, but a table with a damaged part of its index opens.
+        request.tables = TableUse::Bare;
+        const bool whole = !store || store->left_out.empty();
+        Result<DamagedStore> best =
+            whole ? std::move(store) : DamagedStore::open(request, manifest);
+        if (!best) return best.error();
+        damage.insert(damage.end(), best->damage.begin(), best->damage.end());
+        left_out = std::move(best->left_out);
+        envs_.push_back(std::move(best->env));
+        return std::move(best->db);
+    }
+
+    Result<std::unique_ptr<rocksdb::DB>> open_database(rocksdb::Options options, TableUse store,
                                                        FileEnd end) {
+        const std::string name = store == TableUse::Log ? "log" : "state";
         const std::string path = options_.data_dir + "/" + name;
-        envs_.push_back(rocksdb::NewCompositeEnv(read_only_files(files_, std::move(end))));
-        options.env = envs_.back().get();
+        const SharedFiles files = read_only_files(files_, std::move(end));
         // Without them a damaged file fails only the reads that need it.
         options.paranoid_checks = !skips_;
         options.max_open_files = 512;
         options.skip_stats_update_on_db_open = true;
         options.stats_dump_period_sec = 0;
         options.stats_persist_period_sec = 0;
+        const Result<Manifest> manifest = find_manifest(path);
+        if (!manifest) return manifest.error();
+        if (skips_) {
+            return open_around_damage({path, files, options, TableUse::Unfiltered, true}, *manifest,
+                                      store == TableUse::Log ? log_left_out : state_left_out);
+        }
+        // RocksDB would pass over a damaged last record, and without CURRENT delete everything.
+        if (!manifest->mended.empty()) return Error{ErrorCode::Corrupt, manifest->mended.front()};
+        envs_.push_back(rocksdb::NewCompositeEnv(with_checked_footers(files)));
+        options.env = envs_.back().get();
+        read_tables_as(options, store);
         auto db = open_rocks(options, path, RocksAccess::ReadOnly);
         if (db) return db;
         Error error = db.error();
@@ -148,7 +200,7 @@ class ReadOnlyEngine::Impl {
     }
 
     Status open_log() {
-        if (!skips_ && !may_exist(options_.data_dir + "/log/CURRENT")) return {};
+        if (!skips_ && !has_store(options_.data_dir + "/log")) return {};
         Result<FileEnd> end = find_log_end();
         if (!end) return end.error();
         rocksdb::Options options;
@@ -156,7 +208,8 @@ class ReadOnlyEngine::Impl {
                                         ? rocksdb::WALRecoveryMode::kPointInTimeRecovery
                                         : rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
         options.track_and_verify_wals_in_manifest = true;
-        Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log", std::move(*end));
+        Result<std::unique_ptr<rocksdb::DB>> db =
+            open_database(options, TableUse::Log, std::move(*end));
         if (!db) return db.error();
         auto store = RocksLogStore::open(std::move(*db), *files_, marks_path(), counts_);
         if (!store) return store.error();
@@ -178,8 +231,8 @@ class ReadOnlyEngine::Impl {
     }
 
     Status open_state() {
-        if (!skips_ && !may_exist(options_.data_dir + "/state/CURRENT")) return {};
-        Result<std::unique_ptr<rocksdb::DB>> db = open_database({}, "state", {});
+        if (!skips_ && !has_store(options_.data_dir + "/state")) return {};
+        Result<std::unique_ptr<rocksdb::DB>> db = open_database({}, TableUse::State, {});
         if (!db) return db.error();
         state = std::make_unique<RocksStateStore>(std::move(*db), counts_, 0);
         return {};
@@ -196,6 +249,8 @@ class ReadOnlyEngine::Impl {
     std::string cluster_id;
     std::vector<std::string> damage;
     bool log_whole = true;
+    std::vector<TableFile> log_left_out;
+    std::vector<TableFile> state_left_out;
     std::unique_ptr<LogStore> log;
     std::unique_ptr<StateStore> state;
 };
@@ -230,6 +285,12 @@ const std::vector<std::string>& ReadOnlyEngine::damage() const {
 }
 bool ReadOnlyEngine::log_whole() const {
     return impl_->log_whole;
+}
+bool ReadOnlyEngine::log_lacks_table(const std::string& prefix) const {
+    return any_may_hold(impl_->log_left_out, prefix);
+}
+bool ReadOnlyEngine::state_lacks_table(const std::string& prefix) const {
+    return any_may_hold(impl_->state_left_out, prefix);
 }
 UniqueFd ReadOnlyEngine::take_lock() {
     return std::move(impl_->lock);

@@ -24,8 +24,8 @@ enum class OnDamage : uint8_t {
     Skip,  // a store that cannot be opened is empty, and the log ends at its first damage
 };
 
-// Corrupt when a store has lost the files that say what it consists of: RocksDB would begin an
-// empty one in its place, and delete the rest. Takes no lock. `named`: FORMAT has a cluster ID.
+// Corrupt when the directory has lost its whole log: RocksDB would begin an empty one in its place.
+// Takes no lock. `named`: FORMAT has a cluster ID.
 [[nodiscard]] Status check_stores_present(const std::string& data_dir, bool named);
 
 class ReadOnlyEngine {
@@ -50,6 +50,10 @@ class ReadOnlyEngine {
     [[nodiscard]] const std::vector<std::string>& damage() const;
     // The stored log was read to its end, so a group that it lacks was not on this node.
     [[nodiscard]] bool log_whole() const;
+    // Whether OnDamage::Skip has left out a table that may have had keys with this prefix. They are
+    // then missing or out of date, and no read fails for it.
+    [[nodiscard]] bool log_lacks_table(const std::string& prefix) const;
+    [[nodiscard]] bool state_lacks_table(const std::string& prefix) const;
     // Keeps other processes out of the directory, also after this is destroyed.
     [[nodiscard]] UniqueFd take_lock();
 

@@ -27,6 +27,8 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
+#include "storage/damage/live_files.h"
+#include "storage/damage/manifest.h"
 #include "storage/data_directory.h"
 #include "storage/files/allocating_files.h"
 #include "storage/files/compaction_reserve.h"
@@ -87,6 +89,7 @@ class Listener final : public rocksdb::EventListener {
           on_compaction_(options.on_compaction) {}
 
     void set_before_flush(std::function<void()> hook) { before_flush_ = std::move(hook); }
+    void report_nothing() { reported_ = true; }
 
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason,
                            rocksdb::Status* status) override {
@@ -173,8 +176,11 @@ class RocksEngine::Impl {
     ~Impl() {
         give_up_reads();
         if (reserve_) reserve_->stop();
+        const bool orderly = options_.flush_log_at_close && state_ != nullptr;
+        if (orderly) restore_tables();
         // The state's flush may still ask the log to sync.
         state_.reset();
+        if (orderly) close_log();
         log_.reset();
     }
 
@@ -193,6 +199,9 @@ class RocksEngine::Impl {
         files_ = options_.file_system ? options_.file_system
                                       : allocating_files(*reserve_file_, plan_, wait_for_space_);
         if (!options_.log_sync_interval) files_ = with_wal_prefill(files_);
+        live_files_.emplace(with_checked_footers(files_), options_.data_dir);
+        live_files_->keep("FORMAT", encode_format(cluster_id_));
+        files_ = live_files_->file_system();
         reserve_.emplace(reads_.file_system(files_), kept_from_compactions_);
         env_ = rocksdb::NewCompositeEnv(reserve_->file_system());
         // The thread pools belong to the process. Each database runs one flush and one compaction
@@ -208,6 +217,7 @@ class RocksEngine::Impl {
     }
 
     RocksLogStore& log() { return *log_; }
+    LiveFiles& live_files() { return *live_files_; }
     [[nodiscard]] const StorageCounts& counts() const { return counts_; }
     RocksStateStore& state() { return *state_; }
     [[nodiscard]] const std::string& cluster_id() const { return cluster_id_; }
@@ -222,10 +232,8 @@ class RocksEngine::Impl {
         if (id.empty() || id == "-" || id.size() > 128 || id.find('\n') != std::string::npos) {
             return Error{ErrorCode::InvalidArgument, "invalid cluster ID: " + id};
         }
-        if (Status written = replace_file(options_.data_dir, "FORMAT", encode_format(id));
-            !written) {
+        if (Status written = live_files_->replace("FORMAT", encode_format(id)); !written)
             return written;
-        }
         cluster_id_ = id;
         return {};
     }
@@ -289,6 +297,31 @@ class RocksEngine::Impl {
     }
 
   private:
+    // The last moment for what the scrubber has not yet seen.
+    void restore_tables() {
+        for (rocksdb::DB* db : databases_) {
+            for (const TableFile& table : tables_of(*db)) {
+                if (::access(table.path.c_str(), F_OK) == 0) continue;
+                restore_open_table(table).ignore_because("the next start reports it");
+            }
+        }
+    }
+
+    // If a step fails, the WAL stays what counts.
+    void close_log() {
+        log_listener_->report_nothing();
+        rocksdb::FlushOptions flush;
+        flush.allow_write_stall = true;
+        bool whole = log_db().Flush(flush).ok() && log_->write_durable_mark();
+        log_.reset();
+        for (const std::string& path : live_files_->paths()) {
+            if (LiveFiles::is_wal(path) || live_files_->check(path, LiveFiles::Depth::Device))
+                continue;
+            whole = live_files_->rewrite(path) && whole;
+        }
+        if (whole) record_stop(options_.data_dir + "/log").ignore_because("it is as after a crash");
+    }
+
     // Growth must end while level 0 can still be compacted, or no removal would ever reach the
     // levels below. Counted only down to the reserve, so that it refuses growth and stops nothing.
     [[nodiscard]] uint64_t compaction_backlog(const DiskUse& use, uint64_t unflushed) const {
@@ -343,12 +376,16 @@ class RocksEngine::Impl {
     Status open_log() {
         // RocksDB would forgive a damaged middle or refuse a torn end: judge before it does.
         std::string secret = read_wal_secret(options_.data_dir);
-        const Result<bool> torn = repair_wal_tail(*files_, options_.data_dir + "/log", secret,
-                                                  options_.log_sync_interval);
+        const Result<LastStop> stop = last_stop(options_.data_dir + "/log");
+        if (!stop) return stop.error();
+        const Result<bool> torn =
+            repair_wal_tail(*files_, options_.data_dir + "/log", secret,
+                            options_.log_sync_interval || *stop == LastStop::Flushed);
         if (!torn) return torn.error();
         log_torn_ = *torn;
         rocksdb::Options options = log_options(env_.get(), cache_, plan_);
-        options.listeners.push_back(std::make_shared<Listener>(counts_, reads_, options_));
+        log_listener_ = std::make_shared<Listener>(counts_, reads_, options_);
+        options.listeners.push_back(log_listener_);
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log");
         if (!db) return db.error();
         auto log =
@@ -357,6 +394,7 @@ class RocksEngine::Impl {
         log_ = std::move(*log);
         log_->set_patient_reads(reads_);
         if (!secret.empty()) {
+            live_files_->keep(kSecret, secret);
             log_->set_secret(std::move(secret));
             return {};
         }
@@ -364,7 +402,7 @@ class RocksEngine::Impl {
         Result<std::string> fresh = make_secret();
         if (!fresh) return fresh.error();
         log_->set_secret(*fresh);
-        return replace_file(options_.data_dir, kSecret, *fresh);
+        return live_files_->replace(kSecret, *fresh);
     }
 
     Status open_state() {
@@ -397,7 +435,9 @@ class RocksEngine::Impl {
     bool log_torn_ = false;
     std::atomic<bool> wait_for_space_{false};
     std::atomic<uint64_t> kept_from_compactions_{0};
+    std::optional<LiveFiles> live_files_;
     std::shared_ptr<rocksdb::FileSystem> files_;
+    std::shared_ptr<Listener> log_listener_;
     std::optional<CompactionReserve> reserve_;
     std::unique_ptr<rocksdb::Env> env_;
     std::shared_ptr<rocksdb::Cache> cache_;
@@ -468,6 +508,13 @@ std::vector<TableFile> RocksEngine::tables() const {
     std::vector<TableFile> all = tables_of(impl_->state_db());
     std::ranges::move(tables_of(impl_->log_db()), std::back_inserter(all));
     return all;
+}
+
+LiveFiles& RocksEngine::live_files() {
+    return impl_->live_files();
+}
+RocksLogStore& RocksEngine::rocks_log() {
+    return impl_->log();
 }
 
 uint64_t RocksEngine::reserve_bytes() const {

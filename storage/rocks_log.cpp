@@ -7,6 +7,7 @@
 #include <rocksdb/file_system.h>
 
 #include "storage/files/patient_reads.h"
+#include "storage/keys.h"
 #include "storage/memtable/append_hints.h"
 #include "storage/records.h"
 #include "storage/rocks_engine.h"
@@ -91,7 +92,7 @@ Result<std::unique_ptr<RocksLogStore>> RocksLogStore::open(std::unique_ptr<rocks
 
 Status RocksLogStore::read_marks() {
     const rocksdb::IOOptions options;
-    if (!files_.FileExists(mark_path_, options, nullptr).ok()) return {};
+    if (files_.FileExists(mark_path_, options, nullptr).IsNotFound()) return {};
     std::string content;
     const rocksdb::Status status = rocksdb::ReadFileToString(&files_, mark_path_, &content);
     if (!status.ok()) return rocks_error("reading the DURABLE file", status);
@@ -141,6 +142,21 @@ Status RocksLogStore::sync() {
     const rocksdb::Status status = db_->SyncWAL();
     if (status.ok()) return {};
     return counted(StorageOp::Sync, rocks_error("syncing the log", status));
+}
+
+Status RocksLogStore::renew_wal() {
+    const std::lock_guard lock(mutex_);
+    uint64_t entries = 0;
+    db_->GetIntProperty(rocksdb::DB::Properties::kNumEntriesActiveMemTable, &entries);
+    rocksdb::Status status;
+    // RocksDB keeps a WAL that it has not written to. No group has this key.
+    if (entries == 0) status = db_->Delete({}, log_key(GroupId(0), LogRecord::Meta));
+    rocksdb::FlushOptions options;
+    options.wait = false;
+    options.allow_write_stall = true;
+    if (status.ok()) status = db_->SyncWAL();
+    if (status.ok()) status = db_->Flush(options);
+    return status.ok() ? Status() : rocks_error("flushing the log", status);
 }
 
 Error RocksLogStore::counted(StorageOp op, Error error) const {

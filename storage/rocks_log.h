@@ -52,6 +52,10 @@ class RocksLogStore final : public LogStore {
     [[nodiscard]] Status write_durable_mark() override;
     [[nodiscard]] std::chrono::nanoseconds last_append() const override { return last_append_; }
 
+    // Has RocksDB begin another WAL, move what the earlier ones hold from memory into a table, and
+    // delete them. It does not wait for that.
+    [[nodiscard]] Status renew_wal();
+
     // The generation of each loaded group.
     [[nodiscard]] std::map<GroupId, Generation> generations() const;
 

@@ -22,7 +22,7 @@ rocksdb::BlockBasedTableOptions log_tables(const BlockCache& cache) {
     table.block_cache = cache;
     table.cache_index_and_filter_blocks = true;
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-    table.format_version = 5;
+    table.format_version = kTableFormat;
     return table;
 }
 
@@ -44,7 +44,8 @@ rocksdb::Options base_options(rocksdb::Env* env, const rocksdb::BlockBasedTableO
     options.target_file_size_base = plan.table_file;
     options.max_bytes_for_level_base = std::min(plan.flush_log_max / 2, 4 * plan.unit);
     options.max_compaction_bytes = std::min(25 * plan.table_file, plan.flush_log_max);
-    options.max_manifest_file_size = plan.unit / 2;
+    // LiveFiles has it in memory.
+    options.max_manifest_file_size = std::min<uint64_t>(plan.unit / 2, 4U << 20U);
     options.write_buffer_size = memtable_bytes;
     // Small blocks, so that an idle node stays small.
     options.arena_block_size = std::min(memtable_bytes / 8, std::size_t{256} << 10);
@@ -57,6 +58,8 @@ rocksdb::Options base_options(rocksdb::Env* env, const rocksdb::BlockBasedTableO
     options.bytes_per_sync = 1U << 20U;
     options.strict_bytes_per_sync = true;
     options.max_open_files = 512;
+    // Few parts, or a handful of other tables would push one of level 0 out: see open_level_zero.
+    options.table_cache_numshardbits = 1;
     options.max_write_buffer_number = 3;
     options.keep_log_file_num = 2;
     options.max_log_file_size = plan.margin / 16;
@@ -110,6 +113,23 @@ rocksdb::Options state_options(rocksdb::Env* env, const BlockCache& cache, const
     return options;
 }
 
+void read_tables_as(rocksdb::Options& options, TableUse use) {
+    rocksdb::BlockBasedTableOptions table;
+    if (use == TableUse::Log) table = log_tables(nullptr);
+    if (use == TableUse::State) table = state_tables(nullptr);
+    table.no_block_cache = use == TableUse::Bare;
+    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    options.table_cache_numshardbits = 1;
+}
+
+Status open_level_zero(rocksdb::DB& db) {
+    rocksdb::ReadOptions options;
+    options.ignore_range_deletions = true;
+    const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(options));
+    at->Seek(std::string(16, '\xff'));  // behind all keys, so that it reads no data
+    return at->status().ok() ? Status() : rocks_error(db.GetName().c_str(), at->status());
+}
+
 Result<std::unique_ptr<rocksdb::DB>> open_rocks(const rocksdb::Options& options,
                                                 const std::string& path, RocksAccess access) {
     using rocksdb::DB;
@@ -119,7 +139,11 @@ Result<std::unique_ptr<rocksdb::DB>> open_rocks(const rocksdb::Options& options,
         // style-exempt(removed-api): `db` has the type that this version takes.
         writes ? DB::Open(options, path, &db) : DB::OpenForReadOnly(options, path, &db);
     if (!status.ok()) return rocks_error(path.c_str(), status);
-    return std::unique_ptr<DB>(std::exchange(db, nullptr));
+    std::unique_ptr<DB> owned(std::exchange(db, nullptr));
+    // RocksDB itself opens no more than 16 tables at first.
+    const Status opened = options.paranoid_checks ? open_level_zero(*owned) : Status();
+    if (!opened) return opened.error();
+    return owned;
 }
 
 }  // namespace quorate::storage

@@ -10,6 +10,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
+#include "storage/rocks_state.h"
 
 namespace quorate::storage {
 namespace {
@@ -141,7 +142,7 @@ std::optional<std::size_t> later_write(std::string_view bytes, std::size_t at,
 }
 
 Error io_error(const std::string& path, const rocksdb::IOStatus& status) {
-    return Error{ErrorCode::Io, path + ": " + status.ToString()};
+    return rocks_error(path.c_str(), status);
 }
 
 Result<std::string> read_file(rocksdb::FileSystem& files, const std::string& path) {
@@ -214,6 +215,10 @@ WalTail inspect_wal(std::string_view bytes, std::string_view secret) {
                    run.whole};
 }
 
+uint64_t sound_bytes(std::string_view bytes) {
+    return read_run(bytes, 0, nullptr).stop;
+}
+
 WalWrites readable_writes(std::string_view bytes, std::string_view secret) {
     WalWrites found;
     for (std::optional<std::size_t> at = 0; at;) {
@@ -258,7 +263,7 @@ Result<bool> repair_wal_tail(rocksdb::FileSystem& files, const std::string& dire
                              std::string_view secret, bool forgive_damage) {
     const rocksdb::IOOptions options;
     std::vector<std::string> names;
-    if (!files.FileExists(directory, options, nullptr).ok()) return false;
+    if (files.FileExists(directory, options, nullptr).IsNotFound()) return false;
     rocksdb::IOStatus status = files.GetChildren(directory, options, &names, nullptr);
     if (!status.ok()) return io_error(directory, status);
     const std::string name = newest_log(names);

@@ -43,6 +43,9 @@ struct WalTail {
 // empty secret is that of a directory whose writes have none yet: anything may be a later write.
 [[nodiscard]] WalTail inspect_wal(std::string_view bytes, std::string_view secret);
 
+// Where its records stop being sound, also in the middle of a write.
+[[nodiscard]] uint64_t sound_bytes(std::string_view bytes);
+
 // The complete writes of a log file, also those behind damage.
 struct WalWrites {
     std::vector<std::string> writes;

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -84,6 +85,14 @@ Answer<int> run_program(const char* name, std::vector<std::string> arguments, Pr
         return Refusal{ExitCode::Failure, "cannot run " + program + ": " + std::strerror(error)};
     int status = 0;
     if (::waitpid(child, &status, 0) != child) return file_error(program);
+    // It has had no chance to say why. With these two, the user knows.
+    if (const int number = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+        number != 0 && number != SIGINT && number != SIGPIPE) {
+        return Refusal{ExitCode::Failure,
+                       program + " was ended by signal " + std::to_string(number) + " (" +
+                           ::strsignal(number) + ")" +
+                           (number == SIGKILL ? "; it may have run out of memory" : "")};
+    }
     return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
 }
 

@@ -289,6 +289,7 @@ cluster::ClusterOptions cluster_options(const Config& config) {
 cluster::ClusterOptions cluster_options(const Config& config, const MemoryPlan& plan) {
     cluster::ClusterOptions options;
     options.host.storage.data_dir = config.node.data_dir;
+    options.host.storage.flush_log_at_close = true;
     options.host.storage.state_memtable_bytes = plan.write_buffer_bytes;
     options.host.storage.log_memtable_bytes = plan.write_buffer_bytes;
     options.host.storage.block_cache_bytes = plan.block_cache_bytes;

@@ -27,18 +27,20 @@ SalvagedGroup lost_group(std::string problem, bool held = true) {
 }
 
 // Reads every record, so that none fails when the backup is half written.
-Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine, bool log_has_all) {
+Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine, bool log_has_all,
+                             bool lacks_table) {
     storage::StateBatch recovered;
     Status read = group.stored->find_holes(recovered);
-    const bool damaged = !group.stored->holes().empty();
+    std::vector<storage::ReadableState::Hole> holes = group.stored->holes();
+    if (lacks_table) holes = {{"", "\xff"}};
+    const bool damaged = !holes.empty();
     if (read.ok() && !damaged) read = machine.load(*group.state, {}, {});
     if (log_has_all && (damaged || !read.ok())) {
         group.state = std::make_unique<storage::OverlayState>(nullptr);
         read = machine.load(*group.state, {}, {});
     } else if (damaged && read.ok()) {
         read = group.state->write(recovered);
-        const Result<uint64_t> lost =
-            prune_damaged_state(*group.state, group.stored->holes(), machine);
+        const Result<uint64_t> lost = prune_damaged_state(*group.state, holes, machine);
         if (!lost.ok()) return lost.error();
         group.unreadable = *lost;
     }
@@ -89,18 +91,26 @@ SalvagedGroup salvage_group(storage::ReadOnlyEngine& engine, GroupId group,
     out.held = true;
     out.problem = log.ok() ? log->amnesia : log.error().message;
     if (out.problem.empty() && !engine.log_whole()) out.problem = "the Raft log is damaged";
+    if (engine.log_lacks_table(storage::group_prefix(group)))
+        out.problem = "a file of the Raft log is unreadable";
     if (out.problem.empty() && !log->exists) return lost_group("no replica on this disk", false);
 
     const Generation generation =
         meta.ok() ? meta->generation : oldest_generation(engine.state(), group);
-    out.stored =
-        std::make_unique<storage::ReadableState>(engine, storage::state_prefix(group, generation));
+    const std::string prefix = storage::state_prefix(group, generation);
+    const bool lacks_table = engine.state_lacks_table(prefix);
+    out.stored = std::make_unique<storage::ReadableState>(engine, prefix);
     out.state = std::make_unique<storage::OverlayState>(out.stored.get());
     const Result<EntryId> applied =
-        load_checked(out, machine, meta.ok() && meta->base.index == LogIndex());
+        load_checked(out, machine,
+                     meta.ok() && meta->base.index == LogIndex() &&
+                         !engine.log_lacks_table(storage::group_prefix(group)),
+                     lacks_table);
     if (!applied.ok()) return lost_group("the state is damaged: " + applied.error().message);
     out.last = out.committed = *applied;
     if (const Result<TermStarts> terms = TermStarts::read(*out.state)) out.terms = *terms;
+    if (out.problem.empty() && out.unreadable > 0 && lacks_table)
+        out.problem = "a file of the state is unreadable, so data may be missing or out of date";
     if (out.problem.empty() && out.unreadable > 0)
         out.problem = "unreadable messages were skipped: " + std::to_string(out.unreadable);
 

@@ -2,15 +2,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <exception>
 #include <system_error>
 
 #include <rocksdb/db.h>
-#include <rocksdb/sst_file_reader.h>
-
-#include "storage/damage/judge.h"
-#include "storage/rocks_state.h"
-#include "storage/wal_tail.h"
 
 namespace quorate::storage {
 namespace {
@@ -20,14 +14,6 @@ bool names_any(const Error& error, std::initializer_list<int> numbers) {
     return std::ranges::any_of(numbers, [&error](int number) {
         return error.message.find(std::generic_category().message(number)) != std::string::npos;
     });
-}
-
-Status verdict_on(const std::string& path, const rocksdb::Status& status) {
-    if (status.ok()) return {};
-    Error error = rocks_error(path.c_str(), status);
-    // A damaged footer can also look like an unknown format.
-    if (!status.IsIOError() || is_damage(error)) error.code = ErrorCode::Corrupt;
-    return error;
 }
 
 }  // namespace
@@ -54,40 +40,6 @@ bool is_damage(const Error& error) {
 bool is_read_error(const Error& error) {
     return names_any(error, {EIO, ETIMEDOUT, ENXIO, ENODEV, ESTALE, EREMOTEIO, ENOLINK, ENODATA,
                              ENOTCONN, EHOSTDOWN, EAGAIN, EBUSY});
-}
-
-Status verify_table(const std::string& path) {
-    try {
-        rocksdb::SstFileReader reader{rocksdb::Options()};
-        const rocksdb::Status opened = reader.Open(path);
-        return verdict_on(path, opened.ok() ? reader.VerifyChecksum() : opened);
-    } catch (const std::exception& failure) {  // no checksum covers the sizes in the footer
-        return Error{ErrorCode::Corrupt, path + ": " + failure.what()};
-    }
-}
-
-Status verify_log_file(const std::string& path, const std::string& secret) {
-    // A read beside the writer can see a later write without an earlier one, but not twice.
-    for (uint64_t before = UINT64_MAX, reads = 0; reads < 3; ++reads) {
-        std::string bytes;
-        const rocksdb::Status read =
-            rocksdb::ReadFileToString(rocksdb::Env::Default(), path, &bytes);
-        if (!read.ok()) return verdict_on(path, read);
-        const WalTail tail = inspect_wal(bytes, secret);
-        if (tail.end != WalEnd::Damaged) break;
-        if (tail.whole_bytes == before)
-            return Error{ErrorCode::Corrupt,
-                         path + " is damaged at byte " + std::to_string(before)};
-        before = tail.whole_bytes;
-    }
-    return {};
-}
-
-std::string manifest_of(const std::string& store) {
-    std::string name;
-    if (!rocksdb::ReadFileToString(rocksdb::Env::Default(), store + "/CURRENT", &name).ok())
-        return {};
-    return store + "/" + name.substr(0, name.find('\n'));
 }
 
 }  // namespace quorate::storage

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "proto/base/unique_fd.h"
-#include "storage/damage/checksums.h"
+#include "storage/damage/judge.h"
 #include "storage/keys.h"
 
 namespace quorate::storage {
@@ -62,7 +62,7 @@ Status ReadableState::find_holes(StateBatch& recovered) {
             before = key;
             return true;
         });
-        if (read.ok() || !is_damage(read.error())) return read;
+        if (read.ok() || !counts_as_damage(read.error(), true)) return read;
         from = end_of_hole(std::max(from, before + '\0'));
         recover(holes_.emplace_back(Hole{before, from}), recovered);
     }

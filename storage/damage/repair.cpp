@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <optional>
 
 #include <unistd.h>
 
@@ -9,6 +10,8 @@
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 
+#include "storage/damage/judge.h"
+#include "storage/damage/manifest.h"
 #include "storage/damage/store_copy.h"
 #include "storage/damage/store_rewrite.h"
 #include "storage/data_directory.h"
@@ -41,26 +44,9 @@ Status move_durably(const std::string& from, const std::string& to) {
     return sync_directory(std::filesystem::path(to).parent_path());
 }
 
-Result<std::string> whole_file(const std::string& path) {
-    std::string bytes;
-    const rocksdb::Status read = rocksdb::ReadFileToString(rocksdb::Env::Default(), path, &bytes);
-    if (!read.ok()) return rocks_error(path.c_str(), read);
-    return bytes;
-}
-
 Status flush_store(rocksdb::DB& db) {
     const rocksdb::Status status = db.Flush({});
     return status.ok() ? Status() : rocks_error(db.GetName().c_str(), status);
-}
-
-// All groups need the manifest, so a flipped bit in it would cost every replica of the node.
-Status copy_corrected(const std::string& store, const std::string& copy, RepairReport& found) {
-    if (Status copied = copy_store(store, copy); !copied) return copied;
-    const std::filesystem::path path = manifest_of(store);
-    Result<std::string> manifest = whole_file(path);
-    if (!manifest || !correct_flipped_bit(*manifest)) return {};
-    found.damage.push_back(path.string() + " had a flipped bit");
-    return replace_file(copy, path.filename(), *manifest);
 }
 
 // Each store is valid with either version of the other.
@@ -118,19 +104,26 @@ class Repair {
     Result<RepairReport> run();
 
   private:
-    void read_marks();
+    [[nodiscard]] bool is_lost(const Error& error) const {
+        return counts_as_damage(error, request_.read_errors_are_damage);
+    }
+    // The directory of a copy of the store, with what can be put right in its manifest.
+    Result<std::string> copy_mended(const std::string& store, RepairReport& found) const;
+    Status read_marks();
     // The directory of a copy of the log whose WAL can be read; empty: the log is lost.
     Result<std::string> mend_wal();
+    std::optional<std::string> skip_damage(std::string_view wal, const std::string& secret);
     Status rewrite_log();
     Status check_logs(std::unique_ptr<rocksdb::DB> owned);
     Status rewrite_state();
     Result<std::string> keep_originals() const;
+    [[nodiscard]] std::string with_real_paths(std::string text) const;
 
     const RepairRequest& request_;
     const std::string root_;
     const std::string work_;
     const DiskPlan plan_;
-    StoreRewrite::Prefixes prefixes_;
+    Prefixes prefixes_;
     std::vector<DurableMark> marks_;
     bool marks_damaged_ = false;
     bool writes_skipped_ = false;
@@ -138,69 +131,99 @@ class Repair {
     RepairReport state_;
 };
 
-void Repair::read_marks() {
-    if (!path_exists(root_ + "/DURABLE")) return;
+Result<std::string> Repair::copy_mended(const std::string& store, RepairReport& found) const {
+    const std::string copy = work_ + "/read" + store;
+    Status status = copy_store(root_ + store, copy, request_.read_errors_are_damage);
+    const Result<Manifest> manifest = status ? find_manifest(copy) : status.error();
+    if (!manifest) return status && is_lost(manifest.error()) ? Result(copy) : manifest.error();
+    found.damage.insert(found.damage.end(), manifest->mended.begin(), manifest->mended.end());
+    status = write_manifest(copy, *manifest);
+    return status ? Result(copy) : status.error();
+}
+
+Status Repair::read_marks() {
+    if (::access((root_ + "/DURABLE").c_str(), F_OK) != 0 && errno == ENOENT) return {};
     const Result<std::string> file = whole_file(root_ + "/DURABLE");
+    if (!file && !is_lost(file.error())) return file.error();
     const auto marks = file ? decode_marks(*file) : file.error();
     if (marks) marks_ = *marks;
-    marks_damaged_ = !marks && is_damage(marks.error());
+    marks_damaged_ = !marks;
     if (marks_damaged_) log_.damage.push_back(root_ + "/DURABLE is damaged");
+    return {};
+}
+
+Result<std::string> Repair::mend_wal() {
+    const Result<std::string> copy = copy_mended("/log", log_);
+    if (!copy) return copy;
+    const Result<LastStop> stop = last_stop(*copy);
+    if (!stop) return stop.error();
+    Result<std::vector<std::string>> wals = files_in(*copy);
+    if (!wals) return wals.error();
+    std::erase_if(*wals, [](const std::string& name) { return !name.ends_with(".log"); });
+    std::ranges::sort(*wals, {},
+                      [](const std::string& name) { return std::pair(name.size(), name); });
+    if (*stop == LastStop::ManifestCut) {
+        log_.damage.push_back("the manifest in " + root_ + "/log has lost its end");
+        writes_skipped_ = true;
+        if (marks_.empty()) return std::string();
+    }
+    if (wals->empty() && *stop == LastStop::Unknown) {
+        log_.damage.push_back("the write-ahead file in " + root_ + "/log is missing");
+        return std::string();
+    }
+    if (const auto file = whole_file(root_ + "/SECRET"); !file && !is_lost(file.error()))
+        return file.error();
+    const std::string secret = read_wal_secret(root_);
+    for (const std::string& name : *wals) {
+        const std::string path = *copy + "/" + name;
+        const Result<std::string> bytes = whole_file(path);
+        if (!bytes && !is_lost(bytes.error())) return bytes.error();
+        if (!bytes) log_.damage.push_back(bytes.error().message);
+        if (*stop == LastStop::Flushed) {
+            if (const Status deleted = delete_tree(path); !deleted) return deleted.error();
+            continue;
+        }
+        if (!bytes) return std::string();
+        const WalTail tail = inspect_wal(*bytes, secret);
+        if (bytes->find_first_not_of('\0', tail.whole_bytes) == std::string::npos) continue;
+        // An older one is still there while it is flushed, and cannot have a torn end.
+        const bool newest = &name == &wals->back();
+        std::optional<std::string> mended = bytes->substr(0, tail.whole_bytes);
+        if (tail.end == WalEnd::Damaged || !newest) {
+            log_.damage.push_back(fmt::format("{} is damaged at byte {}", path, tail.whole_bytes));
+            mended = newest ? skip_damage(*bytes, secret) : std::nullopt;
+        }
+        if (!mended) return std::string();
+        if (const Status written = replace_file(*copy, name, *mended); !written)
+            return written.error();
+    }
+    return copy;
 }
 
 // Nothing tells whose the unreadable writes were. But durable marks of a later time show which
 // groups lack something, and without such marks any may.
-Result<std::string> Repair::mend_wal() {
-    const std::string copy = work_ + "/wal";
-    if (const Status copied = copy_corrected(root_ + "/log", copy, log_); !copied)
-        return copied.error();
-    const std::filesystem::path wal = newest_file(root_ + "/log", ".log");
-    const std::string secret = read_wal_secret(root_);
-    // An older one is still there while it is flushed, and RocksDB would pass over damage in it.
-    std::error_code failure;
-    for (std::filesystem::directory_iterator at(root_ + "/log", failure), end;
-         !failure && at != end; at.increment(failure)) {
-        if (at->path().extension() != ".log" || at->path() == wal) continue;
-        const Result<std::string> older = whole_file(at->path());
-        if (older && older->find_first_not_of('\0', inspect_wal(*older, secret).whole_bytes) ==
-                         std::string::npos)
-            continue;
-        log_.damage.push_back(at->path().string() + " is damaged");
-        return std::string();
-    }
-    if (wal.empty()) return copy;
-    Result<std::string> bytes = whole_file(wal);
-    const WalTail tail = bytes ? inspect_wal(*bytes, secret) : WalTail{WalEnd::Damaged, 0};
-    if (tail.end == WalEnd::Damaged) {
-        log_.damage.push_back(
-            fmt::format("{} is damaged at byte {}", wal.string(), tail.whole_bytes));
-        // Without the secret, a payload could pass for a write.
-        if (!bytes || secret.empty()) return std::string();
-        const WalWrites found = readable_writes(*bytes, secret);
-        MarkedEntry marked(marks_);
-        if (std::ranges::none_of(
-                std::span(found.writes).subspan(found.before_damage),
-                [&marked](const std::string& write) { return marked.is_in(write); }))
-            return std::string();
-        writes_skipped_ = true;
-        bytes->clear();
-        for (const std::string& write : found.writes)
-            append_write(*bytes, write);
-    } else {
-        if (bytes->find_first_not_of('\0', tail.whole_bytes) == std::string::npos) return copy;
-        bytes->resize(tail.whole_bytes);
-    }
-    if (const Status written = replace_file(copy, wal.filename(), *bytes); !written)
-        return written.error();
-    return copy;
+std::optional<std::string> Repair::skip_damage(std::string_view wal, const std::string& secret) {
+    // Without the secret, a payload could pass for a write.
+    if (secret.empty()) return std::nullopt;
+    const WalWrites found = readable_writes(wal, secret);
+    MarkedEntry marked(marks_);
+    if (std::ranges::none_of(std::span(found.writes).subspan(found.before_damage),
+                             [&marked](const std::string& write) { return marked.is_in(write); }))
+        return std::nullopt;
+    writes_skipped_ = true;
+    std::string bytes;
+    for (const std::string& write : found.writes)
+        append_write(bytes, write);
+    return bytes;
 }
 
 Status Repair::rewrite_log() {
-    read_marks();
+    if (Status read = read_marks(); !read) return read;
     const Result<std::string> from = mend_wal();
     if (!from) return from.error();
     rocksdb::Options options = log_options(rocksdb::Env::Default(), nullptr, plan_);
     options.memtable_insert_with_hint_prefix_extractor = nullptr;
-    auto db = StoreRewrite(options, prefixes_).run(*from, work_ + "/log", log_);
+    auto db = StoreRewrite(request_, options, prefixes_).run(*from, work_ + "/log", log_);
     return db ? check_logs(std::move(*db)) : db.error();
 }
 
@@ -213,6 +236,9 @@ Status Repair::check_logs(std::unique_ptr<rocksdb::DB> owned) {
     std::array<LogBatch, 1> votes;
     rocksdb::WriteBatch losses;
     for (const GroupId group : request_.groups) {
+        // An earlier repair has taken it.
+        std::string record;
+        if (db.Get({}, log_key(group, LogRecord::Meta), &record).ok() && record.empty()) continue;
         Result<GroupLog> log = (*store)->load(group);
         if (!log && !is_damage(log.error())) return log.error();
         const bool whole = log && log->amnesia.empty();
@@ -224,7 +250,9 @@ Status Repair::check_logs(std::unique_ptr<rocksdb::DB> owned) {
             // An unreadable record, so that no replica is ever made here under the old ID.
             delete_group(losses, group);
             losses.Put(log_key(group, LogRecord::Meta), "").PermitUncheckedError();
-        } else if (whole && log->exists) {
+        } else if (whole && !log->exists) {
+            prefixes_.erase(group);
+        } else if (whole) {
             prefixes_[group] = state_prefix(group, log->meta.generation);
             // A mark has the term but not the vote, so it must count as given.
             if (writes_skipped_ && log->hard_state.voted_for == ReplicaId()) {
@@ -239,10 +267,11 @@ Status Repair::check_logs(std::unique_ptr<rocksdb::DB> owned) {
 }
 
 Status Repair::rewrite_state() {
-    if (Status copied = copy_corrected(root_ + "/state", work_ + "/tables", state_); !copied)
-        return copied;
-    const auto db = StoreRewrite(state_options(rocksdb::Env::Default(), nullptr, plan_), prefixes_)
-                        .run(work_ + "/tables", work_ + "/state", state_);
+    if (!has_store(root_ + "/state")) return {};
+    const Result<std::string> from = copy_mended("/state", state_);
+    if (!from) return from.error();
+    const rocksdb::Options options = state_options(rocksdb::Env::Default(), nullptr, plan_);
+    const auto db = StoreRewrite(request_, options, prefixes_).run(*from, work_ + "/state", state_);
     return db ? flush_store(**db) : db.error();
 }
 
@@ -256,11 +285,13 @@ Result<std::string> Repair::keep_originals() const {
                 root_, number)};
     }
     const std::string copy = work_ + "/kept";
-    Status status = copy_store(root_ + "/log", copy + "/log");
-    if (status) status = copy_store(root_ + "/state", copy + "/state");
+    Status status = copy_store(root_ + "/log", copy + "/log", request_.read_errors_are_damage);
+    if (status)
+        status = copy_store(root_ + "/state", copy + "/state", request_.read_errors_are_damage);
     for (const char* name : {"FORMAT", "SECRET", "DURABLE"}) {
         const Result<std::string> bytes = whole_file(root_ + "/" + name);
         if (status && bytes) status = replace_file(copy, name, *bytes);
+        if (status && !bytes && !is_lost(bytes.error())) status = bytes.error();
     }
     std::string kept = fmt::format("{}/damaged/{}", root_, number);
     std::error_code failure;  // the move reports it
@@ -272,23 +303,25 @@ Result<std::string> Repair::keep_originals() const {
     return kept;
 }
 
+std::string Repair::with_real_paths(std::string text) const {
+    const std::string copies = work_ + "/read";
+    for (std::size_t at = 0; (at = text.find(copies)) != std::string::npos;)
+        text.replace(at, copies.size(), root_);
+    return text;
+}
+
 Result<RepairReport> Repair::run() {
     ReserveFile(root_, plan_).make_room(plan_.reserve);
     Status status = rewrite_log();
     if (status) status = rewrite_state();
-    if (!status) return status.error();
+    if (!status) return Error{status.error().code, with_real_paths(status.error().message)};
     RepairReport report = log_;
     report.lost_logs = log_.lost;
     report.damage.insert(report.damage.end(), state_.damage.begin(), state_.damage.end());
     report.lost.insert(state_.lost.begin(), state_.lost.end());
     if (report.damage.empty()) return report;
-    for (std::string& text : report.damage) {
-        for (const auto& [copy, store] :
-             {std::pair("/wal", "/log"), std::pair("/tables", "/state")}) {
-            for (std::size_t at = 0; (at = text.find(work_ + copy)) != std::string::npos;)
-                text.replace(at, (work_ + copy).size(), root_ + store);
-        }
-    }
+    for (std::string& text : report.damage)
+        text = with_real_paths(std::move(text));
     if (!request_.replicated && !report.lost.empty()) {
         return Error{ErrorCode::Corrupt,
                      "the data directory is damaged, and no other node can rebuild it: " +
@@ -311,13 +344,9 @@ Result<RepairReport> Repair::run() {
 }  // namespace
 
 bool needs_repair(const std::string& data_dir, const Error& refusal) {
-    if (refusal.message.find(std::generic_category().message(ENOENT)) == std::string::npos)
-        return is_damage(refusal);
-    // A manifest without its end names files that are long deleted.
-    return std::ranges::any_of(std::array{"/log", "/state"}, [&data_dir](const char* store) {
-        const Result<std::string> manifest = whole_file(manifest_of(data_dir + store));
-        return manifest && inspect_wal(*manifest, {}).end != WalEnd::Whole;
-    });
+    const Result<std::optional<std::string>> id = read_cluster_id(data_dir);
+    return is_damage(refusal) && id && id->has_value() && has_store(data_dir + "/log") &&
+           refusal.message.find(data_dir + "/node") == std::string::npos;
 }
 
 Result<RepairReport> repair_stores(const RepairRequest& request) {

@@ -1,7 +1,12 @@
 #include "storage/damage/scrubber.h"
 
 #include <algorithm>
+#include <array>
 #include <condition_variable>
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <optional>
 #include <random>
 #include <thread>
 #include <utility>
@@ -10,37 +15,96 @@
 #include <unistd.h>
 
 #include "storage/damage/judge.h"
-#include "storage/data_directory.h"
+#include "storage/damage/live_files.h"
+#include "storage/keys.h"
+#include "storage/rocks_log.h"
 
 namespace quorate::storage {
 namespace {
 
+using Clock = std::chrono::steady_clock;
+using Depth = LiveFiles::Depth;
+
 constexpr std::chrono::seconds kBetweenScans{30};
+constexpr std::chrono::seconds kBetweenGlances{1};
+constexpr std::chrono::seconds kRetryDelayMax{8};
 
 bool was_deleted(const std::string& path) {
-    return ::access(path.c_str(), F_OK) != 0;
+    return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT;
 }
+
+// A file whose last check failed.
+struct Finding {
+    std::optional<TableFile> table;  // none: one of LiveFiles
+    Error error{ErrorCode::Io, {}};
+    Clock::time_point since;
+    Clock::time_point failed_at;
+    Clock::time_point retry_at;
+    bool blamed = false;    // by RocksDB, so no check of ours clears it
+    bool flushing = false;  // a WAL that RocksDB is about to delete
+    bool listed = false;
+    std::optional<std::set<GroupId>> groups;  // none: not yet known
+
+    [[nodiscard]] bool wrong_bytes() const { return error.code == ErrorCode::Corrupt; }
+};
 
 }  // namespace
 
 class Scrubber::Impl {
   public:
-    Impl(RocksEngine& engine, Options options);
-    ~Impl();
-    void request();
-    void wait();
-    [[nodiscard]] ScrubState state() const;
+    Impl(RocksEngine& engine, Options options)
+        : engine_(engine), options_(std::move(options)), thread_([this] { run(); }) {}
+    ~Impl() {
+        {
+            const std::lock_guard lock(mutex_);
+            stopping_ = true;
+        }
+        changed_.notify_all();
+        thread_.join();
+    }
+
+    void request() {
+        const std::lock_guard lock(mutex_);
+        requested_ = state_.running = true;
+        state_.complete = false;
+        changed_.notify_all();
+    }
+    void wait() {
+        std::unique_lock lock(mutex_);
+        changed_.wait(lock, [this] { return !state_.running; });
+    }
+    [[nodiscard]] ScrubState state() const {
+        const std::lock_guard lock(mutex_);
+        return state_;
+    }
 
   private:
     void run() noexcept;
     void scan(bool requested);
-    void note(const std::string& path, const Status& verdict);
-    // False: something else is to be done.
-    bool rest(std::chrono::microseconds time);
+    // Glances meanwhile. False: something else is to be done.
+    bool rest(Clock::duration time);
+    void glance();
+    void follow_complaints();
+    void find_deleted_tables();
+    void check_table(const TableFile& table);
+    void check_file(const std::string& path, Depth depth);
+    // Null: nothing is known against the file.
+    Finding* note(const std::string& path, const Status& verdict);
+    [[nodiscard]] bool counts(const Finding& finding) const;
+    [[nodiscard]] bool is_live(const std::string& table) const;
+    [[nodiscard]] std::set<GroupId> cost_of(const std::string& path, const Finding& finding) const;
+    void publish();
+    void tell_rewritten(const Error& error) const {
+        if (options_.rewritten) options_.rewritten(error);
+    }
 
-    const RocksEngine& engine_;
+    RocksEngine& engine_;
     const Options options_;
-    bool skipped_ = false;      // a file, by the present scan
+    bool skipped_ = false;  // a file, by the present scan
+    std::map<std::string, Finding> findings_;
+    std::map<GroupId, Generation> generations_;                // for which they have their groups
+    std::array<std::filesystem::file_time_type, 2> listed_{};  // of the two stores' directories
+    Clock::time_point glance_at_ = Clock::now() + kBetweenGlances;
     mutable std::mutex mutex_;  // guards the next three
     ScrubState state_;
     bool requested_ = false;
@@ -49,41 +113,15 @@ class Scrubber::Impl {
     std::thread thread_;
 };
 
-Scrubber::Impl::Impl(RocksEngine& engine, Options options)
-    : engine_(engine), options_(std::move(options)), thread_([this] { run(); }) {}
-
-Scrubber::Impl::~Impl() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopping_ = true;
+bool Scrubber::Impl::rest(Clock::duration time) {
+    for (const Clock::time_point end = Clock::now() + time;;) {
+        if (Clock::now() >= glance_at_) glance();
+        std::unique_lock lock(mutex_);
+        if (changed_.wait_until(lock, std::min(end, glance_at_),
+                                [this] { return stopping_ || requested_; }))
+            return false;
+        if (Clock::now() >= end) return true;
     }
-    changed_.notify_all();
-    thread_.join();
-}
-
-void Scrubber::Impl::request() {
-    const std::lock_guard lock(mutex_);
-    requested_ = state_.running = true;
-    state_.complete = false;
-    changed_.notify_all();
-}
-
-void Scrubber::Impl::wait() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return !state_.running; });
-}
-
-ScrubState Scrubber::Impl::state() const {
-    std::unique_lock lock(mutex_);
-    ScrubState state = state_;
-    lock.unlock();
-    std::erase_if(state.damaged, was_deleted);
-    return state;
-}
-
-bool Scrubber::Impl::rest(std::chrono::microseconds time) {
-    std::unique_lock lock(mutex_);
-    return !changed_.wait_for(lock, time, [this] { return stopping_ || requested_; });
 }
 
 void Scrubber::Impl::run() noexcept {
@@ -96,6 +134,7 @@ void Scrubber::Impl::run() noexcept {
         lock.unlock();
         skipped_ = false;
         if (requested || options_.rate > 0) scan(requested);
+        glance();
         lock.lock();
         if (requested) state_.complete = !skipped_ && !stopping_ && !requested_;
         state_.running = requested_;
@@ -104,50 +143,190 @@ void Scrubber::Impl::run() noexcept {
 }
 
 void Scrubber::Impl::scan(bool requested) {
-    for (const char* store : {"/log", "/state"}) {
-        const std::string manifest = manifest_of(options_.data_dir + store);
-        note(manifest, verify_log_file(manifest, {}));
+    for (const std::string& path : engine_.live_files().paths()) {
+        // A WAL is read into memory whole, which is too much for every scan.
+        if (requested || !LiveFiles::is_wal(path)) check_file(path, Depth::Device);
     }
     std::vector<TableFile> tables = engine_.tables();
     // Or a node that restarts before a scan ends would never read the last ones.
-    std::ranges::shuffle(tables, std::minstd_rand(static_cast<uint32_t>(
-                                     std::chrono::steady_clock::now().time_since_epoch().count())));
+    std::ranges::shuffle(
+        tables, std::minstd_rand(static_cast<uint32_t>(Clock::now().time_since_epoch().count())));
     if (requested) {
-        // It is read into memory whole, which is too much for every scan.
-        const std::string wal = newest_file(options_.data_dir + "/log", ".log");
-        note(wal, verify_log_file(wal, read_wal_secret(options_.data_dir)));
         const std::lock_guard lock(mutex_);
         state_.checked_bytes = state_.total_bytes = 0;
         for (const TableFile& table : tables)
             state_.total_bytes += table.bytes;
     }
     for (const TableFile& table : tables) {
-        const bool gone = was_deleted(table.path);
-        if (!gone) note(table.path, verify_table(table.path));
-        if (gone && requested &&
-            std::ranges::count(engine_.tables(), table.path, &TableFile::path) > 0)
-            skipped_ = true;
+        const uint64_t bytes = was_deleted(table.path) ? 0 : table.bytes;
+        check_table(table);
         {
             const std::lock_guard lock(mutex_);
             if (stopping_) return;
             if (requested) state_.checked_bytes += table.bytes;
-            if (!gone) state_.all_bytes += table.bytes;
+            state_.all_bytes += bytes;
         }
-        if (requested || gone) continue;
-        if (!rest(std::chrono::microseconds(table.bytes * std::micro::den / options_.rate))) return;
+        const std::chrono::microseconds pause(requested ? 0
+                                                        : bytes * std::micro::den / options_.rate);
+        if (!rest(pause) && !requested) return;
     }
 }
 
-void Scrubber::Impl::note(const std::string& path, const Status& verdict) {
-    if (verdict.ok() || was_deleted(path)) return;
-    if (verdict.error().code != ErrorCode::Corrupt) {
-        skipped_ = true;
-        return;
+void Scrubber::Impl::glance() {
+    for (const std::string& path : engine_.live_files().paths()) {
+        if (!findings_.contains(path)) check_file(path, Depth::Glance);
     }
-    std::unique_lock lock(mutex_);
-    if (!state_.damaged.insert(path).second) return;
-    lock.unlock();
-    options_.found(verdict.error());
+    follow_complaints();
+    find_deleted_tables();
+    for (const auto& [path, finding] : std::map(findings_)) {
+        if (finding.table && !is_live(path)) findings_.erase(path);
+        if (!findings_.contains(path) || Clock::now() < finding.retry_at) continue;
+        if (finding.table) {
+            check_table(*finding.table);
+        } else {
+            check_file(path, Depth::Device);
+        }
+    }
+    publish();
+    glance_at_ = Clock::now() + kBetweenGlances;
+}
+
+void Scrubber::Impl::follow_complaints() {
+    const std::set<std::string> complaints = engine_.counts().take_complaints();
+    if (complaints.empty()) return;
+    for (const TableFile& table : engine_.tables()) {
+        const auto about = std::ranges::find_if(complaints, [&table](const std::string& message) {
+            return message.find(table.path) != std::string::npos;
+        });
+        if (about == complaints.end() || findings_.contains(table.path)) continue;
+        check_table(table);
+        const Error error{ErrorCode::Corrupt, *about};
+        if (findings_.contains(table.path) || about->find("Corruption: ") == std::string::npos ||
+            !is_damage(error))
+            continue;
+        Finding& finding = *note(table.path, error);
+        finding.table = table;
+        finding.blamed = true;
+        finding.retry_at = Clock::time_point::max();
+    }
+}
+
+void Scrubber::Impl::find_deleted_tables() {
+    std::error_code failure;  // then it has no time, which is a change too
+    const std::array times{std::filesystem::last_write_time(options_.data_dir + "/log", failure),
+                           std::filesystem::last_write_time(options_.data_dir + "/state", failure)};
+    if (std::exchange(listed_, times) == times) return;
+    for (const TableFile& table : engine_.tables()) {
+        if (!findings_.contains(table.path) && was_deleted(table.path)) check_table(table);
+    }
+}
+
+bool Scrubber::Impl::is_live(const std::string& table) const {
+    return std::ranges::count(engine_.tables(), table, &TableFile::path) > 0;
+}
+
+void Scrubber::Impl::check_table(const TableFile& table) {
+    Status verdict = verify_table(table);
+    if (!verdict && !is_live(table.path)) return;
+    if (!verdict && was_deleted(table.path) && restore_open_table(table)) {
+        tell_rewritten(verdict.error());
+        verdict = verify_table(table);
+    }
+    Finding* finding = note(table.path, verdict);
+    if (finding == nullptr) return;
+    finding->table = table;
+    // Wrong bytes stay wrong, and the next scan reads them anyway.
+    if (finding->wrong_bytes() && !was_deleted(table.path))
+        finding->retry_at = Clock::time_point::max();
+}
+
+void Scrubber::Impl::check_file(const std::string& path, Depth depth) {
+    LiveFiles& files = engine_.live_files();
+    if (const auto known = findings_.find(path);
+        known != findings_.end() && known->second.flushing) {
+        if (std::ranges::count(files.paths(), path) > 0) return;
+        tell_rewritten(known->second.error);
+    }
+    Finding* finding = note(path, files.check(path, depth));
+    if (finding == nullptr || !counts(*finding)) return;
+    if (!LiveFiles::is_wal(path)) {
+        if (!files.rewrite(path)) return;
+        tell_rewritten(finding->error);
+        findings_.erase(path);
+    } else if (!was_deleted(options_.data_dir + "/log") && engine_.rocks_log().renew_wal()) {
+        finding->flushing = true;
+        finding->retry_at = {};
+    }
+}
+
+Finding* Scrubber::Impl::note(const std::string& path, const Status& verdict) {
+    const auto known = findings_.find(path);
+    if (verdict) {
+        if (known != findings_.end() && !known->second.blamed) findings_.erase(known);
+        return nullptr;
+    }
+    const bool wrong_bytes = verdict.error().code == ErrorCode::Corrupt;
+    skipped_ = skipped_ || !wrong_bytes;
+    const Clock::time_point now = Clock::now();
+    if (known == findings_.end() && !wrong_bytes && !is_read_error(verdict.error())) return nullptr;
+    Finding& finding = findings_[path];
+    if (known == findings_.end()) finding.since = now;
+    if (wrong_bytes || (!finding.wrong_bytes() && is_read_error(verdict.error()))) {
+        finding.error = verdict.error();
+        finding.failed_at = now;
+    }
+    finding.retry_at = now + std::min<Clock::duration>(now - finding.since, kRetryDelayMax);
+    if (const Clock::time_point lasts = finding.since + options_.lasting; now < lasts)
+        finding.retry_at = std::min(finding.retry_at, lasts);
+    finding.groups.reset();
+    return &finding;
+}
+
+bool Scrubber::Impl::counts(const Finding& finding) const {
+    return finding.wrong_bytes() || finding.failed_at - finding.since >= options_.lasting;
+}
+
+// As a repair would find it: see Repair::check_logs for the prefixes.
+std::set<GroupId> Scrubber::Impl::cost_of(const std::string& path, const Finding& finding) const {
+    std::set<GroupId> groups(options_.groups.begin(), options_.groups.end());
+    if (const auto named = engine_.log().groups()) groups.insert(named->begin(), named->end());
+    for (const auto& [group, generation] : generations_)
+        groups.insert(group);
+    if (!finding.table) {
+        const bool needed = LiveFiles::is_wal(path) || path.find("/MANIFEST-") != std::string::npos;
+        return needed ? groups : std::set<GroupId>();
+    }
+    Prefixes prefixes;
+    for (const GroupId group : groups) {
+        prefixes[group] = group_prefix(group);
+        if (is_of_log(*finding.table)) continue;
+        const Result<GroupMeta> meta = engine_.log().meta(group);
+        if (meta) prefixes[group] = state_prefix(group, meta->generation);
+        if (!meta && meta.error().code == ErrorCode::NotFound) prefixes.erase(group);
+    }
+    return groups_lost_with(*finding.table, prefixes);
+}
+
+void Scrubber::Impl::publish() {
+    ScrubState found;
+    std::optional<bool> moved;  // a group has another generation
+    for (auto& [path, finding] : findings_) {
+        if (finding.flushing || !counts(finding)) continue;
+        if (!moved) {
+            auto generations = engine_.rocks_log().generations();
+            moved = generations != generations_;
+            generations_ = std::move(generations);
+        }
+        if (*moved || !finding.groups) finding.groups = cost_of(path, finding);
+        if (!std::exchange(finding.listed, true)) options_.found(finding.error);
+        found.damaged.insert(path);
+        found.damaged_groups.insert(finding.groups->begin(), finding.groups->end());
+        found.wrong_bytes = found.wrong_bytes || finding.wrong_bytes();
+    }
+    const std::lock_guard lock(mutex_);
+    state_.damaged = std::move(found.damaged);
+    state_.damaged_groups = std::move(found.damaged_groups);
+    state_.wrong_bytes = found.wrong_bytes;
 }
 
 Scrubber::Scrubber(RocksEngine& engine, Options options)

@@ -3,17 +3,15 @@
 // Thread: any; the calls block. Errors: Io, with the path.
 #pragma once
 
-#include <span>
 #include <string>
 
-#include "storage/damage/judge.h"
+#include "proto/base/result.h"
 
 namespace quorate::storage {
 
-// Of the files in `from`, into the new directory `to`, on stable storage. What the disk cannot read
-// is left out.
-[[nodiscard]] Status copy_store(const std::string& from, const std::string& to);
-// Takes the tables out of the store's manifest. Older versions of their keys then show again.
-[[nodiscard]] Status remove_tables(const std::string& store, std::span<const TableFile> tables);
+// Of the files in `from`, into the new directory `to`, on stable storage. A file that the file
+// system calls damaged is left out, and so is one that fails to read if that counts as damage.
+[[nodiscard]] Status copy_store(const std::string& from, const std::string& to,
+                                bool read_errors_are_damage);
 
 }  // namespace quorate::storage

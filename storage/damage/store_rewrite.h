@@ -3,12 +3,13 @@
 // Thread: one. Owner: a repair. Errors: Io.
 #pragma once
 
-#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "storage/damage/damaged_store.h"
+#include "storage/damage/judge.h"
 #include "storage/damage/repair.h"
-#include "storage/rocks_open.h"
 
 namespace rocksdb {
 class WriteBatch;
@@ -18,11 +19,8 @@ namespace quorate::storage {
 
 class StoreRewrite {
   public:
-    // For each group, the prefix of the keys that it needs.
-    using Prefixes = std::map<GroupId, std::string>;
-
-    // The options outlive it.
-    StoreRewrite(const rocksdb::Options& options, Prefixes prefixes);
+    // The request and the options outlive it.
+    StoreRewrite(const RepairRequest& request, const rocksdb::Options& options, Prefixes prefixes);
 
     // Makes the copy in `to`, and opens it. It has no keys of the groups that `found` gets as lost.
     // An empty `from` is a store that is lost whole.
@@ -31,17 +29,19 @@ class StoreRewrite {
                                                            RepairReport& found);
 
   private:
-    // Leaves `source_` null if nothing of it can be trusted.
+    // Leaves `source_` empty if nothing of it can be trusted.
     Status examine(const std::string& from, RepairReport& found);
     Status refill(rocksdb::DB& target, RepairReport& found) const;
     // False: they cannot be read.
     Result<bool> copy_keys(rocksdb::DB& target, const std::string& from,
                            const std::string& to) const;
 
+    const RepairRequest& request_;
     const rocksdb::Options& options_;
     const Prefixes prefixes_;
-    std::unique_ptr<rocksdb::DB> source_;
-    std::vector<TableFile> damaged_;
+    Manifest manifest_;
+    std::optional<DamagedStore> source_;
+    std::vector<TableFile> damaged_;  // also those that it has left out
 };
 
 // Without the WAL: it is durable after a flush.

@@ -7,10 +7,12 @@ import random
 import shutil
 import unittest
 
+from lib.broker import command_line
 from lib.case import quorate_only
 from lib.history import history
 from lib.nodes import FORM_DEADLINE
-from lib.recovery import assert_queued, durable, newest_wal, offline_ctl, queue_messages
+from lib.recovery import (assert_queued, durable, kill_when_marked, newest_wal, offline_ctl,
+                          queue_messages)
 from lib.shards import named_for
 from lib.sick_disks import DefaultNodes, flip_bit, flip_in
 from lib.wait import wait_until
@@ -105,8 +107,8 @@ class Cluster(DamageCase):
         late = [named_for(shard, 64, "late{}") for shard in (20, 40)]
         for name in late:
             self.queued[name] = queue_messages(self, self.nodes[0], name, 300)
+        kill_when_marked(*self.nodes[:2])
         for node, name in zip(self.nodes, late):
-            self.assertEqual(node.terminate(), 0)
             self.flip(node, name, "log/*.log")
         for node in self.nodes[:2]:
             node.launch()
@@ -156,9 +158,18 @@ class Cluster(DamageCase):
 
     def test_an_empty_wal(self):
         node = self.nodes[1]
-        self.assertEqual(node.terminate(), 0)
+        kill_when_marked(node)
         newest_wal(node).write_bytes(b"")
         self.await_repair(node.launch())
+        self.assert_all_there(without=self.nodes[2])
+
+    def test_an_empty_and_a_missing_current(self):
+        for node in self.nodes:
+            node.kill()
+        pathlib.Path(self.nodes[0].data_dir, "log/CURRENT").write_bytes(b"")
+        pathlib.Path(self.nodes[1].data_dir, "state/CURRENT").unlink()
+        self.nodes.start()
+        self.await_repair(*self.nodes[:2])
         self.assert_all_there(without=self.nodes[2])
 
     def test_without_a_sound_majority_nothing_is_discarded(self):
@@ -212,6 +223,36 @@ class Alone(DamageCase):
         reader.subscribe("$history/h/earliest/#", qos=1)
         self.assertEqual([each.payload for each in reader.messages(299)],
                          [b"recorded %d." % number for number in range(300) if number != 150])
+
+    def test_a_deleted_wal_costs_nothing_while_it_runs_or_after_an_orderly_stop(self):
+        node = self.nodes[0]
+        wal = newest_wal(node)
+        wal.unlink()
+        wait_until(lambda: any(wal.parent.glob("*.log")), "it begins another")
+        self.queued["late"] = queue_messages(self, node, "late", 5)
+        self.assertEqual(node.ctl("node", "scrub")[0], 0)
+        self.assertEqual(node.terminate(), 0)
+        newest_wal(node).unlink()
+        node.start()
+        for name, payloads in self.queued.items():
+            assert_queued(self, node, name, payloads)
+
+    def test_a_salvage_reads_around_a_table_that_does_not_open(self):
+        node = self.nodes[0]
+        assert_queued(self, node, SECOND, self.queued.pop(SECOND))  # leaves range deletions
+        late = named_for(20, 64, "late{}")
+        payloads = queue_messages(self, node, late, 5)
+        self.flush()
+        node.kill()
+        path = self.flip(node, FIRST)
+        path.write_bytes(path.read_bytes()[:-4096] + bytes(4096))
+        self.assertEqual(command_line(*node.command()[1:], cwd=node.home).returncode, 3)
+        code, report, said = offline_ctl(node, "backup", "salvage", "--to", node.home)
+        self.assertIn(code, (0, PARTIAL), said)
+        self.assertIn(path.name, said)
+        shutil.rmtree(node.data_dir)
+        self.assertEqual(offline_ctl(node, "backup", "restore", report["file"])[0], 0)
+        assert_queued(self, node.start(), late, payloads)
 
     def test_a_compaction_that_cannot_go_on_ends_the_node_and_names_the_salvage(self):
         node = self.nodes[0]

@@ -15,8 +15,8 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.load import ROOM
 from lib.nodes import CTL, MOVE_DEADLINE, Nodes
-from lib.recovery import (assert_queued, durable, fingerprint, newest_wal, offline_ctl,
-                          queue_messages)
+from lib.recovery import (assert_queued, durable, fingerprint, kill_when_marked, newest_wal,
+                          offline_ctl, queue_messages)
 from lib.users import ctl, hashed
 from lib.wait import wait_until
 from lib.workload.driver import Workload
@@ -185,7 +185,7 @@ class ThreeNodes(SalvageCase):
         settle()
         self.assertEqual(first.ctl("node", "remove", "n3", "--wait", "--yes")[0], OK)
         nodes.drop(third)
-        self.assertEqual(fourth.terminate(), 0)
+        kill_when_marked(fourth)
         first.kill()
         second.kill()
         newest_wal(fourth).write_bytes(b"")
@@ -296,11 +296,17 @@ class Standalone(SalvageCase):
         old = self.broker(self.options)
         payloads = queue_messages(self, old.start(), "keeper", 10)
         self.assertEqual(old.terminate(), 0)
+        queue_messages(self, old.start(), "in-the-wal", 1)
+        old.kill()
         data = pathlib.Path(old.data_dir)
         shutil.copytree(data, f"{data}.whole")
         for name, damage, status in (
                 ("no log", lambda: shutil.rmtree(data / "log"), PARTIAL),
                 ("bad log", lambda: flip(newest_wal(old), 20), PARTIAL),
+                ("no WAL", lambda: newest_wal(old).unlink(), PARTIAL),
+                ("empty CURRENT", lambda: (data / "log/CURRENT").write_bytes(b""), OK),
+                ("no table", lambda: max(data.glob("state/*.sst")).unlink(), OK),
+                ("no table of the log", lambda: max(data.glob("log/*.sst")).unlink(), PARTIAL),
                 ("bad marks", lambda: flip(data / "DURABLE", 8), OK),
                 ("no state", lambda: shutil.rmtree(data / "state"), OK),
                 ("bad table", lambda: flip(max(data.glob("state/*.sst")), 100), OK)):

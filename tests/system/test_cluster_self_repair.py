@@ -9,7 +9,7 @@ import unittest
 from lib.client import Closed
 from lib.cluster_case import ClusterCase
 from lib.nodes import FORM_DEADLINE
-from lib.recovery import assert_queued, durable, newest_wal, queue_messages
+from lib.recovery import assert_queued, durable, kill_when_marked, newest_wal, queue_messages
 from lib.shards import named_for
 from lib.wait import wait_until
 
@@ -53,7 +53,7 @@ class SelfRepair(ClusterCase):
             assert_queued(self, node, client_id, payloads)
 
     def restart(self, node, meanwhile=lambda node: None):
-        """A start moves the log so far from the write-ahead file into a table."""
+        """A stop moves the log so far from the write-ahead file into a table."""
         self.assertEqual(node.terminate(), 0)
         meanwhile(node)
         node.launch()
@@ -61,7 +61,7 @@ class SelfRepair(ClusterCase):
 
     def test_a_node_that_loses_its_log_twice_repairs_itself_twice(self):
         def lose(node):
-            self.assertEqual(node.terminate(), 0)
+            kill_when_marked(node)
             newest_wal(node).write_bytes(b"")
         self.restart(self.nodes[1])
         self.repeat_loss(2, lose)

@@ -9,7 +9,7 @@ import unittest
 from lib.broker import Broker, command_line
 from lib.case import quorate_only
 from lib.nodes import Nodes
-from lib.recovery import assert_queued, fingerprint, newest_wal, queue_messages
+from lib.recovery import assert_queued, fingerprint, kill_when_marked, newest_wal, queue_messages
 
 FAILURE, DIRECTORY_UNUSABLE = 1, 3
 OPTIONS = {"cluster.shards": 2, "node.loops": 1, "node.workers": 2}
@@ -68,10 +68,6 @@ class RefusalCase(unittest.TestCase):
             "no log, no marks": (moved_away(data / "log", data / "DURABLE"), "log is missing"),
             "no stores": (moved_away(data / "log", data / "state"), "log is missing"),
             "no FORMAT": (moved_away(data / "FORMAT"), "FORMAT is missing"),
-            "no log/CURRENT": (moved_away(data / "log/CURRENT"), "log/CURRENT is missing"),
-            "no state/CURRENT": (moved_away(data / "state/CURRENT"), "state/CURRENT is missing"),
-            "no table": (moved_away(max(data.glob("state/*.sst"))), ".sst"),
-            "no manifest": (moved_away(max(data.glob("state/MANIFEST-*"))), "MANIFEST"),
             "newer": (rewritten(data / "FORMAT", lambda _: b"format 999\n"), "newer version"),
             "bad FORMAT": (rewritten(data / "FORMAT", lambda text: text + b"x"), "checksum"),
         }
@@ -89,14 +85,17 @@ class Alone(RefusalCase):
         assert_queued(self, self.broker.start(), "keeper", self.payloads)
 
     def test_a_missing_or_damaged_part(self):
+        queue_messages(self, self.broker.start(), "in-the-wal", 50)
+        kill_when_marked(self.broker)
         wal, lost = newest_wal(self.broker), "no other node can rebuild it"
         self.assert_each_refused(self.broker, {
             **self.damage_to_any_node(self.broker),
-            "bad marks": (rewritten(self.data / "DURABLE", flipped(8)), "DURABLE is damaged"),
+            "no table": (moved_away(max(self.data.glob("state/*.sst"))), ".sst"),
+            "no manifest": (moved_away(max(self.data.glob("state/MANIFEST-*"))), "MANIFEST"),
             "bad log": (rewritten(newest_wal(self.broker), flipped(20)), "is damaged at byte"),
             "empty log": (rewritten(wal, lambda _: b""), lost),
             "half a log": (rewritten(wal, lambda log: log[:len(log.rstrip(b"\0")) // 2]), lost),
-            "empty log, no marks": (moved_away(wal, self.data / "DURABLE"), lost),
+            "no WAL, no marks": (moved_away(wal, self.data / "DURABLE"), "is missing"),
             "bad table": (rewritten(max(self.data.glob("state/*.sst")), flipped(100)), lost)})
         self.assert_whole()
 
@@ -177,7 +176,7 @@ class Member(RefusalCase):
         self.addCleanup(nodes.stop)
         node, = nodes.start()
         payloads = queue_messages(self, node, "keeper", 20)
-        self.assertEqual(node.terminate(), 0)
+        kill_when_marked(node)
         with rewritten(newest_wal(node), lambda log: log[:len(log.rstrip(b"\0")) // 2]):
             self.assert_refused(node, "no other node can rebuild it")
         assert_queued(self, nodes.start()[0], "keeper", payloads)

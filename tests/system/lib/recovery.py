@@ -7,7 +7,7 @@ import pathlib
 import subprocess
 
 from lib.nodes import CTL, MOVE_DEADLINE
-from lib.wait import wait_until
+from lib.wait import wait_until, wait_until_still
 
 
 def fingerprint(directory):
@@ -20,6 +20,15 @@ def fingerprint(directory):
 
 def newest_wal(broker):
     return max(pathlib.Path(broker.data_dir, "log").glob("*.log"))
+
+
+def kill_when_marked(*brokers):
+    """Leaves a WAL, unlike an orderly stop, and durable marks that cover it."""
+    marks = [pathlib.Path(each.data_dir, "DURABLE") for each in brokers]
+    wait_until_still(lambda: [each.exists() and each.read_bytes() for each in marks],
+                     "the logs rest", 2.5, MOVE_DEADLINE)
+    for each in brokers:
+        each.kill()
 
 
 def durable(case, broker, client_id, **options):
