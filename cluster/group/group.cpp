@@ -11,6 +11,7 @@
 #include "cluster/group/group_reader.h"
 #include "cluster/group/group_runner.h"
 #include "cluster/mutants.h"
+#include "cluster/raft/mutants.h"
 #include "proto/base/assert.h"
 #include "proto/base/metrics.h"
 
@@ -458,7 +459,8 @@ void Group::update_role() {
         leading_ = false;
         drop_proposals();
     }
-    if (!leading_ && leader && !raft_->stateless() && applied_.index >= raft_->term_start()) {
+    const bool has_state = !raft_->stateless() || mutated(raft::Mutant::StatelessServes);
+    if (!leading_ && leader && has_state && applied_.index >= raft_->term_start()) {
         leading_ = true;
         led_term_ = raft_->term();
         lead_base_ = time_;

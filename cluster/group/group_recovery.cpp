@@ -159,7 +159,7 @@ bool Group::allows_stateless() const {
     return context_.allows_stateless != nullptr && context_.allows_stateless->load();
 }
 
-// The stored state stays as it is until a snapshot has replaced it.
+// The stored state stays as it is until a snapshot has replaced it, or needs its room.
 void Group::lose_state(const Error& cause) {
     if (!allows_stateless()) return fail(GroupHealth::Failed, cause.message);
     fail(GroupHealth::Stateless, cause.message);
@@ -168,10 +168,10 @@ void Group::lose_state(const Error& cause) {
     touch();
 }
 
-// The other replicas may lose their states before one of them has sent a snapshot.
+// The other replicas may lose their states before one of them has sent a snapshot, or all of one.
 void Group::load_again() {
     reload_->tick();
-    if (reload_->waiting() || incoming_) return;
+    if (reload_->waiting()) return;
     const Result<AppliedRecord> applied = find_state(raft_->log().base());
     const Status loaded =
         applied ? machine_.load(*state_, applied->id.index, applied->time) : applied.error();

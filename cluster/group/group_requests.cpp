@@ -5,6 +5,7 @@
 #include "cluster/group/follower_space.h"
 #include "cluster/group/group.h"
 #include "cluster/group/group_runner.h"
+#include "cluster/raft/mutants.h"
 #include "proto/base/metrics.h"
 
 namespace quorate::cluster {
@@ -82,8 +83,10 @@ const raft::Configuration* Group::configuration_led(Term term) const {
 
 // Only a replica that has heard the leader since its start: that is when lost state shows.
 void Group::show_following() {
-    const bool follows = health() == GroupHealth::Sound && raft_->role() == raft::Role::Follower &&
-                         raft_->leader().value() != 0;
+    const bool sound = mutated(raft::Mutant::StatelessWitness) ? takes_part(health())
+                                                               : health() == GroupHealth::Sound;
+    const bool follows =
+        sound && raft_->role() == raft::Role::Follower && raft_->leader().value() != 0;
     const Term term = follows ? raft_->term() : Term();
     if (std::exchange(following_, term) != term) machine_.on_following(self(), term);
 }

@@ -11,6 +11,7 @@
 #include "cluster/group/group.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/mutants.h"
+#include "cluster/raft/mutants.h"
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
@@ -52,7 +53,9 @@ void Group::read_chunk(const raft::SnapshotRequest& request) {
     if (source == sources_.end() || source->second.reader->offset() != request.offset) return;
     SnapshotReader& reader = *source->second.reader;
     Result<SharedBytes> bytes = reader.next(request.bytes_max);
-    if (!bytes && bytes.error().code == ErrorCode::Io) return raft_->snapshot_unreadable(request);
+    if (!bytes && bytes.error().code == ErrorCode::Io &&
+        !mutated(raft::Mutant::StateReadErrorIsDamage))
+        return raft_->snapshot_unreadable(request);
     if (!bytes) return lose_state(bytes.error());
     count_bytes(context_.metrics, DirectionLabel::Out, *bytes);
     raft_->snapshot_chunk(request, source->second.snapshot, std::move(*bytes), reader.done());
@@ -204,12 +207,17 @@ void Group::watch_incoming() {
     drop_incoming();
     flush_state([] {});  // which gives the space back
     // A large state would leave no room for the next snapshot either. A rebuild removes it first.
-    // A majority has all that this replica holds, or the leader would not have cut its log.
     const uint64_t volume = no_room ? context_.disk->plan().volume : 0;
     const bool failed_before = last_generation_ > meta_.generation.next();
-    if (volume != 0 && failed_before && takes_part(health()) && stored_bytes() >= volume / 8) {
+    if (volume == 0 || !failed_before || stored_bytes() < volume / 8) return;
+    if (health() == GroupHealth::Sound) {
+        // A majority has all that this replica holds, or the leader would not have cut its log.
         fail(GroupHealth::Amnesic,
              "the disk has no room for a snapshot beside the outdated state, which is discarded");
+    } else if (health() == GroupHealth::Stateless && !reload_) {
+        // This log may be part of a majority, so only the damaged state goes.
+        void_generation(meta_.generation);
+        flush_state([] {});
     }
 }
 
@@ -284,7 +292,9 @@ bool Group::holds_too_much_log(LogIndex synced) const {
 }
 
 void Group::cut(LogIndex synced, storage::LogBatch& batch) {
-    if (health() != GroupHealth::Sound) return;
+    if (mutated(raft::Mutant::StatelessCuts) ? !takes_part(health())
+                                             : health() != GroupHealth::Sound)
+        return;
     // The state has just become another one; what was flushed says nothing of it. The same goes for
     // what was read of an earlier state, which is no further than that had come.
     if (!replaced_.empty() || !to_be_void_.empty() || synced <= old_reached_) return;

@@ -204,6 +204,7 @@ bool RaftNode::in_lease(const Message& message) const {
 }
 
 void RaftNode::on_request_vote(const Message& message, const RequestVote& request) {
+    if (mutated(Mutant::StatelessAbstains) && stateless()) return;
     if (request.pre) {
         const bool granted = message.term > term_ && log_.up_to_date(request.last);
         // A grant carries the term asked for, a refusal our own, which may be news.

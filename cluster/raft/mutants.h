@@ -43,9 +43,18 @@ enum class Mutant : uint8_t {
     ConflictIgnored,                 // whatever lies below the commit index is taken to match
     TermReusedAfterRestart,          // the first election after a start takes the next term
     FirstMajorityElects,             // it does not wait for the remaining voters
+    StatelessAbstains,               // a damaged state costs the vote
+    SnapshotDropsLaterEntries,       // those that are not known to be committed
+    StatelessLeaderStays,            // it does not hand over
+    StatelessLeaderKeepsShortLog,    // it hands over only to a replica with a state
+    StatelessCuts,                   // as far as the damaged state had been flushed
+    StatelessServes,                 // a leader goes on with its damaged state
+    StatelessWitness,                // it confirms its leader's term to publishers
+    LogReadErrorIsDamage,            // the replica stops
+    StateReadErrorIsDamage,          // a leader that cannot read a snapshot drops its state
 };
 
-inline constexpr std::array<std::string_view, 28> kMutantNames = {
+inline constexpr std::array<std::string_view, 37> kMutantNames = {
     "None",
     "AcknowledgeBeforeDurable",
     "VoteNotPersisted",
@@ -74,6 +83,15 @@ inline constexpr std::array<std::string_view, 28> kMutantNames = {
     "ConflictIgnored",
     "TermReusedAfterRestart",
     "FirstMajorityElects",
+    "StatelessAbstains",
+    "SnapshotDropsLaterEntries",
+    "StatelessLeaderStays",
+    "StatelessLeaderKeepsShortLog",
+    "StatelessCuts",
+    "StatelessServes",
+    "StatelessWitness",
+    "LogReadErrorIsDamage",
+    "StateReadErrorIsDamage",
 };
 
 inline Mutant active_mutant = Mutant::None;

@@ -142,6 +142,7 @@ void RaftLog::cut_to(EntryId id) {
 
 void RaftLog::lose_state() {
     stateless_ = true;
+    if (mutated(Mutant::StatelessCuts)) return;
     handed_out_ = base_.index;
     applied_ = base_.index;
 }

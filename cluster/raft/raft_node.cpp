@@ -204,7 +204,7 @@ Result<Ready> RaftNode::ready(std::size_t apply_bytes) {
 }
 
 void RaftNode::read_failed(const Error& error) {
-    if (error.code == ErrorCode::Io) {
+    if (error.code == ErrorCode::Io && !mutated(Mutant::LogReadErrorIsDamage)) {
         backoff_.failed();
     } else {
         failure_ = error;

@@ -55,8 +55,10 @@ void RaftNode::send_snapshots() {
         if (sender == senders_.end()) {
             const bool room = senders_.size() < options_.snapshots_max;
             if (!room || !progress.recently_active() || backoff_.waiting()) continue;
-            // An earlier state may end before the log that the follower keeps.
-            if (progress.stateless() && log_.applied() < term_start_) continue;
+            // An earlier state may end before the log that the follower keeps. One that keeps none
+            // cannot wait: the first commit may need it.
+            const bool keeps_log = progress.state() != Progress::State::Snapshot;
+            if (keeps_log && log_.applied() < term_start_) continue;
             ++last_transfer_;
             sender =
                 senders_.emplace(replica, SnapshotSender(last_transfer_, options_.snapshot)).first;
@@ -154,6 +156,8 @@ bool RaftNode::restore(const SnapshotMeta& snapshot) {
         // The later entries may be acknowledged, and needed for a majority.
         log_.regain_state(last.index);
         state_replaced_ = true;
+        if (mutated(Mutant::SnapshotDropsLaterEntries) && role_ != Role::Leader)
+            truncate(log_.committed().next());
     } else if (has) {
         // §5: the log goes on behind the snapshot already, so it is only news of the commit.
         log_.commit_to(last.index);

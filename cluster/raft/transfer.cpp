@@ -77,6 +77,7 @@ void RaftNode::consider_hand_over() {
 }
 
 void RaftNode::give_up_leadership() {
+    if (mutated(Mutant::StatelessLeaderStays)) return;
     const ReplicaId to = transfer_ ? ReplicaId() : successor(std::nullopt);
     if (to.value() != 0 && progress_.at(to).priority_known())
         transfer(to).ignore_because("it is tried again while this replica leads");
@@ -95,7 +96,8 @@ void RaftNode::pass_to_longer_log() {
             others.push_back(replica);
         }
     }
-    if (!needed || others.empty() || transfer_) return;
+    if (!needed || others.empty() || transfer_ || mutated(Mutant::StatelessLeaderKeepsShortLog))
+        return;
     transfer(others[random_.below(others.size())])
         .ignore_because("it is tried again while this replica leads");
 }
@@ -105,13 +107,16 @@ void RaftNode::pass_to_longer_log() {
 ReplicaId RaftNode::successor(std::optional<uint32_t> above) const {
     const bool changing =
         configuration().joint() || configurations_.latest_index() > log_.committed();
-    if (role_ != Role::Leader || changing || log_.committed() < term_start_) return ReplicaId(0);
+    // A stateless leader does not wait: the commit may need a snapshot, which it cannot send.
+    const bool waits = (changing || log_.committed() < term_start_) && !stateless();
+    if (role_ != Role::Leader || waits) return ReplicaId(0);
+    const Configuration& electors = configurations_.at(log_.committed()).configuration;
     ReplicaId best;
     const Progress* of_best = nullptr;
     for (const auto& [replica, progress] : progress_) {
-        if (!configuration().votes(replica) || !progress.recently_active() ||
-            progress.stateless() || progress.match() < log_.committed() ||
-            (above && progress.priority() <= *above)) {
+        if (!configuration().votes(replica) || !electors.votes(replica) ||
+            !progress.recently_active() || progress.stateless() ||
+            progress.match() < log_.committed() || (above && progress.priority() <= *above)) {
             continue;
         }
         const bool better =

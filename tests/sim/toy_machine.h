@@ -40,6 +40,7 @@ class ToyMachine final : public cluster::StateMachine {
 
     [[nodiscard]] Status load(storage::StateStore& store, LogIndex applied,
                               ClusterTime time) override {
+        if (unreadable) return Error{ErrorCode::Io, "a read failed"};
         writers_.clear();
         applied_ = applied;
         time_ = time;
@@ -125,6 +126,9 @@ class ToyMachine final : public cluster::StateMachine {
     [[nodiscard]] uint64_t refused() const { return refused_; }
     [[nodiscard]] int unloads() const { return unloads_; }
 
+    using StateMachine::set_stored_bytes;
+
+    bool unreadable = false;  // `load` fails with Io
     std::function<void()> on_applied;
     std::function<void()> on_end;  // of its leadership
 

@@ -54,11 +54,17 @@ bool Checkers::Mirror::replaced_after(Term promised, uint64_t index) const {
                        [index](const auto& lowest) { return lowest.second <= index; });
 }
 
+void Checkers::drop_from(Mirror& mirror, uint64_t from) {
+    if (mirror.acknowledged.term == mirror.term && from <= mirror.acknowledged.index.value())
+        stage_.violate("R6: entry " + number(from) + " was acknowledged and is dropped");
+    mirror.replaced(from);
+}
+
 // The log of whoever took a snapshot: nothing of the old one continues it.
 void Checkers::begin_at(Mirror& mirror, const storage::GroupMeta& meta) {
     const EntryId base = meta.base;
     const uint64_t index = base.index.value();
-    mirror.replaced(index + 1);
+    drop_from(mirror, index + 1);
     mirror.links.clear();
     mirror.base = index;
     mirror.changes.clear();
@@ -104,11 +110,12 @@ void Checkers::take(Mirror& mirror, const storage::LogBatch& batch, bool first) 
             const uint64_t from = truncate->from.value();
             if (first && from <= mirror.last()) ++stage_.counts[Count::TailTruncated];
             if (from <= mirror.base) stage_.violate("R3: a log is truncated below its base");
-            mirror.replaced(from);
+            drop_from(mirror, from);
             mirror.changes.erase(mirror.changes.lower_bound(from), mirror.changes.end());
             while (mirror.last() >= from && !mirror.links.empty())
                 mirror.links.pop_back();
         } else if (const auto* cut = std::get_if<storage::LogCut>(&change)) {
+            ++mirror.cuts;
             while (mirror.base < cut->base.index.value() && !mirror.links.empty()) {
                 mirror.base_chain = mirror.links.front().chain;
                 mirror.links.pop_front();
@@ -140,6 +147,13 @@ void Checkers::replaced(uint32_t replica) {
 
 void Checkers::reached(uint32_t replica, LogIndex index) {
     if (!handed_[replica].lost) committed_ = std::max(committed_, index);
+}
+
+bool Checkers::reaches(uint32_t replica, uint32_t other) const {
+    const Mirror& log = handed_[replica];
+    const Mirror& later = handed_[other];
+    const Link* held = log.at(later.base);
+    return log.base >= later.base || (held != nullptr && held->chain == later.base_chain);
 }
 
 template <typename Visit>
@@ -237,8 +251,11 @@ void Checkers::sent(uint32_t replica, const raft::Message& message) {
 // leaves the end of all that, or none of it and no answer. So it counts as kept; an acceptance of
 // which nothing was replaced in a later term promises what the disk must hold.
 void Checkers::accepted(uint32_t replica, Term term, uint64_t index) {
-    const Mirror& disk = durable_[replica];
+    Mirror& disk = durable_[replica];
     if (disk.replaced_after(term, index)) return;
+    if (term > disk.acknowledged.term ||
+        (term == disk.acknowledged.term && index > disk.acknowledged.index.value()))
+        disk.acknowledged = {LogIndex(index), term};
     if (disk.term < term || index > disk.last()) {
         return stage_.violate("R5: an acceptance leaves before the entries are durable");
     }

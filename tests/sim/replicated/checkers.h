@@ -6,7 +6,8 @@
 //   R3  what was applied anywhere in a term is in the log of every leader of a later one
 //   R4  the same index leads to the same state everywhere, in every life
 //   R5  a promise leaves when what it rests on is durable; nothing is applied that is not
-//   R6  who has lost what it promised promises nothing more until it has another name
+//   R6  who has lost what it promised promises nothing more until it has another name; nobody
+//       drops an entry in the term in which it acknowledged it
 //
 // *Thread*: one. *Owner*: the simulation. *Errors*: the stage keeps the first violation.
 #pragma once
@@ -54,6 +55,10 @@ class Checkers {
 
     // Under which its disk knows it; 0: none.
     [[nodiscard]] ReplicaId name(uint32_t replica) const { return durable_[replica].name; }
+    // How often its disk was asked to cut the log.
+    [[nodiscard]] uint64_t cuts(uint32_t replica) const { return handed_[replica].cuts; }
+    // Whether the first log reaches to where the second begins, so that it can catch up from that.
+    [[nodiscard]] bool reaches(uint32_t replica, uint32_t other) const;
     // The highest entry that was applied anywhere.
     [[nodiscard]] LogIndex committed() const { return committed_; }
     // The newest committed configuration.
@@ -79,6 +84,8 @@ class Checkers {
         Term term;               // hard state
         ReplicaId vote;
         std::map<Term, uint64_t> replaced_from;  // the lowest that was truncated in a term
+        EntryId acknowledged;                    // how far, and to the leader of which term
+        uint64_t cuts = 0;
 
         void replaced(uint64_t from);
         // What was the log's at `index` in term `promised` gave way to a leader of a later term.
@@ -91,6 +98,7 @@ class Checkers {
     void take(Mirror& mirror, const storage::LogBatch& batch, bool first);
     static void rename(Mirror& mirror, const storage::LogBatch& batch);
     void append(Mirror& mirror, const storage::LogAppend& entry, bool first);
+    void drop_from(Mirror& mirror, uint64_t from);
     void begin_at(Mirror& mirror, const storage::GroupMeta& meta);
     void led(uint32_t replica, ReplicaId name, Term term);
     template <typename Visit>

@@ -1,17 +1,28 @@
 #include "tests/sim/replicated/disk.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
+#include "storage/keys.h"
 
 namespace quorate::sim::replicated {
+namespace {
+
+constexpr GroupId kShardGroup = cluster::group_of(ShardId(0));
+
+}  // namespace
 
 Disk::Disk(Stage& stage, Checkers& checkers, uint32_t replica)
     : stage_(stage),
       checkers_(checkers),
       replica_(replica),
-      log_(store_, stage.plan.mutant),
+      log_(store_, stage.plan.mutant,
+           [this] { return may_read(read_errors_.log, Count::LogReadsFailed); }),
+      faulty_state_(state_,
+                    [this] { return may_read(read_errors_.state, Count::StateReadsFailed); }),
       watch_([this] {
           return storage::DiskUse{100, used_};
       }) {}
@@ -88,7 +99,8 @@ void Disk::damage() {
     ++stage_.counts[Count::Damages];
     const bool forgets =
         stage_.plan.mutant == Mutant::VoteAfterAmnesia || stage_.plan.mutant == Mutant::AmnesiaOnce;
-    switch (forgets ? 0 : stage_.random.below(3)) {
+    // A damaged state is a lost disk only where no replica may be stateless.
+    switch (forgets ? 0 : stage_.random.below(stage_.plan.allows_stateless ? 2 : 3)) {
         case 0:
             store_.forget_writes(1 + stage_.random.below(40));
             break;
@@ -99,6 +111,42 @@ void Disk::damage() {
             state_.flip_bit(stage_.random);
             break;
     }
+}
+
+Status Disk::may_read(bool affected, Count failure) {
+    if (!affected || stage_.now >= read_errors_.until) return {};
+    if (!stage_.random.chance(1, read_errors_.one_in)) return {};
+    ++stage_.counts[failure];
+    return Error{ErrorCode::Io, "a read failed"};
+}
+
+Generation Disk::named_generation() const {
+    const Result<storage::GroupMeta> meta = store_.meta(kShardGroup);
+    return meta ? meta->generation : Generation();
+}
+
+void Disk::damage_state(Random& random) {
+    const std::string named =
+        storage::state_prefix(kShardGroup, std::max(named_generation(), Generation(1)));
+    // Only a snapshot reads what lies before the first record.
+    std::vector<std::string> keys{named};
+    for (const auto at = state_.cursor(named, {}); at->valid(); at->next())
+        keys.emplace_back(at->key());
+    faulty_state_.damage(keys[random.below(keys.size())]);
+}
+
+void Disk::wipe_state() {
+    ++stage_.counts[Count::StatesWiped];
+    ASSERT(faulty_state_.drop(storage::group_prefix(kShardGroup)).ok() && state_.flush().ok(),
+           "memory does not fail");
+    const Result<storage::GroupMeta> meta = store_.meta(kShardGroup);
+    if (meta && meta->base.index > LogIndex(0)) wiped_ = meta->generation;
+}
+
+bool Disk::state_sound() const {
+    const Generation named = named_generation();
+    return wiped_ != named &&
+           !faulty_state_.damaged_from(storage::state_prefix(kShardGroup, named));
 }
 
 Status Disk::flush() {

@@ -11,6 +11,7 @@ Faults::Faults(Stage& stage, Replicas& replicas, Fronts& fronts, Placement& plac
       replicas_(replicas),
       fronts_(fronts),
       placement_(placement),
+      state_faults_(stage, replicas, placement),
       random_(named_random(stage.plan.seed, "faulting")) {}
 
 void Faults::begin() {
@@ -21,6 +22,8 @@ void Faults::begin() {
     plan_next(EventKind::Crash, plan.crash_every_us);
     plan_next(EventKind::FrontCrash, plan.front_crash_every_us);
     plan_next(EventKind::Fill, plan.full_every_us);
+    plan_next(EventKind::DamageStates, plan.state_loss_every_us);
+    plan_next(EventKind::FailReads, plan.read_errors_every_us);
 }
 
 void Faults::plan_next(EventKind kind, Micros every) {
@@ -68,6 +71,12 @@ void Faults::handle(const Event& event) {
         case EventKind::Fill:
             fill();
             return plan_next(EventKind::Fill, plan.full_every_us);
+        case EventKind::DamageStates:
+            state_faults_.damage_states();
+            return plan_next(EventKind::DamageStates, plan.state_loss_every_us);
+        case EventKind::FailReads:
+            state_faults_.fail_reads();
+            return plan_next(EventKind::FailReads, plan.read_errors_every_us);
         default:
             return;
     }
@@ -168,7 +177,7 @@ uint64_t Faults::heal_core() {
     uint64_t core = placement_.present();
     for (uint32_t tries = stage_.plan.core_only ? 2 * count : 0; tries > 0; --tries) {
         const uint64_t fewer = core & ~(uint64_t{1} << any_replica());
-        if (fewer != 0 && placement_.enough(fewer)) core = fewer;
+        if (fewer != 0 && placement_.can_recover(fewer)) core = fewer;
     }
     Plan& plan = stage_.plan;
     plan.stalls = 0;
@@ -179,6 +188,7 @@ uint64_t Faults::heal_core() {
     for (uint32_t i = 0; i < count; ++i) {
         Replica& replica = *replicas_[i];
         replica.disk().fill(10);
+        replica.disk().fail_reads({});
         if ((core >> i & 1) != 0) {
             if (!replica.running()) replica.start();
             continue;

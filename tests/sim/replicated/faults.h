@@ -10,6 +10,7 @@
 #include "tests/sim/replicated/front.h"
 #include "tests/sim/replicated/placement.h"
 #include "tests/sim/replicated/replica.h"
+#include "tests/sim/replicated/state_faults.h"
 
 namespace quorate::sim::replicated {
 
@@ -38,6 +39,7 @@ class Faults {
     Replicas& replicas_;
     Fronts& fronts_;
     Placement& placement_;
+    StateFaults state_faults_;
     Random random_;
     bool over_ = false;
     uint32_t partition_ = 0;  // number of the one in force

@@ -40,7 +40,9 @@ void Front::restart(bool straggler) {
         suspect.kind = EventKind::Suspect;
         suspect.node = static_cast<uint8_t>(index_);
         suspect.life = life_;
-        stage_.after(around(random_, stage_.plan.suspect_after_us), suspect);
+        const Micros at = stage_.now + around(random_, stage_.plan.suspect_after_us);
+        stage_.at(at, suspect);
+        suspected_at_ = std::max(suspected_at_, at);
         if (straggler && stragglers_.size() < kStragglersMax) {
             ++stage_.counts[Count::FalseSuspicions];
             stragglers_.push_back(std::move(sender_));
@@ -109,7 +111,7 @@ void Front::receive() {
     } else if (read) {
         read = stage_.world.read_retained(state, now, random_);
     }
-    if (!read) replica->machine().found_damage(read.error().message);
+    if (!read) replica->machine().read_failed(read.error());
 }
 
 void Front::step() {

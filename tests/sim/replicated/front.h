@@ -31,6 +31,8 @@ class Front {
 
     // Everything is answered, and nobody wanted anything for so long.
     [[nodiscard]] Micros idle_since() const { return idle_since_; }
+    // When the last of its earlier lives is declared down, which begins the delays of their wills.
+    [[nodiscard]] Micros suspected_at() const { return suspected_at_; }
 
   private:
     void receive();
@@ -45,6 +47,7 @@ class Front {
     std::unique_ptr<TableReader> reader_;
     std::vector<std::unique_ptr<LaneSender>> stragglers_;
     Micros idle_since_ = 0;
+    Micros suspected_at_ = 0;
 };
 
 // The time of the newest leader as the clients may know it.

@@ -69,16 +69,26 @@ Machine::Machine(Stage& stage, Checkers& checkers, uint32_t replica, uint32_t li
 
 Status Machine::load(storage::StateStore& store, LogIndex applied, ClusterTime /*time*/) {
     const ShardState::Identity identity{ShardId(0), cluster::ShardLayout{1, 0}};
-    const bool installed = state_ != nullptr;
+    const bool installed = group_ != nullptr;
     state_ = std::make_unique<ShardState>(identity, shard_options(stage_.plan));
     applied_ = applied;
     Status loaded = state_->load(store);
-    if (installed && loaded) {
-        if (applied > LogIndex(0)) ++stage_.counts[Count::SnapshotsInstalled];
-        installed_ = true;
-        if (checkers_.wants_state(applied)) checkers_.state(applied, state_->digest());
+    const bool repeated = unreadable_ == &store;
+    unreadable_ = !loaded && loaded.error().code == ErrorCode::Io ? &store : nullptr;
+    if (!loaded) return loaded;
+    ++loads_;
+    damage_.clear();
+    fails_next_entry_ = false;
+    if (!installed) return {};
+    if (applied > LogIndex(0)) ++stage_.counts[Count::SnapshotsInstalled];
+    if (repeated) {
+        ++stage_.counts[Count::LoadsRepeated];
+    } else if (group_->last_index() > applied) {
+        ++stage_.counts[Count::SnapshotKeptEntries];
     }
-    return loaded;
+    installed_ = true;
+    if (checkers_.wants_state(applied)) checkers_.state(applied, state_->digest());
+    return {};
 }
 
 void Machine::apply_one(ClusterTime time, std::string_view command, storage::StateBatch& batch) {
@@ -138,6 +148,9 @@ bool Machine::leaves_out(LogIndex index) const {
 }
 
 Status Machine::apply(const cluster::CommandEntry& entry, storage::StateBatch& batch) {
+    ++entries_;
+    if (std::exchange(fails_next_entry_, false))
+        return Error{ErrorCode::Corrupt, "the state differs"};
     checkers_.applied(replica_, entry.id, group_->term());
     const bool forgets = forgotten(stage_.plan.mutant).has_value();
     storage::StateBatch whole;
@@ -350,7 +363,7 @@ void Machine::drive_outbox() {
                 under_way_.emplace(command.header.token, std::pair(target, after));
                 if (!lane_.submit(command)) stage_.violate("R-3: a window of 4,096 is full");
             });
-        if (!read) found_damage(read.error().message);
+        if (!read) read_failed(read.error());
     }
 }
 

@@ -53,9 +53,21 @@ class Machine final : public cluster::StateMachine {
     // Requires: loaded.
     [[nodiscard]] const cluster::ShardState& state() const { return *state_; }
     [[nodiscard]] bool loaded() const { return state_ != nullptr; }
-    // A record could not be read: the disk is damaged. Empty: none was.
-    void found_damage(const std::string& what) { damage_ = what; }
-    [[nodiscard]] const std::string& damage() const { return damage_; }
+    // After Io the reader tries again. Damage is kept until the group is told.
+    void read_failed(const Error& error) {
+        if (error.code != ErrorCode::Io) damage_ = error.message;
+    }
+    // Empty: none was found.
+    [[nodiscard]] std::string take_damage() { return std::exchange(damage_, {}); }
+    // As the state check does on a replica that differs.
+    void fail_next_entry() { fails_next_entry_ = true; }
+
+    // Loads that succeeded, and entries that it was given.
+    [[nodiscard]] uint64_t loads() const { return loads_; }
+    [[nodiscard]] uint64_t entries() const { return entries_; }
+    // The last load failed with Io.
+    [[nodiscard]] bool load_unreadable() const { return unreadable_ != nullptr; }
+    [[nodiscard]] bool is_witness() const { return following_ != Term(); }
 
     [[nodiscard]] Status load(storage::StateStore& store, LogIndex applied,
                               ClusterTime time) override;
@@ -64,6 +76,7 @@ class Machine final : public cluster::StateMachine {
     void applied(LogIndex index) override;
     void on_leader(Term term) override;
     void on_follower(Term term) override;
+    void on_following(ReplicaId /*self*/, Term term) override { following_ = term; }
 
   private:
     void apply_one(ClusterTime time, std::string_view command, storage::StateBatch& batch);
@@ -108,6 +121,11 @@ class Machine final : public cluster::StateMachine {
     bool ticking_ = false;
     bool work_left_ = false;
     std::string damage_;
+    bool fails_next_entry_ = false;
+    uint64_t loads_ = 0;
+    uint64_t entries_ = 0;
+    const storage::StateStore* unreadable_ = nullptr;  // only to be compared
+    Term following_;
 };
 
 }  // namespace quorate::sim::replicated

@@ -1,6 +1,7 @@
 #include "tests/sim/replicated/placement.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 #include <vector>
@@ -65,7 +66,7 @@ bool Placement::enough(uint64_t nodes) const {
     };
     // One that nobody gave to a disk yet is in force for whoever appended it.
     const auto appended = [&](const auto& replica) {
-        return !replica->sound() ||
+        return !replica->takes_part() ||
                replica->group().configuration_index() <= checkers_.committed() ||
                replica->group().configuration().quorum(holds);
     };
@@ -74,8 +75,67 @@ bool Placement::enough(uint64_t nodes) const {
            std::ranges::all_of(replicas_, appended);
 }
 
+// A bit for each of them whose log is not lost.
+uint64_t Placement::nodes_of(const std::vector<ReplicaId>& replicas) const {
+    uint64_t nodes = 0;
+    for (const ReplicaId replica : replicas) {
+        const std::optional<uint32_t> node = stage_.node_of_replica(replica);
+        if (node && here(*node) == replica) nodes |= uint64_t{1} << *node;
+    }
+    return nodes;
+}
+
+// Whether it can get the entries of all these logs without a snapshot, from one log after another.
+bool Placement::catches_up(uint32_t node, uint64_t logs) const {
+    std::vector<uint32_t> reached{node};
+    logs &= ~(uint64_t{1} << node);
+    for (std::size_t i = 0; i < reached.size(); ++i) {
+        for (uint32_t other = 0; other < replicas_.size(); ++other) {
+            if ((logs >> other & 1) == 0 || !checkers_.reaches(reached[i], other)) continue;
+            logs &= ~(uint64_t{1} << other);
+            reached.push_back(other);
+        }
+    }
+    return logs == 0;
+}
+
+bool Placement::can_recover(uint64_t nodes, uint64_t damaged) const {
+    if (!enough(nodes)) return false;
+    const auto has_state = [&](const std::vector<ReplicaId>& voters) {
+        const uint64_t logs = nodes_of(voters) & nodes;
+        for (uint32_t node = 0; node < replicas_.size(); ++node) {
+            if (((logs & ~damaged) >> node & 1) == 0) continue;
+            if (replicas_[node]->disk().state_sound() && catches_up(node, logs)) return true;
+        }
+        return voters.empty();
+    };
+    const auto both_have = [&](const raft::Configuration& one) {
+        return has_state(one.voters) && has_state(one.outgoing);
+    };
+    const auto appended = [&](const auto& replica) {
+        return !replica->takes_part() ||
+               replica->group().configuration_index() <= checkers_.committed() ||
+               both_have(replica->group().configuration());
+    };
+    return std::ranges::all_of(checkers_.configurations(), both_have) &&
+           std::ranges::all_of(replicas_, appended);
+}
+
 bool Placement::may_lose(uint32_t node) const {
-    return enough(present() & ~(uint64_t{1} << node));
+    return can_recover(present() & ~(uint64_t{1} << node));
+}
+
+bool Placement::may_lose_state(uint32_t node) const {
+    return here(node).value() != 0 && can_recover(present(), uint64_t{1} << node);
+}
+
+bool Placement::lacks_a_log() const {
+    const auto sound = static_cast<std::size_t>(std::popcount(voters()));
+    return sound < checkers_.committed_configuration().voters.size();
+}
+
+uint64_t Placement::voters() const {
+    return nodes_of(checkers_.committed_configuration().voters);
 }
 
 Replica* Placement::leader() const {
@@ -100,13 +160,11 @@ void Placement::begin_newcomer(uint32_t node) {
 void Placement::stopped(uint32_t node) {
     Replica& replica = *replicas_[node];
     if (!checkers_.is_lost(node)) {
-        return stage_.violate(
-            "R5/R6: a replica with a sound disk stops: " +
-            (replica.sound() ? replica.machine().damage() : replica.group().failure()));
+        const std::string invariant = stage_.plan.has_state_faults() ? "R11" : "R5/R6";
+        return stage_.violate(invariant +
+                              ": a replica with a sound log stops: " + replica.group().failure());
     }
-    // It serves nothing.
-    if (replica.sound()) replica.crash(0, false);
-    if (replica.running() && anew_in_life_[node] == replica.life()) return;
+    if (anew_in_life_[node] == replica.life()) return;
     if (!rebuilding_[node]) ++stage_.counts[Count::DamagesNoticed];
     plan_rebuild(node);
 }
@@ -133,7 +191,7 @@ void Placement::rebuild(uint32_t node) {
     if (over_ || (!empty && !checkers_.is_lost(node))) return;
     if (checkers_.committed_configuration().voters.empty()) return plan_rebuild(node);
     retire(node);
-    if (!empty && replica.running() && !replica.sound() && random_.chance(1, 2)) {
+    if (!empty && replica.running() && !replica.takes_part() && random_.chance(1, 2)) {
         ++stage_.counts[Count::BegunAnew];
         anew_in_life_[node] = replica.life();
         const ReplicaId self = stage_.allot(node);

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <set>
+#include <vector>
 
 #include "tests/sim/replicated/replica.h"
 
@@ -32,14 +33,23 @@ class Placement {
     // Whether of every configuration that may be in force a majority of voters is on these nodes,
     // a bit each, with disks that are not lost.
     [[nodiscard]] bool enough(uint64_t nodes) const;
-    // Whether the group lives on when this one loses its disk, too.
+    // What R11 requires: `enough`, and in each of those configurations a voter with a sound state
+    // that can catch up from the logs of the others. `damaged`: nodes whose states do not count.
+    [[nodiscard]] bool can_recover(uint64_t nodes, uint64_t damaged = 0) const;
+    // Whether the group lives on when this one loses its disk, too; or only its state.
     [[nodiscard]] bool may_lose(uint32_t node) const;
+    [[nodiscard]] bool may_lose_state(uint32_t node) const;
+    // Of the committed configuration: whether a voter has lost its log, and a bit for each other.
+    [[nodiscard]] bool lacks_a_log() const;
+    [[nodiscard]] uint64_t voters() const;
     // A bit for each whose replica takes part.
     [[nodiscard]] uint64_t present() const;
 
   private:
     [[nodiscard]] Replica* leader() const;
     [[nodiscard]] ReplicaId here(uint32_t node) const;
+    [[nodiscard]] uint64_t nodes_of(const std::vector<ReplicaId>& replicas) const;
+    [[nodiscard]] bool catches_up(uint32_t node, uint64_t logs) const;
     void retire(uint32_t node);
     void begin_newcomer(uint32_t node);
     void plan_rebuild(uint32_t node);

@@ -83,6 +83,38 @@ void draw_members(Plan& plan, Random& random) {
     if (random.chance(1, 3)) plan.first_number = 65'535 - random.below(100);
 }
 
+// How often states are damaged, and a setting in which that is hard to survive.
+void draw_state_loss(Plan& plan, Random& random) {
+    plan.state_loss_every_us = one_of<Micros>(random, {300'000, 2'000'000, 10'000'000});
+    switch (random.below(4)) {
+        case 0:
+            // The group sleeps.
+            plan.step_every_us = 2 * kSecond_us;
+            plan.fronts = 1;
+            plan.election_ticks = 5;
+            plan.quiesce_rounds = 1;
+            return;
+        case 1:
+            // Logs are short, and snapshots take long.
+            plan.flush_every_us = 300'000;
+            plan.log_bytes_max = 1'000;
+            plan.chunk_bytes = 100;
+            return;
+        default:
+            return;
+    }
+}
+
+// The faults of R11, beside all others of the seed.
+void draw_state_faults(Plan& plan, Random& random) {
+    if (plan.allows_stateless && plan.nodes > 1 && random.chance(1, 3))
+        draw_state_loss(plan, random);
+    if (!random.chance(1, plan.state_loss_every_us != 0 ? 2 : 8)) return;
+    plan.read_errors_every_us = one_of<Micros>(random, {500'000, 2'000'000, 10'000'000});
+    plan.read_errors_max_us = plan.read_errors_every_us * one_of<Micros>(random, {1, 10, 20}) / 10;
+    plan.log_memory_bytes = one_of<std::size_t>(random, {0, 2'000});
+}
+
 }  // namespace
 
 const char* to_string(Mutant mutant) {
@@ -137,6 +169,9 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mutant mutant) {
     plan.quiesce_rounds = one_of(rest, {0U, 1U, 1U, 3U});
     Random failing = named_random(seed, "failures");
     if (!faultless && failing.chance(1, 3)) plan.failures = one_of(failing, {5U, 50U, 500U});
+    Random states = named_random(seed, "states");
+    plan.allows_stateless = states.chance(3, 4);
+    if (!faultless && mutant == Mutant::None) draw_state_faults(plan, states);
     if (mutant == Mutant::VoteAfterAmnesia || mutant == Mutant::AmnesiaOnce) {
         // What it is about, in every seed.
         plan.damage_in = 2;
@@ -213,6 +248,12 @@ void Plan::drop(FaultClass fault) {
         case FaultClass::Failures:
             failures = 0;
             return;
+        case FaultClass::StateLoss:
+            state_loss_every_us = 0;
+            return;
+        case FaultClass::ReadErrors:
+            read_errors_every_us = 0;
+            return;
     }
 }
 
@@ -227,7 +268,8 @@ std::string describe(const Plan& plan) {
         "{}+{} us, stalls {} to {} us, flush {}, mark {}; step {} x {}, retry {} us; a change "
         "every "
         "{} us, rebuilt after {} us, chunks of {} B, numbers from {}, checked every {}; asleep "
-        "after {} rounds, failed syncs {}",
+        "after {} rounds, failed syncs {}; stateless {}, states damaged every {} us, reads fail "
+        "every {} us (to {}), {} B of log in memory",
         plan.seed, plan.seconds, plan.replicas, plan.nodes, plan.fronts, plan.core_only,
         plan.election_ticks, plan.heartbeat_ticks, plan.entry_bytes, plan.in_flight_commands_max,
         plan.received_ids_max, plan.log_bytes_max, plan.lazy_us, plan.drift, plan.wires.delay_us,
@@ -238,7 +280,9 @@ std::string describe(const Plan& plan) {
         plan.sync_us, plan.sync_spread_us, plan.stalls, plan.stall_max_us, plan.flush_every_us,
         plan.mark_every_us, plan.step_every_us, plan.steps_at_once, plan.retry_us,
         plan.change_every_us, plan.rebuild_us, plan.chunk_bytes, plan.first_number,
-        plan.digest_every, plan.quiesce_rounds, plan.failures);
+        plan.digest_every, plan.quiesce_rounds, plan.failures, plan.allows_stateless,
+        plan.state_loss_every_us, plan.read_errors_every_us, plan.read_errors_max_us,
+        plan.log_memory_bytes);
 }
 
 }  // namespace quorate::sim::replicated

@@ -52,8 +52,10 @@ enum class FaultClass : uint8_t {
     Lazy,        // several messages are taken before a replica acts
     Quiescence,  // the group sleeps when it is idle
     Failures,    // writes, syncs and flushes fail, which ends the process
+    StateLoss,   // states are damaged or lost, and their logs are not
+    ReadErrors,  // reads fail for a while
 };
-constexpr uint32_t kFaultClasses = 14;
+constexpr uint32_t kFaultClasses = 16;
 
 // Mean times between faults; 0: never. Chances of a thousand where not said otherwise.
 struct Plan {
@@ -76,8 +78,10 @@ struct Plan {
     Micros lazy_us = 100;        // longest time between a message and the turn that takes it
     Micros drift = 0;            // of a thousand, both ways
     uint32_t digest_every = 16;
-    std::size_t chunk_bytes = 500;  // of a snapshot
-    uint64_t first_number = 1;      // of a session's messages
+    std::size_t chunk_bytes = 500;                        // of a snapshot
+    uint64_t first_number = 1;                            // of a session's messages
+    std::size_t log_memory_bytes = std::size_t{1} << 20;  // older entries are read from the disk
+    bool allows_stateless = false;  // false: a damaged state stops its replica
 
     Micros change_every_us = 0;          // a step of a change of the membership
     Micros rebuild_us = 5 * kSecond_us;  // until a replica that stopped begins anew
@@ -92,7 +96,10 @@ struct Plan {
     Micros front_crash_every_us = 0;
     Micros full_every_us = 0;  // a disk is nearly full for a while
     uint32_t damage_in = 0;  // one crash in so many costs the disk or what is on it, on a minority
-    Micros suspect_after_us = 0;  // silence after which a front-end is declared down
+    Micros suspect_after_us = 0;     // silence after which a front-end is declared down
+    Micros state_loss_every_us = 0;  // requires allows_stateless
+    Micros read_errors_every_us = 0;
+    Micros read_errors_max_us = 0;
 
     Micros sync_us = 200;
     Micros sync_spread_us = 2000;
@@ -108,6 +115,9 @@ struct Plan {
 
     // Replicas come and go.
     [[nodiscard]] bool moves() const { return change_every_us != 0 || damage_in != 0; }
+    [[nodiscard]] bool has_state_faults() const {
+        return state_loss_every_us != 0 || read_errors_every_us != 0;
+    }
     [[nodiscard]] bool has(FaultClass fault) const;
     void drop(FaultClass fault);
 };

@@ -37,7 +37,8 @@ Replica::Replica(Stage& stage, Checkers& checkers, uint32_t index)
       checkers_(checkers),
       index_(index),
       clock_(stage, clock_rate(stage), stage.random.below(uint64_t{1} << 40)),
-      disk_(std::make_unique<Disk>(stage, checkers, index)) {}
+      disk_(std::make_unique<Disk>(stage, checkers, index)),
+      allows_stateless_(stage.plan.allows_stateless) {}
 
 Replica::~Replica() = default;
 
@@ -92,6 +93,7 @@ void Replica::start() {
     cluster::GroupContext context{disk_->log(),    disk_->state(), clock_,
                                   &disk_->watch(), this,           this};
     context.log_torn = disk_->torn();
+    context.allows_stateless = &allows_stateless_;
     runner_ = std::make_unique<cluster::GroupRunner>(context, *disk_, options);
     cluster::GroupOptions group;
     group.id = cluster::group_of(ShardId(0));
@@ -101,6 +103,7 @@ void Replica::start() {
     group.snapshot.chunk_bytes = plan.chunk_bytes;
     group.entry_bytes = plan.entry_bytes;
     if (plan.log_bytes_max != 0) group.log_bytes_max = plan.log_bytes_max;
+    group.log_memory_bytes = plan.log_memory_bytes;
     group.in_flight_commands_max = plan.in_flight_commands_max;
     group.election_ticks = plan.election_ticks;
     group.heartbeat_ticks = plan.heartbeat_ticks;
@@ -110,12 +113,20 @@ void Replica::start() {
     group.late_appends = !group.tell_commits;
     group.seed = stage_.random.next();
     const Result<cluster::Group*> added = runner_->add(group, *machine_);
-    ASSERT(added.ok(), "memory does not fail");
+    if (!added) {
+        ASSERT(added.error().code == ErrorCode::Io, "only reads fail");
+        ++stage_.counts[Count::StartsRepeated];
+        runner_.reset();
+        machine_.reset();
+        return schedule(EventKind::Restart, around(stage_.random, 5 * kTick_us));
+    }
     group_ = *added;
     group_->set_known(stage_.known);
     machine_->set_group(group_);
     incoming_.reset();
     judge_start();
+    state_checker_ = std::make_unique<StateChecker>(stage_, checkers_, index_);
+    state_checker_->look(*group_, *machine_, *disk_);
     schedule(EventKind::Poll, 1 + stage_.random.below(kTick_us));
     schedule(EventKind::Flush, around(stage_.random, plan.flush_every_us));
     schedule(EventKind::Mark, around(stage_.random, plan.mark_every_us));
@@ -214,11 +225,19 @@ void Replica::send_kept() {
 
 void Replica::post(raft::Message message) {
     checkers_.sent(index_, message);
+    const auto* vote = std::get_if<raft::RequestVoteReply>(&message.body);
+    if (vote != nullptr && vote->granted && !vote->pre && stateless())
+        ++stage_.counts[Count::StatelessVotes];
     const std::optional<uint32_t> to = stage_.node_of_replica(message.to);
     if (to) stage_.send(index_, *to, std::move(message));
 }
 
 void Replica::handle(const Event& event, Packet& packet) {
+    dispatch(event, packet);
+    if (running()) state_checker_->look(*group_, *machine_, *disk_);
+}
+
+void Replica::dispatch(const Event& event, Packet& packet) {
     switch (event.kind) {
         case EventKind::Deliver:
             take(event, packet);
@@ -301,6 +320,8 @@ void Replica::note_snapshot(const raft::Message& message) {
 }
 
 void Replica::turn() {
+    if (const std::string damage = machine_->take_damage(); !damage.empty())
+        group_->state_damaged(damage);
     for (; completions_ > 0; --completions_) {
         runner_->log_done();
     }
@@ -339,7 +360,9 @@ void Replica::keep(EventKind kind) {
 // What everybody holds, where nobody is to need a snapshot.
 LogIndex Replica::cut_limit() const {
     LogIndex limit(UINT64_MAX);
-    if (stage_.plan.log_bytes_max != 0 || stage_.plan.moves()) return limit;
+    if (stage_.plan.log_bytes_max != 0 || stage_.plan.moves() ||
+        stage_.plan.state_loss_every_us != 0)
+        return limit;
     for (uint32_t i = 0; i < stage_.plan.replicas; ++i) {
         if (!checkers_.is_lost(i)) limit = std::min(limit, stage_.flushed[i]);
     }

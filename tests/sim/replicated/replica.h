@@ -4,6 +4,7 @@
 // *Thread*: one. *Owner*: the simulation.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -16,6 +17,7 @@
 #include "tests/sim/replicated/disk.h"
 #include "tests/sim/replicated/machine.h"
 #include "tests/sim/replicated/stage.h"
+#include "tests/sim/replicated/state_checker.h"
 
 namespace quorate::sim::replicated {
 
@@ -29,7 +31,7 @@ class Replica final : private cluster::MessageSink, private cluster::StateFlushe
     void allot(ReplicaId self, raft::Configuration configuration);
     // 0: nobody's.
     [[nodiscard]] ReplicaId self() const { return self_; }
-    // Begins a process on what the disk holds.
+    // Begins a process on what the disk holds. If that cannot be read, it is tried again later.
     void start();
     // What was on the disk is void: the process goes on under another name.
     void rejoin(ReplicaId self, const raft::Configuration& configuration);
@@ -45,9 +47,17 @@ class Replica final : private cluster::MessageSink, private cluster::StateFlushe
     [[nodiscard]] bool running() const { return runner_ != nullptr; }
     // Runs, and its group is sound.
     [[nodiscard]] bool sound() const;
+    // The same, or it lacks only its state.
+    [[nodiscard]] bool takes_part() const {
+        return running() && cluster::takes_part(group_->health());
+    }
+    [[nodiscard]] bool stateless() const { return takes_part() && !sound(); }
+    [[nodiscard]] bool receives_snapshot() const { return incoming_.has_value(); }
     [[nodiscard]] bool leads() const { return sound() && machine_->leading(); }
     // Has won its term, whether or not anything of it is committed yet.
-    [[nodiscard]] bool elected() const { return sound() && group_->leader() == group_->self(); }
+    [[nodiscard]] bool elected() const {
+        return takes_part() && group_->leader() == group_->self();
+    }
     [[nodiscard]] uint32_t life() const { return life_; }
     // Requires: running().
     [[nodiscard]] cluster::Group& group() { return *group_; }
@@ -78,6 +88,7 @@ class Replica final : private cluster::MessageSink, private cluster::StateFlushe
     void flushed();
     void note_snapshot(const raft::Message& message);
     void post(raft::Message message);
+    void dispatch(const Event& event, Packet& packet);
     void take(const Event& event, Packet& packet);
     void step(const raft::Message& message);
     // Now and then. The process ends: nobody knows what the disk holds.
@@ -98,7 +109,9 @@ class Replica final : private cluster::MessageSink, private cluster::StateFlushe
     ReplicaId self_;
     raft::Configuration configuration_;  // of an empty disk
     uint32_t life_ = 0;
+    const std::atomic<bool> allows_stateless_;
     std::unique_ptr<Machine> machine_;
+    std::unique_ptr<StateChecker> state_checker_;
     std::unique_ptr<cluster::GroupRunner> runner_;
     cluster::Group* group_ = nullptr;
     uint32_t completions_ = 0;

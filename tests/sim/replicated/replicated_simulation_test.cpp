@@ -50,7 +50,7 @@ bool noticed(Mutant mutant) {
 
 }  // namespace
 
-TEST_CASE("no fault breaks a promise of a replicated shard", "[M1][M2][M3][M5][M6][M8]") {
+TEST_CASE("no fault breaks a promise of a replicated shard", "[M1][M2][M3][M5][M6][M8][R11]") {
     Campaign campaign;
     campaign.seeds = test::rounds(40);
     campaign.seconds = 60;
@@ -76,6 +76,10 @@ TEST_CASE("no fault breaks a promise of a replicated shard", "[M1][M2][M3][M5][M
     CHECK(result.counts[Count::SnapshotAfterSnapshot] > 2);
     CHECK(result.counts[Count::PacketIdsWrapped] > 5);
     CHECK(result.counts[Count::StatesCompared] > 1'000);
+    CHECK(result.counts[Count::MajorityStateless] > 2);
+    CHECK(result.counts[Count::StatelessElected] > 2);
+    CHECK(result.counts[Count::SnapshotKeptEntries] > 5);
+    CHECK(result.counts[Count::StartsRepeated] > 5);
 }
 
 TEST_CASE("a run of a replicated shard is the same each time") {

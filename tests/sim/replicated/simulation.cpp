@@ -1,6 +1,8 @@
 #include "tests/sim/replicated/simulation.h"
 
 #include <algorithm>
+#include <bit>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -40,7 +42,11 @@ class Simulation {
     void handle_replica(const Event& event);
     void handle_front(const Event& event);
     void note(const Event& event);
+    template <typename Predicate>
+    [[nodiscard]] uint64_t nodes_where(const Predicate& holds) const;
+    void count_stateless();
     void live();
+    [[nodiscard]] bool beyond_recovery(uint64_t core);
     [[nodiscard]] bool settled(uint64_t core);
     [[nodiscard]] bool takes_part(uint64_t core, std::size_t node, Replica& leads) const;
     [[nodiscard]] std::string unfinished(uint64_t core);
@@ -121,6 +127,8 @@ void Simulation::handle(const Event& event) {
         case EventKind::FrontCrash:
         case EventKind::Fill:
         case EventKind::Empty:
+        case EventKind::DamageStates:
+        case EventKind::FailReads:
             note(event);
             return faults_.handle(event);
     }
@@ -137,11 +145,29 @@ void Simulation::handle_replica(const Event& event) {
     const bool deliver = event.kind == EventKind::Deliver;
     if (deliver && !stage_.receive(event, packet_)) return;
     if (!replica.running() || (!deliver && event.life != replica.life())) return;
+    const bool was_stateless = replica.stateless();
     replica.handle(event, packet_);
     if (!replica.running()) return;
     stage_.mix(replica.group().term().value() ^ replica.group().applied().value() << 24);
-    if (replica.machine().damage().empty() && replica.sound()) return;
-    placement_.stopped(event.node);
+    if (replica.stateless() && !was_stateless) count_stateless();
+    if (!replica.takes_part()) placement_.stopped(event.node);
+}
+
+// A bit for each replica of which that is true.
+template <typename Predicate>
+uint64_t Simulation::nodes_where(const Predicate& holds) const {
+    uint64_t nodes = 0;
+    for (std::size_t i = 0; i < replicas_.size(); ++i) {
+        if (holds(*replicas_[i])) nodes |= uint64_t{1} << i;
+    }
+    return nodes;
+}
+
+void Simulation::count_stateless() {
+    const uint64_t voters = placement_.voters();
+    const int stateless = std::popcount(voters & nodes_where(std::mem_fn(&Replica::stateless)));
+    if (stateless > 1 && 2 * stateless > std::popcount(voters))
+        ++stage_.counts[Count::MajorityStateless];
 }
 
 void Simulation::handle_front(const Event& event) {
@@ -177,16 +203,14 @@ Replica* Simulation::leader(uint64_t among) {
 }
 
 bool Simulation::any_elected(uint64_t among) const {
-    for (std::size_t i = 0; i < replicas_.size(); ++i) {
-        if ((among >> i & 1) != 0 && replicas_[i]->elected()) return true;
-    }
-    return false;
+    return (among & nodes_where(std::mem_fn(&Replica::elected))) != 0;
 }
 
 // Nobody wants anything any more, and every healed replica has everything.
 bool Simulation::settled(uint64_t core) {
     for (const auto& front : fronts_) {
-        if (stage_.now < std::max(front->idle_since(), healed_) + kIdle_us) return false;
+        const Micros busy = std::max({front->idle_since(), front->suspected_at(), healed_});
+        if (stage_.now < busy + kIdle_us) return false;
     }
     Replica* const leads = leader(core);
     if (leads == nullptr || !leads->machine().idle() || stage_.world.unanswered() > 0) return false;
@@ -216,6 +240,11 @@ std::string Simulation::unfinished(uint64_t core) {
     if (leads != nullptr && !leads->machine().idle()) what += ", the leader is not idle";
     for (std::size_t i = 0; i < replicas_.size(); ++i) {
         if ((core >> i & 1) == 0) continue;
+        if (replicas_[i]->stateless()) {
+            what += fmt::format(", replica {} {} without a state", i + 1,
+                                replicas_[i]->elected() ? "leads" : "is");
+            continue;
+        }
         what += replicas_[i]->sound() ? fmt::format(", replica {} at {} in term {}", i + 1,
                                                     replicas_[i]->group().applied().value(),
                                                     replicas_[i]->group().term().value())
@@ -224,12 +253,26 @@ std::string Simulation::unfinished(uint64_t core) {
     return what;
 }
 
+// No fault takes the last state. But a replica whose damage nobody has noticed goes on cutting its
+// log, and a change of the members may count on it.
+bool Simulation::beyond_recovery(uint64_t core) {
+    if (stage_.plan.state_loss_every_us == 0 || placement_.can_recover(core)) return false;
+    ++stage_.counts[Count::NoStateLeft];
+    return true;
+}
+
 void Simulation::live() {
     if (stage_.tracing()) stage_.note("a majority is healed");
     // A sync that stalls takes as long as it takes.
     const Micros stalled = stage_.plan.stalls == 0 ? 0 : stage_.plan.stall_max_us;
     const uint64_t core = faults_.heal_core();
     healed_ = stage_.now;
+    if (beyond_recovery(core)) return;
+    const uint64_t voters = placement_.voters() & core;
+    const uint64_t states =
+        voters & nodes_where([](Replica& one) { return one.disk().state_sound(); });
+    if (std::has_single_bit(states) && states != voters) ++stage_.counts[Count::HealedWithOneState];
+    const std::string invariant = stage_.plan.has_state_faults() ? "R11" : "R9";
     stage_.world.close();
     stage_.plan.step_every_us = std::min<Micros>(stage_.plan.step_every_us, 30'000);
     const Micros timeout = 2 * kTick_us * stage_.plan.election_ticks;
@@ -244,9 +287,12 @@ void Simulation::live() {
             elected = elected || any_elected(core);
             if (settled(core)) return judge(core);
             if (!elected && stage_.now > elected_by) {
-                stage_.violate("R9: nobody leads after ten election timeouts: " + unfinished(core));
+                stage_.violate(invariant +
+                               ": nobody leads after ten election timeouts: " + unfinished(core));
             } else if (stage_.now > settled_by) {
-                stage_.violate("R9: what was begun does not come to its end: " + unfinished(core));
+                if (beyond_recovery(core)) return;
+                stage_.violate(invariant +
+                               ": what was begun does not come to its end: " + unfinished(core));
             }
         }
         step();

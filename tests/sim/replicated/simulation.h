@@ -6,6 +6,8 @@
 // majority is healed, the rest may stay broken; within ten election timeouts somebody leads, then
 // all that was begun comes to its end, and what was promised must be there. R1 to R6 are watched
 // all the time (checkers.h), what clients must never see by the clients (shard_world.h).
+// R11 asks the same of a run with damaged states, as long as one is left from which the logs
+// continue; state_checker.h watches the replicas that have none.
 // *Thread*: one. *Errors*: `violation` is empty when all held.
 #pragma once
 

@@ -65,6 +65,10 @@ const char* to_string(EventKind kind) {
             return "act";
         case EventKind::Copy:
             return "copy";
+        case EventKind::DamageStates:
+            return "damage states";
+        case EventKind::FailReads:
+            return "fail reads";
     }
     return "unknown";
 }

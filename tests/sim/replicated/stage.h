@@ -64,6 +64,8 @@ enum class EventKind : uint8_t {
     Awake,  // a process that stood still goes on
     Act,    // a front-end's next step towards an act
     Copy,   // what a leader has decided to send leaves
+    DamageStates,
+    FailReads,
 };
 [[nodiscard]] const char* to_string(EventKind kind);
 

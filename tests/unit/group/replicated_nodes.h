@@ -34,13 +34,20 @@ struct TestClock final : Clock {
 
 // One replica on a node of its own. The log writes when it is told to.
 struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSink {
-    explicit Node(TestClock& shared) : clock(shared) {}
+    explicit Node(TestClock& shared, const storage::DiskPlan& plan = {})
+        : clock(shared),
+          disk(
+              [this] {
+                  return storage::DiskUse{100, disk_percent};
+              },
+              {}, plan) {}
 
     void start(GroupOptions options) {
         options.id = kGroup;
         options.log_bytes_max = 1;
         waiting.clear();
         flushes.clear();
+        machine.following = Term();
         cluster::GroupRunnerOptions runner_options;
         runner_options.post_log_done = [this] { runner->log_done(); };
         cluster::GroupContext context{log, state, clock, &disk, this, this, logger};
@@ -99,7 +106,7 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
     std::size_t log_writes = 0;
     storage::MemoryStateStore state;
     uint64_t disk_percent = 0;
-    storage::DiskWatch disk{[this] { return storage::DiskUse{100, disk_percent}; }};
+    storage::DiskWatch disk;
     ToyMachine machine;
     std::deque<storage::LogRequest> waiting;
     bool flushes_later = false;  // when it is told to
@@ -110,8 +117,10 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
 };
 
 struct Nodes {
-    explicit Nodes(uint32_t state_check_every = 4096) : check_every(state_check_every) {
+    explicit Nodes(uint32_t state_check_every = 4096, const storage::DiskPlan& plan = {})
+        : check_every(state_check_every) {
         for (uint32_t i = 1; i <= 3; ++i) {
+            nodes[i] = std::make_unique<Node>(clock, plan);
             start(i);
         }
         elect();
@@ -131,6 +140,7 @@ struct Nodes {
         GroupOptions own = options(number);
         own.state_check_every = check_every;
         own.cold_start_ticks = cold_start_ticks;
+        own.snapshot = snapshot;
         node->start(own);
         return *node;
     }
@@ -208,7 +218,8 @@ struct Nodes {
     }
 
     const uint32_t check_every;
-    uint32_t cold_start_ticks = 0;  // from the next start on
+    uint32_t cold_start_ticks = 0;  // both from the next start on
+    raft::SnapshotLimits snapshot;
     TestClock clock;
     std::map<uint32_t, std::unique_ptr<Node>> nodes;
     std::map<ReplicaId, uint32_t> where;

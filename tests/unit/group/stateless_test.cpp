@@ -1,4 +1,8 @@
 // A replica whose state is damaged keeps its ID, its log and its vote.
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
 #include "storage/keys.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/group/replicated_nodes.h"
@@ -7,7 +11,7 @@ namespace quorate::cluster::test::stateless_test {
 
 // Ten commands, which no log holds any more.
 struct CutNodes : Nodes {
-    CutNodes() {
+    explicit CutNodes(const storage::DiskPlan& plan = {}) : Nodes(4096, plan) {
         propose(10);
         for (auto& [number, each] : nodes) {
             each->allows_stateless = true;
@@ -19,6 +23,22 @@ struct CutNodes : Nodes {
     Node& restart_without_state(uint32_t number) {
         REQUIRE(node(number).state.drop(storage::group_prefix(kGroup)).ok());
         return start(number);
+    }
+    // One chunk of a few bytes at a time.
+    void send_snapshots_slowly() {
+        snapshot.chunk_bytes = 50;
+        snapshot.chunks_in_flight = 1;
+        for (uint32_t number = 1; number <= 3; ++number)
+            start(number);
+        pass(50);
+    }
+    // Until the first record of a snapshot is stored beside the state.
+    void begin_snapshot(const Node& to) {
+        const int before = to.generations();
+        for (int tick = 0; !settle_until([&] { return to.generations() > before; }); ++tick) {
+            REQUIRE(tick < 200);
+            clock.time += std::chrono::milliseconds(100);
+        }
     }
 };
 
@@ -107,6 +127,88 @@ TEST_CASE("a stateless leader whose log is too short gives way to a longer one",
     nodes.away.clear();
     CHECK(nodes.leader() == behind);
     CHECK(nodes.node(behind).machine.number(1) == 15);
+}
+
+TEST_CASE("a stateless replica that is behind gets its snapshot before the first commit", "[R11]") {
+    CutNodes nodes;
+    const uint32_t first = nodes.leader();
+    const uint32_t second = nodes.follower();
+    const uint32_t behind = 6 - first - second;
+    nodes.away = {behind};
+    nodes.propose(5);
+    nodes.cut(nodes.node(first));
+    nodes.restart_without_state(behind);
+    Node& one = nodes.start(first);
+    one.group->campaign();
+    REQUIRE(nodes.settle_until([&] { return one.group->leader() == one.group->self(); }));
+    // Its first entries are lost, so it hears of the missing state before the short log.
+    nodes.away = {second, behind};
+    nodes.settle();
+    nodes.away = {second};
+    CHECK(nodes.elect().machine.number(1) == 15);
+}
+
+TEST_CASE("a stateless leader hands over although it cannot commit", "[R11]") {
+    CutNodes nodes;
+    const uint32_t first = nodes.leader();
+    const uint32_t second = nodes.follower();
+    const uint32_t behind = 6 - first - second;
+    nodes.away = {behind};
+    nodes.propose(5);
+    nodes.cut(nodes.node(first));
+    // The change needs the replica that is behind, and that needs a snapshot.
+    Node& one = nodes.node(first);
+    const ReplicaId absent(4);
+    nodes.where[absent] = behind;
+    std::vector voters{ReplicaId(second), ReplicaId(behind), absent};
+    std::ranges::sort(voters);
+    REQUIRE(one.group->change({voters}).ok());
+    nodes.pass(1);
+    one.group->state_damaged("a record");
+    nodes.away.clear();
+    CHECK(nodes.leader() == second);
+    nodes.pass(30);
+    CHECK(nodes.node(behind).machine.number(1) == 15);
+}
+
+TEST_CASE("a snapshot that was unreadable is loaded although the next one is half there", "[R11]") {
+    CutNodes nodes;
+    nodes.send_snapshots_slowly();
+    const uint32_t first = nodes.leader();
+    const uint32_t second = nodes.follower();
+    const uint32_t third = 6 - first - second;
+    Node& one = nodes.restart_without_state(second);
+    one.machine.unreadable = true;
+    nodes.begin_snapshot(one);
+    nodes.settle();
+    REQUIRE(one.group->failure().starts_with("cannot load the snapshot"));
+    nodes.begin_snapshot(one);
+    nodes.restart_without_state(first);
+    nodes.restart_without_state(third);
+    one.machine.unreadable = false;
+    CHECK(nodes.leader() == second);
+    CHECK(one.machine.number(1) == 10);
+}
+
+TEST_CASE("a stateless replica makes room for a snapshot without giving up its log", "[R11]") {
+    CutNodes nodes({.volume = 100});
+    nodes.send_snapshots_slowly();
+    const uint32_t number = nodes.follower();
+    Node& one = nodes.node(number);
+    one.machine.set_stored_bytes(50);
+    one.group->state_damaged("a record");
+    for (const int generations_left : {1, 0}) {
+        nodes.begin_snapshot(one);
+        one.disk_percent = 98;
+        one.disk.check();
+        nodes.pass(5);
+        CHECK(one.generations() == generations_left);
+        CHECK(one.group->health() == GroupHealth::Stateless);
+        one.disk_percent = 0;
+    }
+    nodes.pass(100);
+    CHECK(one.group->health() == GroupHealth::Sound);
+    CHECK(one.machine.number(1) == 10);
 }
 
 TEST_CASE("below the feature level a damaged state stops the replica") {
