@@ -103,7 +103,8 @@ Status finish_discard(const std::string& data_dir) {
     };
     // With a log, a restore has filled the directory since.
     if (!std::filesystem::exists(root / "log", failure)) {
-        for (const char* name : {"state", "node", "peers", "DURABLE", "SECRET", "FORMAT"}) {
+        for (const char* name :
+             {"state", "node", "LEVEL", "peers", "DURABLE", "SECRET", "FORMAT"}) {
             if (Status removed = remove(name); !removed.ok()) return removed;
         }
     }

@@ -65,9 +65,12 @@ class ReadOnlyEngine::Impl {
         const std::string& directory = options_.data_dir;
         if (Status locked = take_lock(); !locked) return locked;
         const Result<std::optional<std::string>> id = read_cluster_id(directory);
-        if (!id) return id.error();
-        if (!id->has_value()) return Error{ErrorCode::NotFound, directory + " holds no data"};
-        cluster_id = **id;
+        // Nothing can be read from a directory of another version.
+        if (!id && (!skips_ || id.error().message.find(" has format ") != std::string::npos))
+            return id.error();
+        if (id && !id->has_value()) return Error{ErrorCode::NotFound, directory + " holds no data"};
+        if (id) cluster_id = **id;
+        if (!id) damage.push_back(id.error().message);
         if (Status present = check_stores_present(directory, !cluster_id.empty());
             !present && !skips_) {
             return present;

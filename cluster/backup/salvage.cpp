@@ -46,6 +46,7 @@ class Salvage {
     [[nodiscard]] OfflineMachine machine_of(GroupId id) const {
         return {id, name_.layout, options_.shard};
     }
+    [[nodiscard]] std::optional<DiskName> name_of(storage::ReadOnlyEngine& engine) const;
     SalvagedGroup& find_best(GroupId id);
     void note_gap(GroupId id, const MetaState& meta);
     void note_age(const SalvagedGroup& group, const ShardState& state);
@@ -61,6 +62,15 @@ class Salvage {
     SalvageReport report_;
 };
 
+// `meta` has it too, in case the file FORMAT is damaged.
+std::optional<DiskName> Salvage::name_of(storage::ReadOnlyEngine& engine) const {
+    if (!engine.cluster_id().empty()) return decode_disk_name(engine.cluster_id());
+    OfflineMachine machine = machine_of(kMetaGroup);
+    const SalvagedGroup found = salvage_group(engine, kMetaGroup, machine);
+    if (!machine.load(*found.state, {}, {}).ok() || machine.meta().cluster_id() == 0) return {};
+    return DiskName{machine.meta().cluster_id(), machine.meta().cluster().layout};
+}
+
 Status Salvage::open() {
     std::vector<std::string> directories = options_.data_dirs;
     for (const std::string& directory : options_.data_dirs)
@@ -70,10 +80,10 @@ Status Salvage::open() {
         storage.data_dir = directory;
         auto opened = storage::ReadOnlyEngine::open(storage, storage::OnDamage::Skip);
         if (!opened.ok()) return opened.error();
-        const storage::ReadOnlyEngine& engine = *engines_.emplace_back(std::move(*opened));
-        const auto name = decode_disk_name(engine.cluster_id());
+        storage::ReadOnlyEngine& engine = *engines_.emplace_back(std::move(*opened));
+        const auto name = name_of(engine);
         if (!name) return Error{ErrorCode::NotFound, directory + " holds no data of a cluster"};
-        if (engine.cluster_id() != engines_.front()->cluster_id()) {
+        if (engines_.size() > 1 && encode(*name) != encode(name_)) {
             return Error{ErrorCode::InvalidArgument,
                          directory + " belongs to cluster " + link_cluster_id(name->cluster_id) +
                              ", but " + options_.data_dirs.front() + " to cluster " +

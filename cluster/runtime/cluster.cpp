@@ -424,6 +424,15 @@ Result<std::unique_ptr<Cluster>> Cluster::open(ClusterOptions options, const Log
     auto made = std::make_unique<Cluster>(Passkey{}, std::move(impl));  // it stops what was begun
     const Status status = made->impl_->open();
     if (status.ok()) return made;
+    // RocksDB has the last word on a store that the survey has passed.
+    if (const std::string& directory = options.host.storage.data_dir;
+        !made->impl_->options.repair && made->impl_->host != nullptr &&
+        status.error().message.starts_with(directory + "/") &&
+        storage::needs_repair(directory, status.error())) {
+        made.reset();
+        options.repair.emplace();
+        return open(std::move(options), log);
+    }
     const std::string seed =
         made->impl_->nodes != nullptr ? made->impl_->nodes->seed_to_join() : "";
     if (seed.empty()) return status.error();
