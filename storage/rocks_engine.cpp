@@ -142,6 +142,22 @@ class Listener final : public rocksdb::EventListener {
     std::atomic<bool> reported_{false};
 };
 
+// Opening a store flushes its WALs, but RocksDB 7.8 keeps one that was empty. That one would pass
+// for the WAL if the real one were deleted.
+Status delete_old_wals(rocksdb::FileSystem& files, const std::string& directory) {
+    std::vector<std::string> names;
+    rocksdb::IOStatus status = files.GetChildren(directory, {}, &names, nullptr);
+    std::erase_if(names, [](const std::string& name) {
+        return !name.ends_with(".log") || name.find_first_not_of("0123456789") + 4 != name.size();
+    });
+    std::ranges::sort(names, {},
+                      [](const std::string& name) { return std::pair(name.size(), name); });
+    for (std::size_t at = 0; status.ok() && at + 1 < names.size(); ++at)
+        status = files.DeleteFile(directory + "/" + names[at], {}, nullptr);
+    const bool done = status.ok() || status.IsPathNotFound() || status.IsNotFound();
+    return done ? Status() : rocks_error(directory.c_str(), status);
+}
+
 uint64_t property_of(rocksdb::DB& db, const std::string& name) {
     uint64_t value = 0;
     db.GetIntProperty(name, &value);
@@ -388,6 +404,8 @@ class RocksEngine::Impl {
         options.listeners.push_back(log_listener_);
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log");
         if (!db) return db.error();
+        if (Status deleted = delete_old_wals(*files_, options_.data_dir + "/log"); !deleted)
+            return deleted;
         auto log =
             RocksLogStore::open(std::move(*db), *files_, options_.data_dir + "/DURABLE", counts_);
         if (!log) return log.error();

@@ -17,6 +17,15 @@ GroupId group_of_step(const KeeperStep& step) {
     return std::visit([](const auto& each) { return each.group; }, step);
 }
 
+// A copy that was set back has an ID which `meta` has voided since. While it waits for a grant, no
+// check may take it for a working replica.
+void stop_voided(GroupHost& host, const DiskReplica& copy) {
+    host.worker_of(copy.group).post_reserved([&host, copy] {
+        Group* group = host.group(copy.group);
+        if (group != nullptr && group->self() == copy.replica) group->renounce();
+    });
+}
+
 }  // namespace
 
 void CopyKeeper::step(const MetaState& meta, bool founded) {
@@ -28,6 +37,12 @@ void CopyKeeper::step(const MetaState& meta, bool founded) {
     if (const MetaNode* self = meta.node(context_.self); self != nullptr && first_unused_ == 0)
         first_unused_ = self->next_replica;
     std::vector<KeeperStep> steps = keep(meta, {context_.self, founded, replicas, first_unused_});
+    for (const KeeperStep& each : steps) {
+        const auto* const ask = std::get_if<AskReplacement>(&each);
+        if (ask == nullptr || ask->group == kMetaGroup) continue;
+        const auto here = std::ranges::find(replicas, ask->group, &DiskReplica::group);
+        if (here != replicas.end() && here->sound) stop_voided(context_.host, *here);
+    }
     drop_ungranted(meta, steps);
     for (const KeeperStep& each : steps) {
         const GroupId group = group_of_step(each);

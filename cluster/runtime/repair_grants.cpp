@@ -43,7 +43,7 @@ std::set<GroupId> RepairGrants::may_replace(std::set<GroupId> lost) {
     const std::lock_guard lock(mutex_);
     std::set<GroupId> granted = std::exchange(replaceable_, {});
     std::erase_if(lost, [&granted](GroupId group) { return granted.contains(group); });
-    lost_ = std::move(lost);
+    if (std::exchange(lost_, lost) != lost) changed_.notify_all();
     return granted;
 }
 
@@ -78,16 +78,17 @@ void RepairGrants::on_question(NodeId from, std::string_view bytes, BrokerReply 
 void RepairGrants::run() noexcept {
     ::pthread_setname_np(::pthread_self(), "repair");
     std::unique_lock lock(mutex_);
-    for (;;) {
-        changed_.wait_for(lock, kAskForGrantEvery,
-                          [this] { return stopping_ || !questions_.empty(); });
+    for (std::set<GroupId> lost;;) {
+        changed_.wait_for(lock, kAskForGrantEvery, [&] {
+            return stopping_ || !questions_.empty() || !std::ranges::includes(lost, lost_);
+        });
         if (stopping_) return;
         std::optional<Question> question;
         if (!questions_.empty()) {
             question = std::move(questions_.front());
             questions_.pop_front();
         }
-        const std::set<GroupId> lost = lost_;
+        lost = lost_;
         const bool restart = restart_wanted_;
         lock.unlock();
         if (question) answer(*question);

@@ -14,6 +14,7 @@ from lib.mqttsn import add_listeners
 from lib.nodes import Nodes
 from lib.partition import Partition
 from lib.presence import EVENTS_ON
+from lib.read_faults import UnreadableNode
 from lib.volume import NoVolume, Volume
 from lib.wait import DEADLINE
 from lib.webhook import Webhook
@@ -78,8 +79,10 @@ class Deployment(Nodes, Site):
 
     def make(self):
         events = EVENTS_ON if self.plan.presence else {}
-        node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size, **events,
-                                                **self.plan.options})
+        fails = any(each.kind == "unreadable" for each in self.plan.events)
+        node = (UnreadableNode if fails else DefaultNode)(
+            len(self.ever) + 1,
+            {"cluster.bootstrap_expect": self.size, **events, **self.plan.options})
         self.ever.append(add_listeners(node, {"sn": {}}))
         if self.rights.members:
             self.rights.guard(node)

@@ -18,6 +18,7 @@ from plan import EDITED, REUSED_IDS
 
 TRANSFERS = 12
 EDITS = 12  # of each connector
+UNREADABLE_SECONDS = 4
 
 
 def name(node):
@@ -154,6 +155,26 @@ def damage(site, node, dice):
         site.history.counters_died = time.monotonic()
 
 
+def unreadable(site, node, _dice):
+    """Reads of the table files fail for a while on this node and on the next, at the same time."""
+    nodes = {node, site.after(node) if site.size > 1 else node}
+
+    def repairs():
+        return [each.output().count(event) for each in site.nodes
+                for event in ("storage_repairing", "replica_damaged")]
+    site.ctl(node, "raft", "snapshot")
+    before = repairs()
+    with site.outage(node):
+        for each in nodes:
+            each.fail_reads("*/*.sst")
+        node.ctl("node", "scrub")
+        let_pass(UNREADABLE_SECONDS)
+        for each in nodes:
+            each.heal_reads()
+    if not node.failed_reads() or repairs() != before:
+        raise AssertionError(f"{node.failed_reads()} reads failed; repairs: {before}, {repairs()}")
+
+
 def await_load(site, flow, count):
     """Until each publisher of the flow, which has one topic, has so many new acknowledgements."""
     topics = [site.history.topics[f"{flow}/{each.first_topic}"]
@@ -218,4 +239,4 @@ def restore(site, node, _dice):
 
 EVENTS = {each.__name__: each for each in (drain, transfer, restart, reload, resize, kill, pause,
                                            fill, freeze, partition, edit, restore, neighbours,
-                                           damage, provision)}
+                                           damage, unreadable, provision)}

@@ -340,6 +340,8 @@ def draw(seed, nodes=None):
     replicas = min(nodes, int(plan.options.get("cluster.replication_factor", 3)))
     if replicas >= 3 and (damage_dice := Dice(f"{seed} damage")).chance(1 / 3):
         plan = with_event(plan, damage_dice, "damage")
+    if (unreadable_dice := Dice(f"{seed} unreadable")).chance(1 / 4):
+        plan = with_event(plan, unreadable_dice, "unreadable")
     # Its ACL lists allow everything, so the endpoint of a restricted group would not be asked.
     restricted = any(each.restricted for each in plan.subscriptions)
     if not (plan.volume or restricted) and (users_dice := Dice(f"{seed} provision")).chance(1 / 4):

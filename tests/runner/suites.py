@@ -15,6 +15,7 @@ from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip
 
 FIXED_SEED = 1
 PREVIOUS_RELEASES = ("cdd5ea1", "46a31caa", "4bb3b92d", "a7d2f1b7")
+LAST_WITHOUT_GRANTS = "a7d2f1b7"
 # Work at idle priority can wait long for a processor.
 BATCH_SECONDS_MAX = 3600
 SANITIZER_SLOWDOWN = 3  # of the longest files of system tests, and so of their time limit
@@ -225,6 +226,12 @@ class Suites:
                       (PYTHON, "tests/upgrade/run.py", f"{BUILD}/previous/{release}/build/bin",
                        f"{BUILD}/bin", "--backlog", "100000"), Kind.EXCLUSIVE, from_exit_code,
                       configuration=RELEASE, targets=("quorate", "quoratectl"), after=(built.name,))
+        yield Job(f"upgrade/repair-beside-{LAST_WITHOUT_GRANTS}",
+                  (PYTHON, "tests/upgrade/repair.py",
+                   f"{BUILD}/previous/{LAST_WITHOUT_GRANTS}/build/bin"), Kind.EXCLUSIVE,
+                  from_exit_code, {"QUORATE_BIN": RELEASE.program("quorate")},
+                  configuration=RELEASE, targets=("quorate", "quoratectl"),
+                  after=(f"upgrade/build-{LAST_WITHOUT_GRANTS}",))
 
     def asan(self) -> Iterator[Job]:
         if self._for_ci:
