@@ -9,10 +9,10 @@ target_sources(storage_core PRIVATE
     state_store.cpp)
 target_sources(storage_files PRIVATE
     data_directory.cpp disk_plan.cpp files/allocating_files.cpp files/compaction_reserve.cpp
-    files/durable_file.cpp files/read_only_files.cpp files/reserve_file.cpp files/wal_prefill.cpp
-    manual_compaction.cpp overlay_state.cpp read_only_engine.cpp rocks_open.cpp wal_tail.cpp)
-target_sources(storage_files PRIVATE files/patient_reads.cpp)
+    files/durable_file.cpp files/patient_reads.cpp files/read_only_files.cpp files/reserve_file.cpp
+    files/wal_prefill.cpp manual_compaction.cpp overlay_state.cpp read_only_engine.cpp
+    rocks_open.cpp wal_tail.cpp)
 target_sources(storage_files PRIVATE
     damage/checked_footers.cpp damage/checksums.cpp damage/damaged_store.cpp damage/judge.cpp
-    damage/live_files.cpp damage/manifest.cpp damage/readable_state.cpp damage/repair.cpp
-    damage/scrubber.cpp damage/store_copy.cpp damage/store_rewrite.cpp)
+    damage/live_files.cpp damage/manifest.cpp damage/readable_state.cpp damage/rebuilt_manifest.cpp
+    damage/repair.cpp damage/scrubber.cpp damage/store_copy.cpp damage/store_rewrite.cpp)

@@ -28,6 +28,12 @@ Error corrupt(GroupId group, const std::string& what) {
     return Error{ErrorCode::Corrupt, name_of(group) + ": " + what};
 }
 
+// A read that has failed says nothing against the record.
+Error in_group(GroupId group, const Error& cause) {
+    const ErrorCode code = cause.code == ErrorCode::Io ? ErrorCode::Io : ErrorCode::Corrupt;
+    return Error{code, name_of(group) + ": " + cause.message};
+}
+
 bool only_commit_lags(const HardState& stored, const HardState& now) {
     return stored.term == now.term && stored.voted_for == now.voted_for &&
            stored.commit <= now.commit &&
@@ -135,9 +141,9 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
     const uint64_t shortened = truncations ? truncations->value_or(0) : 0;
     // Until it is known to be readable.
     if (mark) vacant_[group] = {next_life(std::max(shortened, mark->truncations)), false};
-    if (!truncations) return corrupt(group, truncations.error().message);
+    if (!truncations) return in_group(group, truncations.error());
     const auto meta = read_record<GroupMeta>(records, log_key(group, LogRecord::Meta), decode_meta);
-    if (!meta) return corrupt(group, meta.error().message);
+    if (!meta) return in_group(group, meta.error());
     if (!meta->has_value()) {
         if (mark && shortened / kLife <= mark->truncations / kLife) {
             log.amnesia = "the Raft log of the group is missing from the data directory";
@@ -148,7 +154,7 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
     }
     const auto hard =
         read_record<HardState>(records, log_key(group, LogRecord::HardState), decode_hard_state);
-    if (!hard) return corrupt(group, hard.error().message);
+    if (!hard) return in_group(group, hard.error());
 
     log.exists = true;
     log.meta = **meta;
@@ -440,7 +446,7 @@ Status read_entries(const LogRecords& records, GroupId group, LogIndex from, Log
 
 Result<GroupMeta> group_meta(const LogRecords& records, GroupId group) {
     auto meta = read_record<GroupMeta>(records, log_key(group, LogRecord::Meta), decode_meta);
-    if (!meta) return corrupt(group, meta.error().message);
+    if (!meta) return in_group(group, meta.error());
     if (!meta->has_value())
         return Error{ErrorCode::NotFound, name_of(group) + " has no replica on this node"};
     return std::move(**meta);

@@ -17,6 +17,7 @@
 
 #include "storage/damage/damaged_store.h"
 #include "storage/damage/judge.h"
+#include "storage/damage/rebuilt_manifest.h"
 #include "storage/data_directory.h"
 #include "storage/files/durable_file.h"
 #include "storage/files/read_only_files.h"
@@ -171,6 +172,20 @@ class ReadOnlyEngine::Impl {
         return std::move(best->db);
     }
 
+    // No key is then known to be current, as if a table with all of them were left out.
+    Result<std::unique_ptr<rocksdb::DB>> open_without_manifest(const DamagedStore::Request& request,
+                                                               const Error& cause,
+                                                               std::vector<TableFile>& left_out) {
+        if (newest_file(request.path, ".sst").empty()) return cause;
+        const Result<Manifest> rebuilt = rebuild_manifest(request.path, request.files);
+        if (!rebuilt) return cause;
+        auto db = open_around_damage(request, *rebuilt, left_out);
+        if (!db) return cause;
+        damage.push_back(cause.message + "; the table files were read without it");
+        left_out.emplace_back().to = "\xff";
+        return db;
+    }
+
     Result<std::unique_ptr<rocksdb::DB>> open_database(rocksdb::Options options, TableUse store,
                                                        FileEnd end) {
         const std::string name = store == TableUse::Log ? "log" : "state";
@@ -183,11 +198,16 @@ class ReadOnlyEngine::Impl {
         options.stats_dump_period_sec = 0;
         options.stats_persist_period_sec = 0;
         const Result<Manifest> manifest = find_manifest(path);
-        if (!manifest) return manifest.error();
         if (skips_) {
-            return open_around_damage({path, files, options, TableUse::Unfiltered, true}, *manifest,
-                                      store == TableUse::Log ? log_left_out : state_left_out);
+            options.force_consistency_checks = false;
+            const DamagedStore::Request request{path, files, options, TableUse::Unfiltered, true};
+            auto& left_out = store == TableUse::Log ? log_left_out : state_left_out;
+            auto db =
+                manifest ? open_around_damage(request, *manifest, left_out) : manifest.error();
+            if (db) return db;
+            return open_without_manifest(request, db.error(), left_out);
         }
+        if (!manifest) return manifest.error();
         // RocksDB would pass over a damaged last record, and without CURRENT delete everything.
         if (!manifest->mended.empty()) return Error{ErrorCode::Corrupt, manifest->mended.front()};
         envs_.push_back(rocksdb::NewCompositeEnv(with_checked_footers(files)));

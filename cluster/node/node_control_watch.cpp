@@ -247,8 +247,13 @@ void NodeControl::keep_files(const MetaState& meta) {
     level_kept_ = level;
     Status written = file_.keep_level(level);
     const auto stored = file_.read();
-    if (stored.ok() ? !*stored : stored.error().code == ErrorCode::Corrupt)
-        written = file_.write(arrival_.record);
+    const bool lost = stored.ok() ? !*stored : stored.error().code == ErrorCode::Corrupt;
+    if (lost) written = file_.write(arrival_.record);
+    if (lost && written.ok()) {
+        log_.warn({"storage_file_rewritten",
+                   "a stored file was damaged or deleted, and was written again from memory"},
+                  {{"error", options_.data_dir + "/node is damaged or missing"}});
+    }
     if (!written.ok()) {
         log_.error({"node_file_write_failed", "cannot write the node identity file"},
                    {{"error", written.error().message}});

@@ -19,7 +19,7 @@ enum class FlowMutant : uint8_t {
 
 inline FlowMutant flow_mutant = FlowMutant::None;
 [[nodiscard]] inline bool mutated(FlowMutant mutant) {
-    return flow_mutant == mutant;
+    return kWithMutants && flow_mutant == mutant;
 }
 
 }  // namespace quorate::cluster

@@ -15,7 +15,7 @@ target_sources(whole_simulation_test_1 PRIVATE
     service/copies_test.cpp
     service/history_read_test.cpp service/partitions_test.cpp service/service_test.cpp
     service/sick_disk_test.cpp whole_simulation_test.cpp
-    ../../unit/router/flow_test.cpp ../../unit/auth/signing_key.cpp)
+    ../../unit/auth/signing_key.cpp)
 target_sources(whole_sim_2 PRIVATE
     checkers/access.cpp checkers/wrap.cpp node/process_wires.cpp node/questions.cpp)
 quorate_executable(quorate-sim-scale SOURCES scale/main.cpp DEPS quorate_whole_sim)

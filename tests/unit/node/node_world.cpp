@@ -120,6 +120,7 @@ void NodeInWorld::start(std::vector<std::string> seeds, uint32_t expect) {
     hooks.groups.here = [this](GroupId id, Group* group) {
         if (group != nullptr) lead(id);
     };
+    hooks.may_replace = [](std::set<GroupId> lost) { return lost; };
     hooks.fenced = [this](const link::Fencing& fencing) {
         const std::lock_guard lock(mutex_);
         fenced_ = (fencing.superseded ? "superseded: " : "ended: ") + fencing.why;

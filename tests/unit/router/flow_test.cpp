@@ -190,6 +190,7 @@ TEST_CASE("Only its own probe proves a replica, which then counts with its least
         return probe.floor(QueueBudget::Disk);
     };
     CHECK(floor() == 100);
+    if (!kWithMutants) return;
     flow_mutant = FlowMutant::PeaksAddUp;
     CHECK(floor() != 100);
     flow_mutant = FlowMutant::None;
@@ -209,6 +210,10 @@ TEST_CASE("A late probe proves nothing, is not repeated, and gives the next more
     CHECK_FALSE(probe.awaited(GateTime(6'000)));
     CHECK(probe.proven());
     CHECK_FALSE(probe.prompt());
+    if (!kWithMutants) return;
+    flow_mutant = FlowMutant::ProbeAwaitedAlways;
+    CHECK((send_probe(probe, 4, 6'000) && probe.awaited(GateTime(60'000))));
+    flow_mutant = FlowMutant::None;
 }
 
 TEST_CASE("A snapshot voids a probe, and the next round may send another", "[G17]") {

@@ -165,7 +165,7 @@ class LedShard {
     [[nodiscard]] GroupHealth health() const { return group_->health(); }
     [[nodiscard]] ShardRunner& runner() { return *shard_; }
     [[nodiscard]] const ShardState& state() const { return shard_->state(); }
-    [[nodiscard]] test::FailingStore& store() { return store_; }
+    [[nodiscard]] quorate::test::FailingStore& store() { return store_; }
     [[nodiscard]] Node& node() { return node_; }
 
     std::map<uint64_t, Answer> answers;
@@ -178,7 +178,7 @@ class LedShard {
     Node node_;
     storage::MemoryLogStore log_;
     storage::MemoryStateStore state_;
-    test::FailingStore store_{state_};
+    quorate::test::FailingStore store_{state_};
     StillClock clock_;
     NoLinks links_;
     PromptLog sink_{log_};

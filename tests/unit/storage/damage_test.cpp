@@ -426,6 +426,31 @@ TEST_CASE("CURRENT is written again if only one manifest can be meant") {
     CHECK(stores.whole_groups() == 6);
 }
 
+TEST_CASE("a salvage reads the tables of a store without its manifest, and doubts every group") {
+    Stores stores;
+    {
+        // Tables in several levels, whose sequence numbers overlap.
+        const auto db = open_rocks({}, stores.dir.path() + "/state");
+        REQUIRE((db.ok() && (*db)->CompactRange({}, nullptr, nullptr).ok()));
+    }
+    {
+        const auto engine = stores.open();
+        stores.write_state(engine->state(), GroupId(17), 2);
+        REQUIRE(engine->state().flush().ok());
+    }
+    const Harm how = GENERATE(Harm::Zero, Harm::Cut, Harm::Delete);
+    for (const char* store : {"/log", "/state"})
+        harm(stores.manifest(store), how, 10);
+    const auto engine = ReadOnlyEngine::open(stores.request.storage, OnDamage::Skip);
+    REQUIRE(engine.ok());
+    for (const auto& [group, expected] : stores.states) {
+        const std::string prefix = state_prefix(group, Generation(1));
+        CHECK(((*engine)->state_lacks_table(prefix) && (*engine)->log_lacks_table(prefix)));
+        CHECK(records_of(StateView((*engine)->state(), prefix)) == expected);
+        CHECK((*engine)->log().load(group)->last.index == LogIndex(kEntries));
+    }
+}
+
 TEST_CASE("a directory without its log or its FORMAT is left to a person") {
     const Stores stores;
     fs::remove_all(stores.dir.path() + GENERATE("/log", "/FORMAT"));

@@ -27,7 +27,8 @@ class UnreadableTables final : public rocksdb::FileSystemWrapper {
                                           std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                           rocksdb::IODebugContext* debug) override {
         rocksdb::IOStatus opened = target()->NewRandomAccessFile(path, options, file, debug);
-        if (opened.ok()) *file = std::make_unique<Table>(std::move(*file), *this);
+        if (opened.ok() && path.ends_with(".sst"))
+            *file = std::make_unique<Table>(std::move(*file), *this);
         return opened;
     }
 
@@ -62,6 +63,7 @@ struct SickEngine {
         StorageOptions options;
         options.data_dir = dir.path();
         options.file_system = files;
+        options.block_cache_bytes = 1;  // so that every block is read
         options.on_compaction = [this](bool ok, auto) { compacted += ok ? 1 : 0; };
         auto opened = RocksEngine::open(options);
         REQUIRE(opened.ok());
@@ -129,6 +131,9 @@ TEST_CASE("a truncation of the log waits for the entry that it has to read") {
     REQUIRE(sick.engine->compact_log(cancel).ok());
 
     sick.files->failing = UnreadableTables::kAll;
+    // A start that cannot read the log must not take it for lost.
+    CHECK(log.load(group).error().code == ErrorCode::Io);
+    CHECK(log.meta(group).error().code == ErrorCode::Io);
     batch.clear();
     batch.truncate(group, LogIndex(2));
     auto written = std::async(std::launch::async, [&] {
