@@ -168,8 +168,9 @@ class Sweep:
         if len(self.nodes) == 1:
             return logged(victims[0], "storage_damaged")
         # Without `meta`, the nodes do not get as far as to ask for a grant.
-        return all(logged(node, "storage_repair_waiting", "startup_still_waiting")
-                   for node in victims)
+        return all(logged(node, "storage_repair_waiting") for node in victims) or (
+            all(logged(node, "set its damaged log aside") for node in victims) and
+            logged(self.nodes[-1], "startup_still_waiting"))
 
     def await_outcome(self, victims, may_need_a_person):
         def outcome():
@@ -213,13 +214,18 @@ class Sweep:
                 self.spoil(node, damage)
             for node in self.nodes if damage.moment == "stopped" else ():
                 node.launch()
+        if damage.file == "node" and damage.moment == "running" and damage.harm != "unreadable":
+            # The scan does not cover this file; the node looks at it by itself.
+            wait_until(lambda: all(logged(node, "storage_file_rewritten") for node in victims),
+                       self.nodes.why_not, FORM_DEADLINE)
         outcome = self.await_outcome(victims, damage.may_need_a_person())
         if damage.harm == "unreadable":
             self.case.assertFalse(any(logged(node, "storage_repair", "replica_rebuilding")
                                       for node in victims))
         if outcome == "salvaged":
             # Only the last disk may have lost something, and then the salvage says so.
-            if not self.salvage() and damage.nodes == "alone":
+            is_complete = self.salvage() or "MANIFEST" in damage.file
+            if not is_complete and damage.nodes == "alone":
                 return outcome
         elif damage.moment == "running":
             # What was healed only in memory would be missing now.
