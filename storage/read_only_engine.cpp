@@ -202,8 +202,13 @@ class ReadOnlyEngine::Impl {
             options.force_consistency_checks = false;
             const DamagedStore::Request request{path, files, options, TableUse::Unfiltered, true};
             auto& left_out = store == TableUse::Log ? log_left_out : state_left_out;
-            auto db =
-                manifest ? open_around_damage(request, *manifest, left_out) : manifest.error();
+            if (!manifest) return open_without_manifest(request, manifest.error(), left_out);
+            // RocksDB would pass over an unreadable end, and with it over the newest tables.
+            if (inspect_wal(manifest->bytes, {}).whole_bytes < manifest->bytes.size()) {
+                const Error cause{ErrorCode::Corrupt, path + "/" + manifest->name + " is damaged"};
+                if (auto db = open_without_manifest(request, cause, left_out)) return db;
+            }
+            auto db = open_around_damage(request, *manifest, left_out);
             if (db) return db;
             return open_without_manifest(request, db.error(), left_out);
         }

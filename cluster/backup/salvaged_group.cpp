@@ -1,6 +1,7 @@
 #include "cluster/backup/salvaged_group.h"
 
 #include <algorithm>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -27,8 +28,10 @@ SalvagedGroup lost_group(std::string problem, bool held = true) {
 }
 
 // Reads every record, so that none fails when the backup is half written.
-Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine, bool log_has_all,
-                             bool lacks_table) {
+// `base` is where its log begins, if that is known.
+Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine,
+                             std::optional<EntryId> base, bool lacks_table) {
+    const bool log_has_all = base && base->index == LogIndex();
     storage::StateBatch recovered;
     Status read = group.stored->find_holes(recovered);
     std::vector<storage::ReadableState::Hole> holes = group.stored->holes();
@@ -46,9 +49,10 @@ Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine, bool
     }
     if (!read.ok()) return read.error();
     Result<EntryId> applied = last_entry_of(*group.state);
-    if (applied.ok() && applied->index == LogIndex() && group.unreadable > 0)
-        return Error{ErrorCode::Corrupt, "the record of its last entry is unreadable"};
-    return applied;
+    if (!applied.ok() || applied->index != LogIndex() || group.unreadable == 0) return applied;
+    // The state had come at least so far. What the log repeats is better than nothing.
+    if (base) return *base;
+    return Error{ErrorCode::Corrupt, "the record of its last entry is unreadable"};
 }
 
 void note_committed(SalvagedGroup& group, const storage::GroupLog& log) {
@@ -101,11 +105,11 @@ SalvagedGroup salvage_group(storage::ReadOnlyEngine& engine, GroupId group,
     const bool lacks_table = engine.state_lacks_table(prefix);
     out.stored = std::make_unique<storage::ReadableState>(engine, prefix);
     out.state = std::make_unique<storage::OverlayState>(out.stored.get());
-    const Result<EntryId> applied =
-        load_checked(out, machine,
-                     meta.ok() && meta->base.index == LogIndex() &&
-                         !engine.log_lacks_table(storage::group_prefix(group)),
-                     lacks_table);
+    std::optional<EntryId> base;
+    if (meta.ok() &&
+        (meta->base.index != LogIndex() || !engine.log_lacks_table(storage::group_prefix(group))))
+        base = meta->base;
+    const Result<EntryId> applied = load_checked(out, machine, base, lacks_table);
     if (!applied.ok()) return lost_group("the state is damaged: " + applied.error().message);
     out.last = out.committed = *applied;
     if (const Result<TermStarts> terms = TermStarts::read(*out.state)) out.terms = *terms;

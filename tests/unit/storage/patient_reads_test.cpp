@@ -108,7 +108,8 @@ TEST_CASE("a compaction that cannot read is no damage, and is tried again") {
     const SickEngine sick;
     REQUIRE(sick.put_and_flush().ok());
     sick.files->failing = 1;
-    for (int flush = 0; flush < 3; ++flush)
+    // The first compactions only move a table.
+    for (int flush = 0; flush < 8; ++flush)
         REQUIRE(sick.put_and_flush().ok());
     CHECK(sick.has_failed(1));
     CHECK(sick.put_and_flush().ok());
