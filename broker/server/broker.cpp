@@ -33,6 +33,14 @@ constexpr std::chrono::milliseconds kReadPauseMin{200};
 constexpr std::chrono::seconds kReadPauseMax{4};
 constexpr const char* kInterrupted = "start-up was interrupted by a signal";
 
+[[noreturn]] void exit_unjoined(NodeContext& node, const std::string& why) {
+    node.log.error({"node_cannot_rejoin", "this node cannot rejoin its cluster; exiting"},
+                   {{"why", why}});
+    node.logger.flush();
+    fmt::print(stderr, "quorate: {}\n", cluster::refusal_text({ErrorCode::Corrupt, why}));
+    std::_Exit(3);
+}
+
 int exit_code_of(const Error& error) {
     switch (error.code) {
         case ErrorCode::Locked:
@@ -333,13 +341,7 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
         options.node.tls = {files->cert, files->key, files->ca};
     options.node.logger = &node_.logger;
     options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };
-    options.node.cannot_rejoin = [this](const std::string& why) {
-        node_.log.error({"node_cannot_rejoin", "this node cannot rejoin its cluster; exiting"},
-                        {{"why", why}});
-        node_.logger.flush();
-        fmt::print(stderr, "quorate: {}\n", cluster::refusal_text({ErrorCode::Corrupt, why}));
-        std::_Exit(3);
-    };
+    options.node.cannot_rejoin = [this](const std::string& why) { exit_unjoined(node_, why); };
     if (node_.rejoins == 0)
         options.may_start = [this] {
             return check_addresses(node_.config, http_ || health_server_);
@@ -397,8 +399,8 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
         health_.note_waiting(reason);
         if (node_.clock.now() < deadline) continue;
         // A new cluster takes no clients while it balances its shards.
-        if (first_start && !reason.empty() && node_.clock.now() < deadline + kFoundingLimit)
-            continue;
+        const bool balances = first_start && !reason.empty() && !reason.starts_with("replacing");
+        if (balances && node_.clock.now() < deadline + kFoundingLimit) continue;
         // Others may be away for long: clients are told so one by one.
         if (node_.deployment.waits_for_peers) return std::nullopt;
         std::string text = "start-up failed because not all Raft groups are available:";

@@ -196,7 +196,10 @@ Planner::Nodes Planner::next_voters(GroupId id, const Nodes& base) const {
 
 bool Planner::is_quick(GroupId id, const MetaGroup& group) const {
     const auto lost = [this](ReplicaId replica) {
-        return !keeps(node_of(replica)) && !state_->node(node_of(replica))->up();
+        const MetaNode& node = *state_->node(node_of(replica));
+        // Until its successor runs, all these moves would go to other nodes.
+        const MetaNode* successor = state_->node(node.replaced_by);
+        return !keeps(node_of(replica)) && !node.up() && (successor == nullptr || successor->up());
     };
     return is_small_ && !everywhere(id) && std::ranges::any_of(group.configured.voters, lost) &&
            is_small_(id);

@@ -107,5 +107,9 @@ class ThreeNodesOfLevel16(ThreeNodesOfLevel15):
     release = "level16"
 
 
+class ThreeNodesOfEarlyLevel17(ThreeNodesOfLevel15):
+    release = "level17-early"
+
+
 if __name__ == "__main__":
     unittest.main()

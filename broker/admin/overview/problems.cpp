@@ -233,8 +233,9 @@ void advise_on_stopped_writes(v1::Problem& problem) {
 
 void advise_on_replacing(v1::Problem& problem) {
     problem.set_advice(
-        "It becomes ready by itself. Until then, restart or replace no other node. `quoratectl "
-        "raft groups` shows the progress.");
+        "It becomes ready when the lost replicas are rebuilt, which needs the other nodes to be "
+        "healthy. Until then, restart or replace no other node. `quoratectl raft groups` shows the "
+        "progress.");
 }
 
 void advise_on_return(v1::Problem& problem, std::string_view name) {
