@@ -290,9 +290,13 @@ Status LogTable::translate(const LogCut& change, const LogRecords& records,
     ASSERT(change.base.index <= tail.last.index, "a cut above the log's end");
     const std::string key = entry_key(change.group, change.base.index);
     std::string stored;
-    const Result<bool> found = records.get(key, stored);
-    if (!found && found.error().code != ErrorCode::Corrupt) return found.error();
-    if (!found || !*found) return {};
+    // Not with get(), which waits for a read that fails, and all groups with it.
+    const Status read =
+        records.scan(key, key + '\0', [&stored](std::string_view, std::string_view value) {
+            stored = value;
+            return false;
+        });
+    if (!read || stored.empty()) return {};
     const Result<StoredEntry> entry = open_entry(change.base.index, key, stored);
     // Not to cut is always safe; the damage stops this group alone, when it is next loaded.
     if (!entry) return {};

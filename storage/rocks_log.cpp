@@ -250,4 +250,9 @@ std::map<GroupId, Generation> RocksLogStore::generations() const {
     return table_.generations();
 }
 
+std::optional<std::map<GroupId, Generation>> RocksLogStore::generations_if_idle() const {
+    const std::unique_lock lock(mutex_, std::try_to_lock);
+    return lock ? std::optional(table_.generations()) : std::nullopt;
+}
+
 }  // namespace quorate::storage

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -58,6 +59,8 @@ class RocksLogStore final : public LogStore {
 
     // The generation of each loaded group.
     [[nodiscard]] std::map<GroupId, Generation> generations() const;
+    // Nothing during a write, which may be waiting for a file that cannot be read.
+    [[nodiscard]] std::optional<std::map<GroupId, Generation>> generations_if_idle() const;
 
   private:
     [[nodiscard]] Status read_marks();

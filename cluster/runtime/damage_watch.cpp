@@ -74,8 +74,12 @@ bool DamageWatch::repair_due(std::chrono::nanoseconds now) {
     if (std::exchange(blocked_compactions_, blocked) != blocked) blocked_at_ = now;
     const bool is_blocked = lately(blocked_at_);
     const bool damaged = is_blocked || !scrub.damaged.empty();
-    awaits_repair_ = damaged && others_can_rebuild(options_) && has_spare_voters(nodes_.summary());
-    granted_ = grants_.may_restart(awaits_repair_);
+    const bool had_waited = awaits_repair_.exchange(damaged && others_can_rebuild(options_) &&
+                                                    has_spare_voters(nodes_.summary()));
+    // The repair takes out every damaged file, so its grant has to name the cost of all of them.
+    const bool begins = awaits_repair_ && !had_waited;
+    if (begins && !scrub.running) scrubber_.request();
+    granted_ = grants_.may_restart(awaits_repair_ && !begins && !scrub.running);
     if (!awaits_repair_) {
         urgent_since_.reset();
         if (has_copies_ && !damaged) delete_copies(nodes_.summary());

@@ -16,6 +16,7 @@ constexpr std::chrono::seconds kGrantWithin{2};
 constexpr std::chrono::minutes kLogWaitingEvery{1};
 // Without grants in `meta`, nodes that find damage together wait so long for each lower node ID.
 constexpr std::chrono::seconds kRepairTurn{4};
+constexpr const char* kOtherRestarts = "another node is about to restart for its repair";
 
 bool has_grants(const MetaState& meta) {
     return allows(meta.cluster().feature_level, Feature::RepairGrants);
@@ -133,7 +134,7 @@ std::string RepairGrants::commit(const GrantRepair& grant, const MetaState& meta
         return context_.nodes.summary().stale ? "the cluster's metadata is not current here" : "";
     const Result<MetaCode> code = context_.nodes.change(grant, kGrantWithin);
     if (!code.ok()) return code.error().message;
-    if (*code == MetaCode::Running) return "another node is about to restart for its repair";
+    if (*code == MetaCode::Running) return kOtherRestarts;
     return *code == MetaCode::Applied ? "" : to_string(*code);
 }
 
@@ -153,6 +154,10 @@ std::string RepairGrants::ask_to_restart(const MetaState& meta, const ClusterSur
     const NodeId node = node_of(self_);
     std::set<GroupId> damaged = context_.scrubber.state().damaged_groups;
     Verdict verdict = check(node, damaged, meta, survey);
+    // It may have answered the survey, and be gone before this node's command is committed.
+    const Incarnation other = meta.cluster().restarting;
+    if (verdict.objection.empty() && other != Incarnation() && other != self_ && !meta.down(other))
+        verdict.objection = kOtherRestarts;
     for (const auto& [id, group] : meta.groups()) {
         const std::string why = why_needed(node, id, group, survey, Absence::Brief);
         if (verdict.objection.empty() && !why.empty())
@@ -188,11 +193,16 @@ void RepairGrants::end_grants(const MetaState& meta, bool restart) {
     const NodeId node = node_of(self_);
     const auto holds = [node](const auto& each) { return each.second.repairs_on(node); };
     const bool has_turn = meta.cluster().restarting == self_;
-    if (restart || (!has_turn && std::ranges::none_of(meta.groups(), holds))) return;
+    if (has_turn ? restart : std::ranges::none_of(meta.groups(), holds)) return;
+    if (const std::lock_guard lock(mutex_); restart_granted_) return;
+    // Also while it waits for another repair, or two nodes could wait for each other's old grants.
+    const std::set<GroupId> damaged =
+        restart ? context_.scrubber.state().damaged_groups : std::set<GroupId>();
     EndRepair end{node, {}};
     for (const GroupReport& report : context_.host.reports()) {
         const MetaGroup* group = meta.group(report.id);
         if (group != nullptr && report.health == GroupHealth::Sound &&
+            !damaged.contains(report.id) &&
             std::ranges::count(group->repairing, report.replica) > 0 &&
             group->configured_on(node) == report.replica)
             end.groups.push_back(report.id);

@@ -1,7 +1,9 @@
 #include "cluster/runtime/start_repair.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <future>
+#include <system_error>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -98,8 +100,11 @@ Status repair_data_directory(const ClusterOptions& options, const RepairOrder& o
         if (!order.read_errors_last || std::ranges::includes(order.granted, report.lost)) return {};
         const std::string objection = ask_peers_for_grant(options, report.lost);
         if (objection.empty()) return {};
-        return Error{ErrorCode::Io, fmt::format("{}; it is not repaired because {}",
-                                                fmt::join(report.damage, "; "), objection)};
+        // By this text the start is tried again: see storage::is_read_error.
+        return Error{ErrorCode::Io,
+                     fmt::format("reads keep failing ({}): {}; it is not repaired because {}",
+                                 std::generic_category().message(EIO),
+                                 fmt::join(report.damage, "; "), objection)};
     };
     const Result<storage::RepairReport> report = storage::repair_stores(request);
     if (!report.ok()) return report.error();

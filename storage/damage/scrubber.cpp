@@ -313,7 +313,7 @@ void Scrubber::Impl::publish() {
     for (auto& [path, finding] : findings_) {
         if (finding.flushing || !counts(finding)) continue;
         if (!moved) {
-            auto generations = engine_.rocks_log().generations();
+            auto generations = engine_.rocks_log().generations_if_idle().value_or(generations_);
             moved = generations != generations_;
             generations_ = std::move(generations);
         }

@@ -22,7 +22,12 @@ Status copy_store(const std::string& from, const std::string& to, bool read_erro
         const bool closed = name.ends_with(".sst") || name.ends_with(".log");
         if (closed && ::link(path.c_str(), (to / path.filename()).c_str()) == 0) continue;
         const Result<std::string> bytes = whole_file(path);
-        if (!bytes && counts_as_damage(bytes.error(), read_errors_are_damage)) continue;
+        if (!bytes && counts_as_damage(bytes.error(), read_errors_are_damage)) {
+            // It may become readable again, and a salvage would need it.
+            if (name.starts_with("MANIFEST-"))
+                std::filesystem::create_hard_link(path, to / path.filename(), failure);
+            continue;
+        }
         if (!bytes) return bytes.error();
         if (Status written = replace_file(to, name, *bytes); !written) return written;
     }

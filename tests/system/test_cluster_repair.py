@@ -7,7 +7,7 @@ import unittest
 
 from lib.nodes import FORM_DEADLINE
 from lib.recovery import assert_queued, queue_messages
-from lib.repair_case import NEW_ID, SHARDS, RepairCase, logged
+from lib.repair_case import FIRST, NEW_ID, SHARDS, RepairCase, logged
 from lib.shards import named_for
 from lib.sick_disks import flip_in
 
@@ -77,6 +77,20 @@ class LastingErrors(RepairCase):
         away.launch()
         self.await_event(node, "storage_repaired")
         self.assert_healed(node, without=other)
+
+
+class LastingErrorsAlone(RepairCase):
+    count = 1
+
+    def test_a_start_goes_on_waiting_for_a_manifest(self):
+        node = self.nodes[0]
+        node.kill()
+        node.fail_reads("*state/MANIFEST-*")
+        node.launch()
+        self.await_event(node, "it is not repaired because", deadline=2 * FORM_DEADLINE)
+        node.heal_reads()
+        self.nodes.await_ready()
+        assert_queued(self, node, FIRST, self.queued[FIRST])
 
 
 class BelowLevel17(RepairCase):

@@ -2,12 +2,14 @@
 #include "storage/files/patient_reads.h"
 
 #include <atomic>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <string>
 
 #include <rocksdb/file_system.h>
 
+#include "storage/damage/scrubber.h"
 #include "storage/keys.h"
 #include "storage/rocks_engine.h"
 #include "tests/unit/catch.h"
@@ -135,12 +137,23 @@ TEST_CASE("a truncation of the log waits for the entry that it has to read") {
     // A start that cannot read the log must not take it for lost.
     CHECK(log.load(group).error().code == ErrorCode::Io);
     CHECK(log.meta(group).error().code == ErrorCode::Io);
+    // A cut is optional, so it does not wait.
+    batch.clear();
+    batch.cut(group, {LogIndex(1), Term(1)}, {});
+    REQUIRE(log.write({&batch, 1}, Durability::Synced).ok());
+    const uint64_t failed = sick.engine->counts().errors(StorageOp::Read);
     batch.clear();
     batch.truncate(group, LogIndex(2));
     auto written = std::async(std::launch::async, [&] {
         return log.write({&batch, 1}, Durability::Synced);
     });
-    CHECK(sick.has_failed(2));
+    CHECK(sick.has_failed(failed + 2));
+    // The scrubber has to report a file while the writer waits.
+    const TableFile table = sick.engine->tables().front();
+    std::filesystem::resize_file(table.path, table.bytes + 1);
+    Scrubber scrubber(*sick.engine, {sick.dir.path(), 0, [](const Error&) {}});
+    scrubber.request();
+    CHECK(test::comes_true([&] { return !scrubber.state().damaged.empty(); }));
     sick.files->failing = 0;
     CHECK(written.get().ok());
     const Result<GroupLog> loaded = log.load(group);
