@@ -85,7 +85,8 @@ class LastingErrorsAlone(RepairCase):
     def test_a_start_goes_on_waiting_for_a_manifest(self):
         node = self.nodes[0]
         node.kill()
-        node.fail_reads("*state/MANIFEST-*")
+        manifest = max(pathlib.Path(node.data_dir).glob("state/MANIFEST-*"))
+        node.fail_reads(f"*state/{manifest.name}")
         node.launch()
         self.await_event(node, "it is not repaired because", deadline=2 * FORM_DEADLINE)
         node.heal_reads()
