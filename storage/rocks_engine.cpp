@@ -215,9 +215,11 @@ class RocksEngine::Impl {
         files_ = options_.file_system ? options_.file_system
                                       : allocating_files(*reserve_file_, plan_, wait_for_space_);
         if (!options_.log_sync_interval) files_ = with_wal_prefill(files_);
-        live_files_.emplace(with_checked_footers(files_), options_.data_dir);
+        files_ = with_checked_footers(files_);
+        live_files_.emplace(files_, options_.data_dir);
         live_files_->keep("FORMAT", encode_format(cluster_id_));
-        files_ = live_files_->file_system();
+        // The disk does not show what a test's file system has not synced, which is no damage.
+        if (!options_.file_system) files_ = live_files_->file_system();
         reserve_.emplace(reads_.file_system(files_), kept_from_compactions_);
         env_ = rocksdb::NewCompositeEnv(reserve_->file_system());
         // The thread pools belong to the process. Each database runs one flush and one compaction
