@@ -185,6 +185,8 @@ class ThreeNodes(SalvageCase):
         settle()
         self.assertEqual(first.ctl("node", "remove", "n3", "--wait", "--yes")[0], OK)
         nodes.drop(third)
+        # A stop would flush the log too.
+        self.assertEqual(fourth.ctl("raft", "snapshot")[0], OK)
         kill_when_marked(fourth)
         first.kill()
         second.kill()
