@@ -250,7 +250,7 @@ class Alone(unittest.TestCase):
         before = descriptors()
         for _ in range(400):
             self.enterContext(socket.create_connection(("127.0.0.1", self.broker.admin_port)))
-        self.assertEqual(picked(self.broker, ".feature_level", "cluster", "status"), ["16"])
+        self.assertEqual(picked(self.broker, ".feature_level", "cluster", "status"), ["17"])
         self.assertLess(descriptors(), before + 200)
 
     def test_what_is_no_yaml_is_not_taken_for_an_empty_document(self):

@@ -201,7 +201,9 @@ TEST_CASE("All disks are replaced, each when the last replacement is ready, and 
           "[replacement][R-8]") {
     for (uint64_t seed = 1; seed <= quorate::test::rounds(100); ++seed) {
         INFO("seed " << seed);
-        REQUIRE(replace_all(seed, true) == "");
+        const std::string problem = replace_all(seed, true);
+        INFO(problem);
+        REQUIRE(problem.empty());
     }
     CHECK(replace_all(1, false).find("lost its majority") != std::string::npos);
 }
