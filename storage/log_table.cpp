@@ -290,7 +290,7 @@ Status LogTable::translate(const LogCut& change, const LogRecords& records,
     ASSERT(change.base.index <= tail.last.index, "a cut above the log's end");
     const std::string key = entry_key(change.group, change.base.index);
     std::string stored;
-    // Not with get(), which waits for a read that fails, and all groups with it.
+    // get() would wait for a read that fails, and the writes of all groups would wait with it.
     const Status read =
         records.scan(key, key + '\0', [&stored](std::string_view, std::string_view value) {
             stored = value;

@@ -112,7 +112,7 @@ class ReadOnlyEngine::Impl {
         return groups->empty() ? Status(interrupted_restore(options_.data_dir)) : Status();
     }
 
-    // Of a loss that leaves a log which opens.
+    // The log opens but lacks writes. A start refuses it, and a salvage reports it and goes on.
     Status note_lost_writes(Error error) {
         if (!skips_) return error;
         log_whole = false;

@@ -195,7 +195,7 @@ void RepairGrants::end_grants(const MetaState& meta, bool restart) {
     const bool has_turn = meta.cluster().restarting == self_;
     if (has_turn ? restart : std::ranges::none_of(meta.groups(), holds)) return;
     if (const std::lock_guard lock(mutex_); restart_granted_) return;
-    // Also while it waits for another repair, or two nodes could wait for each other's old grants.
+    // Grants also end while another repair waits, or two nodes could block each other for ever.
     const std::set<GroupId> damaged =
         restart ? context_.scrubber.state().damaged_groups : std::set<GroupId>();
     EndRepair end{node, {}};

@@ -1,6 +1,6 @@
 // Remembers what a running engine has written to the files that all groups need, so that they can
 // be checked exactly and written again: manifests, CURRENT, DURABLE, and what it is told to keep.
-// Of the log's WAL it knows the size and a few bytes; the memtable has the rest.
+// It keeps only the size and the last bytes of the log's WAL, because the memtable has the rest.
 //
 // Thread: any. Owner: the engine. Errors: Corrupt when a file differs from what was written; Io.
 // Bounded: a manifest ends at a few megabytes.

@@ -27,7 +27,7 @@ struct Manifest {
 [[nodiscard]] Result<Manifest> find_manifest(const std::string& store);
 // Older versions of their keys then show again.
 void remove_tables(Manifest& manifest, std::span<const TableFile> tables);
-// With CURRENT.
+// Writes the manifest, and then CURRENT.
 [[nodiscard]] Status write_manifest(const std::string& store, const Manifest& manifest);
 
 // The file STOPPED in a store holds the name and the checksum of its manifest. Opening the store

@@ -9,8 +9,8 @@
 
 namespace quorate::storage {
 
-// Of the files in `from`, into the new directory `to`, on stable storage. A file that the file
-// system calls damaged is left out, and so is one that fails to read if that counts as damage.
+// Copies the files in `from` durably into the new directory `to`. It leaves out a file whose read
+// fails in a way that counts as damage, except a manifest, which it links.
 [[nodiscard]] Status copy_store(const std::string& from, const std::string& to,
                                 bool read_errors_are_damage);
 

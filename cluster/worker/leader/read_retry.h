@@ -12,7 +12,7 @@
 
 namespace quorate::cluster {
 
-// Of several reads, damage must not hide behind an error that may pass.
+// Keeps the worse of two results, so that an error which may pass does not hide damage.
 inline void keep_worse(Status& result, const Status& next) {
     if (!next.ok() && (result.ok() || result.error().code != ErrorCode::Corrupt)) result = next;
 }
