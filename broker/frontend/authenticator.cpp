@@ -6,9 +6,9 @@
 
 #include "broker/auth/key_url.h"
 #include "broker/frontend/access_desk.h"
-#include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/frontend/limit_events.h"
+#include "broker/frontend/mqttsn_handler.h"
 #include "broker/frontend/tenant_login.h"
 #include "broker/hook/auth_hook.h"
 #include "proto/base/assert.h"
@@ -417,7 +417,7 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
     }
     // Counted only now: or anybody could keep a client out who knows its id.
     const bool counted = client.auth.proof == nullptr && client.policy().connection_rates;
-    const bool connects = counted && !attempt.client_id.empty() && !GatewayDesk::wakes(client);
+    const bool connects = counted && !attempt.client_id.empty() && !MqttSnHandler::wakes(client);
     const uint64_t who = hash64(stored_id, hash64(outcome.identity));
     if (connects && !loop_.status.connects.take(who, loop_.options.connects,
                                                 loop_.options.connects_period, loop_.now)) {
@@ -648,7 +648,7 @@ AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
         asked.emails = peer->emails;
     }
     // A wrong password for the file has to be charged, so that question is never dropped.
-    const HookTurn turn{
+    const HookScheduling scheduling{
         attempt.peer.network_hash(0),
         attempt.wrong_password ? nullptr : password_checks_.begin(who.slot, loop_.now),
         loop_.status.auth_failures.repeats(attempt.keys)};
@@ -660,7 +660,7 @@ AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
                                    on_hook_answered(who, attempt, std::move(verdict));
                                });
                            },
-                           turn);
+                           scheduling);
     if (!taken) {
         loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
         return refused(mqtt::ReasonCode::ServerBusy, "the auth hook is overloaded or unavailable");

@@ -88,7 +88,7 @@ struct SessionState {
     bool woken : 1 = false;       // by GatewayAttach::Wake
 };
 
-// Written by PayloadTurns.
+// Written by PayloadScheduler.
 enum class PayloadTurn : uint8_t { None, Waits, Called };
 
 // Written by Authenticator.
@@ -125,7 +125,7 @@ struct AclState {
 struct ReplayState {
     bool waits : 1 = false;          // retained messages, for room
     bool holds : 1 = false;          // live messages; written by LiveHolds
-    bool reads_history : 1 = false;  // written by HistoryDesk
+    bool reads_history : 1 = false;  // written by HistoryReplayer
 };
 
 // Written by FrontEnd.

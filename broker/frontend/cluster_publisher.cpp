@@ -8,7 +8,8 @@ bool ClusterPublisher::may_follow(const Client& from, const mqtt::MessageView& m
     const bool by_outbox = from.session.durable && message.qos == mqtt::QoS::ExactlyOnce;
     if (by_outbox || !parts_.order.ordered(message.topic)) return true;
     // Messages of one topic keep their order without waiting (G5).
-    return from.order.topic == hash64(message.topic) && from.order.in_turn < OrderDesk::kInTurnMax;
+    return from.order.topic == hash64(message.topic) &&
+           from.order.in_turn < OrderBarrier::kInTurnMax;
 }
 
 PublishVerdict ClusterPublisher::in_stream(Client* from, const InboundPublish& publish) {
@@ -20,7 +21,7 @@ PublishVerdict ClusterPublisher::in_stream(Client* from, const InboundPublish& p
     const cluster::Ticket ticket = awaited ? open(answered ? from : nullptr, publish) : 0;
     if (!loop_.port->publish_to_owner(ticket, publish.message, false)) {
         if (awaited) close(ticket);
-        if (from != nullptr && loop_.port->transferring(topic)) OrderDesk::note_wait(*from);
+        if (from != nullptr && loop_.port->transferring(topic)) OrderBarrier::note_wait(*from);
         return {PublishVerdict::Kind::Busy, {}};
     }
     loop_.note_passed_on(publish.message.qos);

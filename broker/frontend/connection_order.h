@@ -1,6 +1,6 @@
 // What one connection has under way, as far as the order of its next packets depends on it.
 //
-// Thread: the loop's. Owner: the Client; only OrderDesk changes it.
+// Thread: the loop's. Owner: the Client; only OrderBarrier changes it.
 #pragma once
 
 #include <cstdint>

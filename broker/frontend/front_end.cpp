@@ -417,7 +417,7 @@ std::size_t FrontEnd::on_input(Client& client, ByteView bytes) {
     if (event_loop_.options().linger.period_max.count() > 0) client.note_patient_input(bytes);
     const std::size_t consumed = client.channel().on_bytes(loop_.now, bytes);
     admission_.after_input(client, bytes.size() - consumed);
-    if (consumed == bytes.size()) OrderDesk::input_consumed(client);
+    if (consumed == bytes.size()) OrderBarrier::input_consumed(client);
     client.weigh_input(bytes);
     after_event(client);
     return consumed;
@@ -726,7 +726,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     windows_.tick();
     loop_.channels.payloads.sweep();
     memory_queues_.tick();
-    payload_turns_.tick();
+    payload_scheduler_.tick();
     mode_->tick();
     order_.tick();
     sessions_.tick(loop_.now);

@@ -23,22 +23,22 @@
 #include "broker/frontend/client_event_recorder.h"
 #include "broker/frontend/connection_log.h"
 #include "broker/frontend/endpoint.h"
-#include "broker/frontend/envelope_desk.h"
+#include "broker/frontend/envelope_sender.h"
 #include "broker/frontend/event_notices.h"
 #include "broker/frontend/front_end_metrics.h"
-#include "broker/frontend/gateway_desk.h"
-#include "broker/frontend/history_desk.h"
+#include "broker/frontend/history_replayer.h"
 #include "broker/frontend/internal_client.h"
+#include "broker/frontend/mqttsn_handler.h"
 #include "broker/frontend/node_mode.h"
 #include "broker/frontend/origin_stamper.h"
 #include "broker/frontend/outcome_tracer.h"
-#include "broker/frontend/payload_turns.h"
+#include "broker/frontend/payload_scheduler.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/shared_deliveries.h"
-#include "broker/frontend/sparkplug/sparkplug_desk.h"
+#include "broker/frontend/sparkplug/sparkplug_handler.h"
 #include "broker/frontend/subscription_desk.h"
-#include "broker/frontend/sys_desk.h"
+#include "broker/frontend/sys_topic_handler.h"
 #include "broker/frontend/time_wheel.h"
 #include "broker/frontend/traffic_sampler.h"
 #include "broker/frontend/window_watch.h"
@@ -101,22 +101,22 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] OutcomeTracer& outcomes() { return outcomes_; }
     [[nodiscard]] ConnectionLog& connection_log() { return connection_log_; }
     [[nodiscard]] ClientEventRecorder& client_events() { return client_events_; }
-    [[nodiscard]] OrderDesk& order() { return order_; }
+    [[nodiscard]] OrderBarrier& order() { return order_; }
     [[nodiscard]] PublishDesk& publishes() { return *publishes_; }
     [[nodiscard]] SessionDesk& sessions() { return sessions_; }
-    [[nodiscard]] GatewayDesk& gateways() { return gateways_; }
+    [[nodiscard]] MqttSnHandler& gateways() { return gateways_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
-    [[nodiscard]] HistoryDesk& histories() { return histories_; }
-    [[nodiscard]] SparkplugDesk& sparkplug() { return sparkplug_; }
-    [[nodiscard]] SysDesk& sys() { return sys_; }
-    [[nodiscard]] EnvelopeDesk& envelopes() { return envelopes_; }
+    [[nodiscard]] HistoryReplayer& histories() { return histories_; }
+    [[nodiscard]] SparkplugHandler& sparkplug() { return sparkplug_; }
+    [[nodiscard]] SysTopicHandler& sys() { return sys_; }
+    [[nodiscard]] EnvelopeSender& envelopes() { return envelopes_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
     [[nodiscard]] LiveHolds& holds() { return holds_; }
     [[nodiscard]] WindowWatch& windows() { return windows_; }
     [[nodiscard]] PublishPacer& pacer() { return pacer_; }
     [[nodiscard]] MemoryQueues& memory_queues() { return memory_queues_; }
-    [[nodiscard]] PayloadTurns& payload_turns() { return payload_turns_; }
+    [[nodiscard]] PayloadScheduler& payload_scheduler() { return payload_scheduler_; }
     [[nodiscard]] TrafficSampler& sampler() { return sampler_; }
     // See OutputLoad::scarce.
     [[nodiscard]] bool copies_scarce() const { return connections_.copies_scarce(); }
@@ -257,27 +257,27 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     Authenticator authenticator_{loop_, admission_};
     PublishPacer pacer_{loop_};
     MemoryQueues memory_queues_{loop_, loop_.status.queue_memory, pacer_};
-    PayloadTurns payload_turns_{loop_, memory_queues_};
+    PayloadScheduler payload_scheduler_{loop_, memory_queues_};
     SessionDesk sessions_{loop_, *this};
-    GatewayDesk gateways_{loop_, *this};
-    OrderDesk order_{loop_, sessions_};
+    MqttSnHandler gateways_{loop_, *this};
+    OrderBarrier order_{loop_, sessions_};
     AccessDesk access_{loop_, sessions_, subscriptions_};
     LiveHolds holds_{loop_, access_};
     OutcomeTracer outcomes_{loop_, access_};
     ConnectionLog connection_log_{loop_};
     WindowWatch windows_{loop_};
     RetainedDesk retained_{loop_, holds_};
-    SysDesk sys_{loop_, access_};
+    SysTopicHandler sys_{loop_, access_};
     EventNotices notices_{loop_};
-    HistoryDesk histories_{loop_, access_,
-                           [this](HistoryDesk::Waiter waiter, mqtt::ReasonCode code) {
-                               subscriptions_.on_history_answer(waiter, code);
-                           }};
+    HistoryReplayer histories_{loop_, access_,
+                               [this](HistoryReplayer::Waiter waiter, mqtt::ReasonCode code) {
+                                   subscriptions_.on_history_answer(waiter, code);
+                               }};
     SubscriptionDesk subscriptions_{loop_, local_,    retained_, histories_,
                                     sys_,  sessions_, access_,   notices_};
-    EnvelopeDesk envelopes_{loop_, *this};
+    EnvelopeSender envelopes_{loop_, *this};
     SharedDeliveries shared_{loop_, access_, subscriptions_, envelopes_};
-    SparkplugDesk sparkplug_{loop_, admission_};
+    SparkplugHandler sparkplug_{loop_, admission_};
     std::unique_ptr<NodeMode> mode_;
     std::unique_ptr<PublishDesk> publishes_;
     RetainedWatch retained_watch_;

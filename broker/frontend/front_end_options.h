@@ -69,7 +69,8 @@ struct NodeStatus {
     TraceHub traces;
     LogTopics log_topics;
     DeathTimes death_times;
-    // Asks for SysDesk::on_values(). Thread: any. Null: none come. Set before the loops run.
+    // Asks for SysTopicHandler::on_values(). Thread: any. Null: none come. Set before the loops
+    // run.
     std::function<void()> want_sys_values;
     // Null: no owner counts as gone. Set before the loops run.
     AskAboutOwner ask_about_owner;

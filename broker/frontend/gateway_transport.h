@@ -79,7 +79,7 @@ class GatewayTransport : public ClientTransport {
 
     // Before a successful CONNACK is written.
     virtual void on_session(GatewaySession session) = 0;
-    // Answers GatewayDesk, in the order of the requests, and never from inside one.
+    // Answers MqttSnHandler, in the order of the requests, and never from inside one.
     virtual void on_stored(uint64_t token, StoreResult result) = 0;
     // Once per woken connection: all that was queued when it was attached has been written and,
     // above QoS 0, completed. It may come directly after the CONNACK.

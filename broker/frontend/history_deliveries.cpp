@@ -1,7 +1,7 @@
 // The pages of subscriptions to histories, and their messages (G9, G13).
 #include <algorithm>
 
-#include "broker/frontend/history_desk.h"
+#include "broker/frontend/history_replayer.h"
 #include "broker/history/history_properties.h"
 
 namespace quorate::broker {
@@ -18,17 +18,17 @@ constexpr std::size_t kHistoryMessagesPerTurn = 128;
 
 }  // namespace
 
-uint64_t HistoryDesk::pages_budget() const {
+uint64_t HistoryReplayer::pages_budget() const {
     return loop_.channels.limits.queue_memory_bytes / 4;
 }
 
-void HistoryDesk::count_page(Subscription& subscription) {
+void HistoryReplayer::count_page(Subscription& subscription) {
     const uint64_t bytes = subscription.cursor.page_bytes();
     const uint64_t before = std::exchange(subscription.counted_bytes, bytes);
     if (bytes != before) loop_.status.queue_memory.history_pages.fetch_add(bytes - before);
 }
 
-void HistoryDesk::ask(const Client& client, Subscription& subscription) {
+void HistoryReplayer::ask(const Client& client, Subscription& subscription) {
     if (subscription.token == 0) {
         subscription.token = next_token_++;
         subscription.asked_at = loop_.now;
@@ -43,7 +43,7 @@ void HistoryDesk::ask(const Client& client, Subscription& subscription) {
                         subscription.cursor.query(static_cast<uint32_t>(bytes)));
 }
 
-void HistoryDesk::on_page(uint64_t token, cluster::HistoryPage& page) {
+void HistoryReplayer::on_page(uint64_t token, cluster::HistoryPage& page) {
     const auto asked = asked_.find(token);
     Client* const client = asked != asked_.end() ? loop_.find(asked->second) : nullptr;
     // Re-authentication can change the user's groups.
@@ -64,8 +64,8 @@ void HistoryDesk::on_page(uint64_t token, cluster::HistoryPage& page) {
     on_room(*client);
 }
 
-void HistoryDesk::refuse_or_end(Client& client, Subscription& subscription,
-                                HistoryCursor::Outcome outcome) {
+void HistoryReplayer::refuse_or_end(Client& client, Subscription& subscription,
+                                    HistoryCursor::Outcome outcome) {
     using Outcome = HistoryCursor::Outcome;
     const bool failed = outcome == Outcome::Failed;
     const bool placed = subscription.cursor.placed();
@@ -82,7 +82,7 @@ void HistoryDesk::refuse_or_end(Client& client, Subscription& subscription,
     remove(client, subscription, mqtt::ReasonCode::ImplementationSpecificError);
 }
 
-void HistoryDesk::on_moved(ShardId shard) {
+void HistoryReplayer::on_moved(ShardId shard) {
     for (auto& [key, reader] : readers_) {
         for (Subscription& each : reader.subscriptions) {
             if (each.position.shard == shard) each.repeat_at = loop_.now;
@@ -90,7 +90,7 @@ void HistoryDesk::on_moved(ShardId shard) {
     }
 }
 
-void HistoryDesk::tick() {
+void HistoryReplayer::tick() {
     if (readers_.empty()) return;
     const auto late = [this](const Subscription& each) {
         return !each.cursor.placed() && loop_.now - each.asked_at >= loop_.options.publish_timeout;
@@ -126,7 +126,7 @@ void HistoryDesk::tick() {
     }
 }
 
-void HistoryDesk::on_room(const Client& client) {
+void HistoryReplayer::on_room(const Client& client) {
     Reader& reader = readers_.at(client.key());
     const auto has_work = [](const Subscription& each) { return each.started && each.token == 0; };
     if (reader.ready || std::ranges::none_of(reader.subscriptions, has_work)) return;
@@ -135,7 +135,7 @@ void HistoryDesk::on_room(const Client& client) {
     ready_.push_back(client.key());
 }
 
-void HistoryDesk::serve_ready() {
+void HistoryReplayer::serve_ready() {
     // Without a lease, the access rules and `readers` of this node may be out of date.
     const bool leased = loop_.port->may_accept();
     std::size_t left = kHistoryMessagesPerTurn;
@@ -161,8 +161,8 @@ void HistoryDesk::serve_ready() {
     if (!ready_.empty()) loop_.wakeup();
 }
 
-std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
-                               std::size_t messages_max) {
+std::size_t HistoryReplayer::serve(Client& client, Subscription& subscription,
+                                   std::size_t messages_max) {
     if (!subscription.started || subscription.token != 0) return 0;
     std::size_t passed = 0;
     for (; passed < messages_max; ++passed) {
@@ -187,8 +187,8 @@ std::size_t HistoryDesk::serve(Client& client, Subscription& subscription,
     return passed;
 }
 
-void HistoryDesk::send(Client& client, Subscription& subscription,
-                       const HistoryCursor::Item& item) {
+void HistoryReplayer::send(Client& client, Subscription& subscription,
+                           const HistoryCursor::Item& item) {
     mqtt::MessageView message = item.message;
     message.stamp = 0;  // its delay is no latency of the broker
     std::string properties;

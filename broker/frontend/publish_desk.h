@@ -14,7 +14,7 @@
 #include "broker/frontend/access_desk.h"
 #include "broker/frontend/live_holds.h"
 #include "broker/frontend/message_tracer.h"
-#include "broker/frontend/order_desk.h"
+#include "broker/frontend/order_barrier.h"
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/route_cache.h"
 #include "broker/mqtt/encoded_publish.h"
@@ -25,7 +25,7 @@ class PublishDesk {
   public:
     struct Parts {
         LocalSubscriptions& local;
-        OrderDesk& order;
+        OrderBarrier& order;
         AccessDesk& access;
         PublishPacer& pacer;
         MessageTracer& tracer;

@@ -112,7 +112,7 @@ inline void SessionDesk::on_qos0(Client& client, const cluster::DeliveryView& vi
 inline bool SessionDesk::output_takes(Client& client, const cluster::DeliveryView& view) {
     if (view.pubrec_known) return true;
     if (view.message.payload.size() >= PayloadPool::kBytesMin && client.takes_shared())
-        return front_end_.payload_turns().admit(client, view.message.payload, view.payload);
+        return front_end_.payload_scheduler().admit(client, view.message.payload, view.payload);
     if (!front_end_.copies_scarce() || !client.output_load().congested()) return true;
     client.await_drain();
     return false;

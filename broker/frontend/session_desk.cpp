@@ -210,7 +210,7 @@ std::string SessionDesk::author_of_delayed(const Client& client, const mqtt::Mes
 
 void SessionDesk::attach(Client& client, const AttachRequest& request) {
     const GatewayTransport* const gateway = client.transport()->gateway();
-    client.session.woken = GatewayDesk::wakes(client);
+    client.session.woken = MqttSnHandler::wakes(client);
     if (gateway != nullptr && !front_end_.gateways().available()) {
         refused_.push_back({client.key(), mqtt::ReasonCode::ServerUnavailable,
                             "MQTT-SN requires feature level 8; upgrade all nodes"});

@@ -37,8 +37,8 @@ class SessionDesk {
     // Commits the acknowledgements of a client, even none. With a token other than 0 it answers by
     // InternalClient::on_fenced(). False: the lane is full.
     [[nodiscard]] bool fence(Client& client, uint64_t token);
-    // Sends a command of GatewayDesk or of an InternalClient, and returns the number by which it is
-    // answered there. Nothing: the lane is full.
+    // Sends a command of MqttSnHandler or of an InternalClient, and returns the number by which it
+    // is answered there. Nothing: the lane is full.
     [[nodiscard]] std::optional<uint64_t> store(Client& client, const cluster::CommandBody& body);
     // Frees places in the window of an InternalClient without telling the shard, where a Forward
     // settles these messages.
@@ -54,7 +54,7 @@ class SessionDesk {
     // What a delayed message is judged by when it is due, as a will is.
     [[nodiscard]] std::string author_of_delayed(const Client& client,
                                                 const mqtt::MessageView& message);
-    // These two are for EnvelopeDesk, which takes its answers before this desk sees them.
+    // These two are for EnvelopeSender, which takes its answers before this desk sees them.
     [[nodiscard]] uint64_t take_token() { return std::exchange(next_token_, next_token_ + 2); }
     // It leaves room in the lane for connects, and overtakes no PUBREL. False: it has to wait.
     [[nodiscard]] bool send_unhurried_command(ShardId shard, uint64_t token,

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/frontend/envelope_desk.h"
+#include "broker/frontend/envelope_sender.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/base/assert.h"
 

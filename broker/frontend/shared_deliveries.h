@@ -11,12 +11,12 @@
 
 namespace quorate::broker {
 
-class EnvelopeDesk;
+class EnvelopeSender;
 
 class SharedDeliveries {
   public:
     SharedDeliveries(LoopContext& loop, AccessDesk& access, SubscriptionDesk& subscriptions,
-                     EnvelopeDesk& envelopes)
+                     EnvelopeSender& envelopes)
         : loop_(loop), access_(access), subscriptions_(subscriptions), envelopes_(envelopes) {}
 
     void on_shared(const cluster::SharedDelivery& delivery);
@@ -40,7 +40,7 @@ class SharedDeliveries {
     LoopContext& loop_;
     AccessDesk& access_;
     SubscriptionDesk& subscriptions_;
-    EnvelopeDesk& envelopes_;
+    EnvelopeSender& envelopes_;
     const uint64_t no_group_ = hash64(std::string_view());
     std::vector<NoRoom> no_room_;
 };

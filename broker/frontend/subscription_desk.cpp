@@ -10,7 +10,7 @@
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
-#include "broker/frontend/sys_desk.h"
+#include "broker/frontend/sys_topic_handler.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
@@ -23,7 +23,7 @@ mqtt::ReasonCode granted(mqtt::QoS qos) {
 }
 
 mqtt::ReasonCode history_code(const SubscribeEntry& entry, mqtt::ReasonCode code) {
-    return mqtt::is_failure(code) ? code : granted(HistoryDesk::granted_qos(entry));
+    return mqtt::is_failure(code) ? code : granted(HistoryReplayer::granted_qos(entry));
 }
 
 // A filter that begins with wildcards looks at every retained message there is.
@@ -342,7 +342,7 @@ void SubscriptionDesk::subscribe_histories(Client& client, uint64_t id, Request&
     }
 }
 
-void SubscriptionDesk::on_history_answer(HistoryDesk::Waiter waiter, mqtt::ReasonCode code) {
+void SubscriptionDesk::on_history_answer(HistoryReplayer::Waiter waiter, mqtt::ReasonCode code) {
     Request& request = requests_.at(waiter.request);
     request.codes[waiter.entry] = history_code(request.entries[waiter.entry], code);
     arrived(waiter.request);
@@ -754,7 +754,7 @@ void SubscriptionDesk::answer(uint64_t id) {
                                  mqtt::ReasonCode::ImplementationSpecificError);
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
-        tell_sys_desk(*client, request);
+        tell_sys_topics(*client, request);
         if (loop_.options.events.notices) send_notices(*client, request);
         end_holds(*client, request);
         if (client->session.durable && client->session.attached) note_held(*client, request);
@@ -762,7 +762,7 @@ void SubscriptionDesk::answer(uint64_t id) {
     }
 }
 
-void SubscriptionDesk::tell_sys_desk(Client& client, const Request& request) {
+void SubscriptionDesk::tell_sys_topics(Client& client, const Request& request) {
     for (std::size_t i = 0; i < request.entries.size(); ++i) {
         const SubscribeEntry& entry = request.entries[i];
         if (mqtt::is_failure(request.codes[i]) || !matches_broker_topic(entry.filter)) continue;

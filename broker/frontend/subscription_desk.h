@@ -3,7 +3,7 @@
 // A session that outlives its connection keeps its subscriptions in its shard; the others are kept
 // here, in memory. Either way the answer comes when every route is made and shown to all threads of
 // the node (G3). Shared subscriptions of memory sessions are memberships at the group's shard.
-// Filters that name a history are passed to the HistoryDesk.
+// Filters that name a history are passed to the HistoryReplayer.
 //
 // A packet with many filters is taken in slices, one at a time and one command each, so that it
 // neither holds up the loop nor exceeds what a link carries. The client's later packets keep their
@@ -25,19 +25,19 @@
 #include <vector>
 
 #include "broker/frontend/access_desk.h"
-#include "broker/frontend/history_desk.h"
+#include "broker/frontend/history_replayer.h"
 #include "broker/frontend/local_subscriptions.h"
 
 namespace quorate::broker {
 
 class EventNotices;
 class RetainedDesk;
-class SysDesk;
+class SysTopicHandler;
 
 class SubscriptionDesk {
   public:
     SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
-                     HistoryDesk& histories, SysDesk& sys, SessionDesk& sessions,
+                     HistoryReplayer& histories, SysTopicHandler& sys, SessionDesk& sessions,
                      AccessDesk& access, EventNotices& notices)
         : loop_(loop),
           local_(local),
@@ -76,7 +76,7 @@ class SubscriptionDesk {
 
     bool on_answer(uint64_t token, const cluster::Answer& answer);
     void on_shown(uint64_t token);
-    void on_history_answer(HistoryDesk::Waiter waiter, mqtt::ReasonCode code);
+    void on_history_answer(HistoryReplayer::Waiter waiter, mqtt::ReasonCode code);
     // Lanes may have room for memberships that have ended.
     void on_credit();
     // The auth hook has answered: a SUBSCRIBE that has waited for it goes on.
@@ -209,7 +209,7 @@ class SubscriptionDesk {
     // To traces and the log.
     void report(const Client& client, const Request& request,
                 std::span<const mqtt::ReasonCode> codes);
-    void tell_sys_desk(Client& client, const Request& request);
+    void tell_sys_topics(Client& client, const Request& request);
     void send_notices(const Client& client, const Request& request);
     // Unless an UNSUBSCRIBE has come before the answer.
     void replay_retained(Client& client, Request& request);
@@ -222,8 +222,8 @@ class SubscriptionDesk {
     LoopContext& loop_;
     LocalSubscriptions& local_;
     RetainedDesk& retained_;
-    HistoryDesk& histories_;
-    SysDesk& sys_;
+    HistoryReplayer& histories_;
+    SysTopicHandler& sys_;
     SessionDesk& sessions_;
     AccessDesk& access_;
     EventNotices& notices_;

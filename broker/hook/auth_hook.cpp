@@ -46,7 +46,7 @@ class AuthHook::Impl {
           service_(std::move(service)),
           known_(kKnownMax, options.remember) {}
 
-    bool ask(HookClient client, Then then, HookTurn turn) {
+    bool ask(HookClient client, Then then, HookScheduling scheduling) {
         const std::optional<SecretText> question = service_->question(client);
         const std::string hash = question ? hash_of(*question, secret_) : std::string();
         if (std::unique_ptr<const Proof> known = find(hash); known != nullptr || !question) {
@@ -67,7 +67,7 @@ class AuthHook::Impl {
             if (!service_->ask(*asked, answered))
                 answered(Error{ErrorCode::Unavailable, "the request cannot be made"});
         };
-        return login_line_.add({std::move(turn),
+        return login_line_.add({std::move(scheduling),
                                 question->view().size() + asked->password.view().size(), send,
                                 [then] { then({}); }});
     }
@@ -193,8 +193,8 @@ Result<std::unique_ptr<AuthHook>> AuthHook::open(const HookOptions& options, con
                                       std::make_unique<Impl>(options, std::move(*service), log));
 }
 
-bool AuthHook::ask(HookClient client, Then then, HookTurn turn) {
-    return impl_->ask(std::move(client), std::move(then), std::move(turn));
+bool AuthHook::ask(HookClient client, Then then, HookScheduling scheduling) {
+    return impl_->ask(std::move(client), std::move(then), std::move(scheduling));
 }
 
 void AuthHook::ask_acl(const HookAclQuestion& question, bool repeat,

@@ -76,7 +76,7 @@ class AuthHook {
     AuthHook& operator=(const AuthHook&) = delete;
 
     // False, and nothing will happen, when too many wait or it has stopped.
-    [[nodiscard]] bool ask(HookClient client, Then then, HookTurn turn = {});
+    [[nodiscard]] bool ask(HookClient client, Then then, HookScheduling scheduling = {});
     // Never cached here. `then` runs unless it has stopped. `repeat`: it has failed before.
     void ask_acl(const HookAclQuestion& question, bool repeat,
                  const std::function<void(HookAclAnswer)>& then);

@@ -32,7 +32,7 @@ struct HookClient {
 };
 
 // How a question waits for the service.
-struct HookTurn {
+struct HookScheduling {
     uint64_t source = 0;  // sources take turns
     // Once it is set, the question is dropped if it was not sent yet. May be null.
     std::shared_ptr<const std::atomic<bool>> abandoned{};

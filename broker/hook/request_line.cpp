@@ -18,17 +18,17 @@ bool RequestLine::has_room(const Request& request) const {
         return waiting_.size() < kWaitingMax / 4 * quarters &&
                waiting_bytes_ + request.bytes <= kWaitingBytesMax / 4 * quarters;
     };
-    if (request.turn.if_spare) return waiting_.size() < kShortLine;
+    if (request.scheduling.if_spare) return waiting_.size() < kShortLine;
     // The last quarter is kept for sources with few requests.
-    return within(waiting_.count(request.turn.source) < kShortLine ? 4 : 3);
+    return within(waiting_.count(request.scheduling.source) < kShortLine ? 4 : 3);
 }
 
 // In a long line the newest goes first: the oldest is the one whose client is about to give up.
 void RequestLine::push(const Shared& request) {
-    const uint64_t source = request->turn.source;
+    const uint64_t source = request->scheduling.source;
     waiting_bytes_ += request->bytes;
     waiting_.push(source, request,
-                  request->turn.abandoned != nullptr && waiting_.count(source) >= kShortLine);
+                  request->scheduling.abandoned != nullptr && waiting_.count(source) >= kShortLine);
 }
 
 void RequestLine::remove_if(const std::function<bool(const Shared&)>& unwanted) {
@@ -42,8 +42,8 @@ void RequestLine::remove_if(const std::function<bool(const Shared&)>& unwanted) 
 bool RequestLine::add(Request request) {
     {
         const std::lock_guard lock(mutex_);
-        if (!has_room(request) && !request.turn.if_spare)
-            remove_if([](const Shared& each) { return each->turn.is_abandoned(); });
+        if (!has_room(request) && !request.scheduling.if_spare)
+            remove_if([](const Shared& each) { return each->scheduling.is_abandoned(); });
         if (stopped_ || !has_room(request)) return false;
         if (under_way_ == 0 && waiting_.empty()) {
             progress_at_ = SystemClock().now();
@@ -75,9 +75,9 @@ void RequestLine::send_next() {
         if (!next) break;
         const Shared& request = *next;
         waiting_bytes_ -= request->bytes;
-        if (request->turn.is_abandoned()) continue;
+        if (request->scheduling.is_abandoned()) continue;
         ++under_way_;
-        ++sources_[request->turn.source];
+        ++sources_[request->scheduling.source];
         lock.unlock();
         request->send([this, request, sent = SystemClock().now()](HookAclAnswer answer) {
             return finish(request, sent, answer);
@@ -96,7 +96,7 @@ bool RequestLine::finish(const Shared& request, Time sent, HookAclAnswer answer)
         const std::lock_guard lock(mutex_);
         const Time now = active_at_ = SystemClock().now();
         --under_way_;
-        if (--sources_[request->turn.source] == 0) sources_.erase(request->turn.source);
+        if (--sources_[request->scheduling.source] == 0) sources_.erase(request->scheduling.source);
         if (answered) {
             progress_at_ = now;
             window_.on_answer(sent, now, answer == HookAclAnswer::Allowed, !waiting_.empty());

@@ -26,7 +26,7 @@ class RequestLine {
     static constexpr std::size_t kWaitingBytesMax = std::size_t{8} << 20U;
 
     struct Request {
-        HookTurn turn;
+        HookScheduling scheduling;
         std::size_t bytes = 0;
         std::function<void(Finish)> send;
         // In place of `send`, when the service is down. Null: it waits, and its owner repeats it.

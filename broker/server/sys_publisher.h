@@ -1,5 +1,5 @@
 // Gathers the metrics of all nodes for the statistics below `$SYS/`, while a client of this
-// node subscribes to them. New subscribers get the values from their loop's SysDesk. Every
+// node subscribes to them. New subscribers get the values from their loop's SysTopicHandler. Every
 // mqtt.sys_interval, the lowest node that has a subscriber publishes them for the whole cluster, at
 // QoS 0 and not stored. So nothing is written to disk, and no node's failure needs an election.
 //

@@ -1,6 +1,6 @@
 // The thread that keeps house for a node's groups: flushes the state store when there is much log
 // or old, tells the groups how far their logs may be cut, flushes when a group asks, writes the
-// durable mark, has disk space reclaimed (space_keeper.h), and reports what the disk
+// durable mark, has disk space reclaimed (space_reclaimer.h), and reports what the disk
 // got wrong.
 //
 // *Thread*: `start` and `stop` from the owner's; all else from any. The work is done on a thread of
@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "cluster/group/group.h"
-#include "cluster/group/space_keeper.h"
+#include "cluster/group/space_reclaimer.h"
 #include "cluster/group/worker.h"
 #include "proto/base/environment.h"
 #include "proto/base/log.h"
@@ -105,7 +105,7 @@ class Housekeeper {
     std::chrono::nanoseconds compacted_{};  // or started
     std::chrono::nanoseconds marked_{};     // or started
 
-    std::optional<SpaceKeeper> space_;
+    std::optional<SpaceReclaimer> space_;
 
     std::mutex flush_mutex_;  // one flush at a time
     std::mutex mutex_;

@@ -5,7 +5,7 @@
 // eagerly the nearer the disk is to full.
 // Each compaction has to be worth its cost: what it may free is a fixed part of what it rewrites.
 //
-// *Thread*: the housekeeper's; no I/O and no clock. *Owner*: the SpaceKeeper. *Errors*: none.
+// *Thread*: the housekeeper's; no I/O and no clock. *Owner*: the SpaceReclaimer. *Errors*: none.
 #pragma once
 
 #include <chrono>

@@ -36,10 +36,10 @@
 #include "cluster/node/meta_asker.h"
 #include "cluster/node/meta_renewal.h"
 #include "cluster/node/meta_runner.h"
-#include "cluster/node/name_keeper.h"
+#include "cluster/node/name_reconciler.h"
 #include "cluster/node/names.h"
 #include "cluster/node/standing.h"
-#include "cluster/node/zone_keeper.h"
+#include "cluster/node/zone_reconciler.h"
 #include "proto/base/environment.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
@@ -176,8 +176,8 @@ class NodeControl {
     const SystemClock clock_{};
     const Time made_at_ = clock_.now();
     MetaAsker asker_;
-    NameKeeper name_keeper_{options_.bootstrap.name, options_.tls, asker_, log_};
-    ZoneKeeper zone_keeper_{options_.zone, asker_, log_};
+    NameReconciler name_reconciler_{options_.bootstrap.name, options_.tls, asker_, log_};
+    ZoneReconciler zone_reconciler_{options_.zone, asker_, log_};
     std::unique_ptr<CopyKeeper> keeper_;
     std::unique_ptr<MetaRenewal> renewal_;  // from the incarnation on; the thread's
     std::unique_ptr<BootstrapDriver> driver_;

@@ -53,8 +53,8 @@ void NodeControl::look() {
     const Incarnation running = meta.node(identity_.node)->running;
     if (own.value() != 0 && running >= own) caught_up_ = true;
     if (!caught_up_) return;
-    name_keeper_.step(meta, identity_.node, clock_.now());
-    zone_keeper_.step(meta, identity_.node, clock_.now());
+    name_reconciler_.step(meta, identity_.node, clock_.now());
+    zone_reconciler_.step(meta, identity_.node, clock_.now());
     widen(meta);
     if (!arrival_.record.founded) note_founded();
     keep_files(meta);
@@ -331,7 +331,7 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
                   "the join request has no node name, and its token matches no cluster member"});
     }
     // A newcomer checks this node's certificate against the name in its admission.
-    if (view.state->nodes().size() == 1 && name_keeper_.pending(*view.state, identity_.node)) {
+    if (view.state->nodes().size() == 1 && name_reconciler_.pending(*view.state, identity_.node)) {
         return door.answer(Error{ErrorCode::Unavailable, "the node is being renamed"});
     }
     if (request->feature_level < view.state->cluster().feature_level) {

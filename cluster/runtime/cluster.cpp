@@ -16,7 +16,7 @@
 #include "cluster/backup/salvage.h"
 #include "cluster/exchange/exchange.h"
 #include "cluster/group/group_ids.h"
-#include "cluster/group/space_keeper.h"
+#include "cluster/group/space_reclaimer.h"
 #include "cluster/node/names.h"
 #include "cluster/port/local_port.h"
 #include "cluster/port/node_loop_port.h"

@@ -1,10 +1,10 @@
 target_sources(cluster_worker PRIVATE
     budget_enforcer.cpp flow/rule_holds.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
     flow/queue_supervisor.cpp flow/replica_probe.cpp flow/trim_plan.cpp flow/trim_rounds.cpp
-    history/history_desk.cpp
+    history/history_read_handler.cpp
     history/history_followers.cpp history/history_thread.cpp leader/client_announcer.cpp
     leader/count_sums.cpp leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
-    leader/outbox_driver.cpp leader/outbox_watch.cpp leader/part_balancer.cpp leader/queue_keeper.cpp
+    leader/outbox_driver.cpp leader/outbox_watch.cpp leader/part_balancer.cpp leader/queue_reconciler.cpp
     leader/route_driver.cpp leader/session_feed.cpp leader/shard_look.cpp leader/shard_runner.cpp
     leader/shared_flights.cpp leader/shared_leader.cpp leader/spread_leader.cpp
     leader/user_tally.cpp leader/wildcards_runner.cpp leadership_rounds.cpp publish/copy_desk.cpp

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "cluster/worker/history/history_desk.h"
+#include "cluster/worker/history/history_read_handler.h"
 #include "cluster/worker/publish/owner.h"
 #include "cluster/worker/retained_replayer.h"
 #include "cluster/worker/runner_table.h"
@@ -47,7 +47,7 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     void serve_histories(Worker& worker, HistoryExecutor& executor) {
         histories_.emplace(services_, runners_, worker, executor);
     }
-    [[nodiscard]] std::optional<HistoryDesk>& histories() { return histories_; }
+    [[nodiscard]] std::optional<HistoryReadHandler>& histories() { return histories_; }
 
   protected:
     void retain(ShardId shard, uint64_t token, const Retain& body) override;
@@ -71,7 +71,7 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     Outbound& outbound_;
     Owner owner_;
     RetainedReplayer replayer_;
-    std::optional<HistoryDesk> histories_;
+    std::optional<HistoryReadHandler> histories_;
 
   private:
     bool match(std::string_view topic, Destinations& out, bool whole) final {

@@ -159,7 +159,7 @@ LIMITS = {
         constants("broker/connector/postgres/scram_limit.h", "kIterationsMax"),
     "Timelines of a connector's queue or a history": constants("proto/base/timelines.h", "kMax"),
     "History subscriptions of a connection":
-        constants("broker/frontend/history_desk.h", "kPerClientMax"),
+        constants("broker/frontend/history_replayer.h", "kPerClientMax"),
     "Sparkplug births kept for a connection, and for an event loop":
         constants("broker/frontend/sparkplug/birth_cache.h", "kConnectionBytesMax", "kBytesMax"),
     "Sparkplug names stored with one message":

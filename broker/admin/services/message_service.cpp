@@ -9,7 +9,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/tree/search.h"
-#include "broker/admin/tree/tree_asker.h"
+#include "broker/admin/tree/tree_query.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -38,9 +38,9 @@ class MessageService final : public v1::Messages::Service {
         if (!after.ok()) return status_of(after.error());
         v1::TopicSearchRequest asked = *request;
         asked.set_after(*after);
-        TreeAsker asker(target_, kSearchPatience);
-        if (const auto end = asker.search(asked, *reply)) reply->set_next(cursor_of_topic(*end));
-        asker.add_missing([reply] { return reply->add_missing(); });
+        TreeQuery query(target_, kSearchPatience);
+        if (const auto end = query.search(asked, *reply)) reply->set_next(cursor_of_topic(*end));
+        query.add_missing([reply] { return reply->add_missing(); });
         return grpc::Status::OK;
     }
 

@@ -4,7 +4,7 @@
 
 #include <quorate/v1/inspect.pb.h>
 
-#include "broker/admin/tree/tree_asker.h"
+#include "broker/admin/tree/tree_query.h"
 
 namespace quorate::broker {
 namespace {
@@ -32,15 +32,15 @@ class PageValues {
                name_bytes_ < kTreeReplyBytes;
     }
 
-    void read(TreeAsker& asker) {
+    void read(TreeQuery& query) {
         std::set<std::string> births;
-        asker.read(std::move(wanted_), payloads_, [&](v1::TopicMessage& message) {
+        query.read(std::move(wanted_), payloads_, [&](v1::TopicMessage& message) {
             if (std::string birth = birth_topic_for(message.topic()); !birth.empty())
                 births.insert(std::move(birth));
             v1::TopicMessage& kept = messages_[message.topic()];
             kept = std::move(message);
         });
-        if (payloads_) asker.load_births(births, births_);
+        if (payloads_) query.load_births(births, births_);
     }
 
     // Requires: `entry` has its topic.
@@ -82,9 +82,9 @@ std::optional<std::string> list_topic_level(const AdminTarget& target,
     const std::string& given = request.prefix();
     const bool names_topic = !given.empty() && !given.ends_with('/');
     const std::string prefix = names_topic ? given + '/' : given;
-    TreeAsker asker(target, kTreePatience);
+    TreeQuery query(target, kTreePatience);
     const LevelPage page =
-        asker.level(prefix, after, request.limit() == 0 ? kTreeEntriesDefault : request.limit());
+        query.level(prefix, after, request.limit() == 0 ? kTreeEntriesDefault : request.limit());
     PageValues values(request.payloads());
     if (names_topic && !after)
         values.want(given, {false, 1, given.starts_with(sparkplug::kNamespace) ? 1U : 0U});
@@ -95,7 +95,7 @@ std::optional<std::string> list_topic_level(const AdminTarget& target,
         added.set_has_children(entry.has_children);
         if (!values.want(added.topic(), entry)) break;
     }
-    values.read(asker);
+    values.read(query);
     if (names_topic && !after) fill_parent(given, values, reply);
     int filled = 0;
     for (std::size_t bytes = reply.parent().ByteSizeLong(); filled < reply.entries_size();) {
@@ -105,7 +105,7 @@ std::optional<std::string> list_topic_level(const AdminTarget& target,
         if (bytes >= kTreeReplyBytes) break;
     }
     reply.mutable_entries()->DeleteSubrange(filled, reply.entries_size() - filled);
-    asker.add_missing([&reply] { return reply.add_missing(); });
+    query.add_missing([&reply] { return reply.add_missing(); });
     if (!page.more() && static_cast<std::size_t>(filled) == page.entries().size())
         return std::nullopt;
     return reply.entries().rbegin()->name();

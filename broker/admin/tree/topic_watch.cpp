@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/tree/live_topics.h"
-#include "broker/admin/tree/tree_asker.h"
+#include "broker/admin/tree/tree_query.h"
 
 namespace quorate::broker {
 namespace {
@@ -99,9 +99,9 @@ class TopicWatch {
                 wanted.insert(std::move(birth));
         }
         if (wanted.empty()) return;
-        TreeAsker asker(target_, kCertificatePatience);
-        asker.load_births(wanted, live_.births());
-        asker.add_missing([&reply] { return reply.add_missing(); });
+        TreeQuery query(target_, kCertificatePatience);
+        query.load_births(wanted, live_.births());
+        query.add_missing([&reply] { return reply.add_missing(); });
         // A certificate may be of a later birth than these messages. Then a tail has that birth.
         if (std::exchange(may_poll_again_, false))
             poll(reply).ignore_because("the next poll reports it");

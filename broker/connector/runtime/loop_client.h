@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "broker/connector/api/reporter.h"
+#include "broker/connector/runtime/dead_letter_writer.h"
 #include "broker/connector/runtime/forwarder.h"
 #include "broker/connector/runtime/inbound_redrive.h"
-#include "broker/connector/runtime/letter_keeper.h"
 #include "broker/connector/runtime/partition_memory.h"
 #include "broker/connector/runtime/session_pipe.h"
 #include "broker/frontend/front_end.h"
@@ -109,7 +109,7 @@ class LoopClient final : public InternalClient {
     SessionCommands commands_;
     std::deque<SessionCommands::Input> inputs_;
     std::array<std::deque<Unanswered>, 2> unanswered_;  // publishes of QoS 1 and 2
-    LetterKeeper letters_{front_end_, plan_.dead_letter_queue, plan_.session.forwards};
+    DeadLetterWriter letters_{front_end_, plan_.dead_letter_queue, plan_.session.forwards};
     Forwarder forwarder_{front_end_};
     InboundRedrive redrive_{plan_.dead_letter};
     std::vector<SessionEvent> events_;

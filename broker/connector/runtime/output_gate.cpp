@@ -68,7 +68,7 @@ std::string output_refusal(FrontEnd& front_end, Client& client, const mqtt::Mess
 }
 
 bool admit_output(FrontEnd& front_end, Client& client, mqtt::Message& output) {
-    SparkplugDesk& sparkplug = front_end.sparkplug();
+    SparkplugHandler& sparkplug = front_end.sparkplug();
     if (sparkplug.active() && (!sparkplug.before_publish(client, output.topic) ||
                                sparkplug.awaits_birth(client, output.view())))
         return false;

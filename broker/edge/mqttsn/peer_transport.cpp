@@ -121,11 +121,11 @@ void PeerTransport::feed() {
 void PeerTransport::send_stores() {
     if (stores_.empty()) return;
     if (!client_->session.attached) return stores_.clear();
-    GatewayDesk& desk = host_.front_end().gateways();
+    MqttSnHandler& handler = host_.front_end().gateways();
     const auto unsent = std::ranges::find_if_not(stores_, [&](const Store& store) {
         if (const auto* topic = std::get_if<RegisteredTopic>(&store))
-            return desk.register_topic(*client_, topic->id, *topic);
-        return desk.update_will(*client_, kWillToken, std::get<1>(store));
+            return handler.register_topic(*client_, topic->id, *topic);
+        return handler.update_will(*client_, kWillToken, std::get<1>(store));
     });
     stores_.erase(stores_.begin(), unsent);
 }

@@ -111,7 +111,7 @@ bool QosMinusOne::submit(const Message& message, std::string_view topic) {
     const PublishVerdict verdict = forward(inbound);
     front_end().admission().after_input(client(), 0);
     if (verdict.kind == PublishVerdict::Kind::Busy) return false;
-    OrderDesk::input_consumed(client());
+    OrderBarrier::input_consumed(client());
     if (mqtt::is_failure(verdict.reason)) {
         refusals_.note(refused::kSessionlessDenied, source_, mqtt::describe(verdict.reason));
         return true;

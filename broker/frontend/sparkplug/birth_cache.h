@@ -3,8 +3,8 @@
 // here is the one that was current when the message was read. A connection that has sent none may
 // borrow a certificate.
 //
-// Thread: the loop's. Owner: the SparkplugDesk. Bounded: a birth beyond the limits is not kept, and
-// its aliases stay unresolved.
+// Thread: the loop's. Owner: the SparkplugHandler. Bounded: a birth beyond the limits is not kept,
+// and its aliases stay unresolved.
 #pragma once
 
 #include <algorithm>

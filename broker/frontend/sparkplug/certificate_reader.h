@@ -2,8 +2,8 @@
 // reconnect of a bridge. The first message that needs it waits for it. It is read again in the
 // background, because the first reading may have overtaken the certificate of the latest birth.
 //
-// Thread: the loop's. Owner: the SparkplugDesk. Errors: without an answer in time, the message goes
-// on without a birth. Bounded: a query for each connection that waits, and a few more.
+// Thread: the loop's. Owner: the SparkplugHandler. Errors: without an answer in time, the message
+// goes on without a birth. Bounded: a query for each connection that waits, and a few more.
 #pragma once
 
 #include <cstdint>

@@ -8,7 +8,8 @@
 // order, and it is written even if the connection ends. One that finds no credit waits here, so a
 // birth is never tried again for the sake of its certificate.
 //
-// Thread: the loop's. Owner: the SparkplugDesk. Bounded: the caller holds births back while full().
+// Thread: the loop's. Owner: the SparkplugHandler. Bounded: the caller holds births back while
+// full().
 #pragma once
 
 #include <cstddef>

@@ -3,7 +3,7 @@
 // The followers of one history are released together, so that they share a leadership round: when
 // it has grown, but only once in kBatch, or when the first of them has waited for kWaitMax.
 //
-// Pure. Thread, Owner: the HistoryDesk, which bounds the number of requests. Errors: none.
+// Pure. Thread, Owner: the HistoryReadHandler, which bounds the number of requests. Errors: none.
 #pragma once
 
 #include <chrono>

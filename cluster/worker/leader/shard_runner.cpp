@@ -541,7 +541,7 @@ void ShardRunner::begin_leading() {
     for (const std::string& group : state_->groups())
         shared_.restore(group, *state_);
     shared_.restore_credit(*state_);
-    queue_keeper_.start();
+    queue_reconciler_.start();
     queues_due_ = true;
     release_at_ = {};
     schedule();
@@ -694,13 +694,13 @@ void ShardRunner::follow_queues() {
         definitions != nullptr ? definitions->get() : QueueDefinitions::Known();
     if (known.table == nullptr) return;
     const auto declare = [this](const DeclareQueue& command) { propose_own(command); };
-    const bool new_rules = queue_keeper_.follow(known, *state_, declare);
+    const bool new_rules = queue_reconciler_.follow(known, *state_, declare);
     if (!new_rules || known.table->all().empty() || worker_ == nullptr) return;
     const auto retry = [this] {
         shared_.retry_denied();
         schedule_work();
     };
-    if (!worker_->call_later(QueueKeeper::kRulesSettle, retry).ok()) retry();
+    if (!worker_->call_later(QueueReconciler::kRulesSettle, retry).ok()) retry();
 }
 
 std::optional<ClusterTime> ShardRunner::next_release() const {

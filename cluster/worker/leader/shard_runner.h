@@ -41,7 +41,7 @@
 #include "cluster/worker/leader/outbox_driver.h"
 #include "cluster/worker/leader/outbox_watch.h"
 #include "cluster/worker/leader/promotion_budget.h"
-#include "cluster/worker/leader/queue_keeper.h"
+#include "cluster/worker/leader/queue_reconciler.h"
 #include "cluster/worker/leader/read_retry.h"
 #include "cluster/worker/leader/route_driver.h"
 #include "cluster/worker/leader/session_feed.h"
@@ -236,7 +236,7 @@ class ShardRunner final : public GroupRunnerBase {
     SharedLeader shared_;
     OutboxDriver outbox_{shard_, services_, shared_};
     ClientAnnouncer announcer_{shard_, log_};
-    QueueKeeper queue_keeper_{{shard_, services_.layout()}, log_};
+    QueueReconciler queue_reconciler_{{shard_, services_.layout()}, log_};
     DowntimeMeter downtime_;
     MemberRooms rooms_;
     HomeReports home_reports_;

@@ -4,7 +4,7 @@
 #include "broker/security/record_fingerprint.h"
 #include "cluster/meta/meta_anew.h"
 #include "cluster/mutants.h"
-#include "cluster/worker/leader/queue_keeper.h"
+#include "cluster/worker/leader/queue_reconciler.h"
 #include "proto/mqtt/envelope.h"
 #include "tests/unit/formats/recorded_shard.h"
 #include "tests/unit/meta/meta_harness.h"
@@ -177,10 +177,10 @@ TEST_CASE("A queue without a definition is deleted, unless another cluster has d
     const auto logger = Logger::open({.level = LogLevel::Error});
     const Log log(*logger.value(), "test");
     const auto deletions = [&](uint64_t cluster) {
-        QueueKeeper keeper({ShardId(0), {1, 0}}, log);
+        QueueReconciler reconciler({ShardId(0), {1, 0}}, log);
         uint32_t count = 0;
-        keeper.follow({QueueTable::read({}), cluster}, shard.state,
-                      [&count](const DeclareQueue& each) { count += each.terms ? 0U : 1U; });
+        reconciler.follow({QueueTable::read({}), cluster}, shard.state,
+                          [&count](const DeclareQueue& each) { count += each.terms ? 0U : 1U; });
         return count;
     };
     CHECK(deletions(7) == 1);

@@ -400,7 +400,7 @@ void Process::look() {
     if (const auto fencing = cluster::fencing_of(meta, incarnation_)) told_to_end(*fencing);
 }
 
-// As ZoneKeeper.
+// As ZoneReconciler.
 void Process::keep_zone(const cluster::MetaState& meta) {
     const Plan& plan = world_.stage.plan;
     if (plan.zones == 0 || !meta.node(self())->zone.empty()) return;

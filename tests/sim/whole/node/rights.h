@@ -10,7 +10,7 @@
 
 #include "broker/security/will_rights.h"
 #include "cluster/node/meta_runner.h"
-#include "cluster/worker/leader/queue_keeper.h"
+#include "cluster/worker/leader/queue_reconciler.h"
 #include "cluster/worker/services/will_judge.h"
 #include "tests/sim/whole/node/loops.h"
 #include "tests/sim/whole/stage.h"

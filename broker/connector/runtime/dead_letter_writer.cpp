@@ -1,4 +1,4 @@
-#include "broker/connector/runtime/letter_keeper.h"
+#include "broker/connector/runtime/dead_letter_writer.h"
 
 #include <algorithm>
 #include <utility>
@@ -20,22 +20,22 @@ cluster::DeadLetterKind letter_kind(const Original& original) {
 
 }  // namespace
 
-uint32_t LetterKeeper::packet_size_max() const {
+uint32_t DeadLetterWriter::packet_size_max() const {
     constexpr uint32_t kRoomForProperties = 128U << 10U;
     return std::min(front_end_.channel_context().limits.max_packet_size + kRoomForProperties,
                     mqtt::kPacketSizeMax);
 }
 
-bool LetterKeeper::publishes_itself(const Outgoing& letter) const {
+bool DeadLetterWriter::publishes_itself(const Outgoing& letter) const {
     return of_rule_ && letter.dead_letter && letter.original.number != 0;
 }
 
-void LetterKeeper::keep_and_publish(Outgoing letter) {
+void DeadLetterWriter::keep_and_publish(Outgoing letter) {
     const bool publishes = may_publish(letter);
     waiting_.push_back({std::move(letter), mqtt::ReasonCode::QuotaExceeded, publishes});
 }
 
-std::string LetterKeeper::notice_of(const Client& client, const Outgoing& letter) const {
+std::string DeadLetterWriter::notice_of(const Client& client, const Outgoing& letter) const {
     mqtt::MessageView notice = letter.message.view();
     const AccessDesk& access = front_end_.access();
     if (access.guards_certificates(notice.topic) || access.guards_events(notice.topic) ||
@@ -53,7 +53,7 @@ std::string LetterKeeper::notice_of(const Client& client, const Outgoing& letter
 // On a dead-letter topic the topic alone decides, since a client's copy has lost its properties
 // there. Elsewhere anybody can have set them, so such a message gets one more dead letter, whose
 // mark ends a circle through another broker.
-bool LetterKeeper::may_publish(const Outgoing& letter) const {
+bool DeadLetterWriter::may_publish(const Outgoing& letter) const {
     const mqtt::Message& original = letter.original.message;
     if (letter.message.topic.empty() ||
         front_end_.reads_as_dead_letter(original.topic, letter.message.forward))
@@ -65,8 +65,8 @@ bool LetterKeeper::may_publish(const Outgoing& letter) const {
     return true;
 }
 
-std::optional<Published> LetterKeeper::keep(Outgoing letter,
-                                            std::optional<mqtt::ReasonCode> published) {
+std::optional<Published> DeadLetterWriter::keep(Outgoing letter,
+                                                std::optional<mqtt::ReasonCode> published) {
     const mqtt::ReasonCode reason = published.value_or(mqtt::ReasonCode::NotAuthorized);
     const bool repeated = mqtt::is_failure(reason) && !is_permanent(reason);
     if ((repeated && !letter.original.skipped) ||
@@ -79,7 +79,7 @@ std::optional<Published> LetterKeeper::keep(Outgoing letter,
     return std::nullopt;
 }
 
-void LetterKeeper::send(Client& client) {
+void DeadLetterWriter::send(Client& client) {
     for (; !waiting_.empty() && client.session.attached; waiting_.pop_front()) {
         const Outgoing& letter = waiting_.front().letter;
         mqtt::MessageView message = letter.original.message.view();
@@ -103,7 +103,7 @@ void LetterKeeper::send(Client& client) {
     }
 }
 
-std::optional<Published> LetterKeeper::on_stored(uint64_t operation, cluster::AnswerCode code) {
+std::optional<Published> DeadLetterWriter::on_stored(uint64_t operation, cluster::AnswerCode code) {
     using enum cluster::AnswerCode;
     const auto sent = sent_.extract(operation);
     if (!sent) return std::nullopt;

@@ -15,9 +15,9 @@
 
 namespace quorate::broker {
 
-class EnvelopeDesk {
+class EnvelopeSender {
   public:
-    EnvelopeDesk(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
+    EnvelopeSender(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
 
     // Nothing: it is well formed, and the cluster can take it.
     [[nodiscard]] std::optional<PublishVerdict> check(Client& client,

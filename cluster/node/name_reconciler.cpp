@@ -1,4 +1,4 @@
-#include "cluster/node/name_keeper.h"
+#include "cluster/node/name_reconciler.h"
 
 #include <utility>
 
@@ -11,17 +11,17 @@ constexpr std::chrono::seconds kRenameEvery{2};
 
 }  // namespace
 
-NameKeeper::NameKeeper(std::string name, std::optional<link::LinkTlsFiles> tls, MetaAsker& asker,
-                       const Log& log)
+NameReconciler::NameReconciler(std::string name, std::optional<link::LinkTlsFiles> tls,
+                               MetaAsker& asker, const Log& log)
     : name_(std::move(name)), tls_(std::move(tls)), asker_(asker), log_(log) {}
 
-bool NameKeeper::pending(const MetaState& meta, NodeId self) const {
+bool NameReconciler::pending(const MetaState& meta, NodeId self) const {
     const MetaNode* node = meta.node(self);
     return node != nullptr && node->stays() && node->name != name_ && !name_.empty() &&
            obstacle_.load() == Obstacle::None;
 }
 
-NameKeeper::Obstacle NameKeeper::obstacle_in(const MetaState& meta, NodeId self) const {
+NameReconciler::Obstacle NameReconciler::obstacle_in(const MetaState& meta, NodeId self) const {
     if (!allows(meta.cluster().feature_level, Feature::RenameNode)) return Obstacle::FeatureLevel;
     if (meta.node_named(name_) != NodeId()) return Obstacle::NameTaken;
     // The other nodes would refuse every new link of this one.
@@ -30,7 +30,7 @@ NameKeeper::Obstacle NameKeeper::obstacle_in(const MetaState& meta, NodeId self)
     return Obstacle::None;
 }
 
-void NameKeeper::report(Obstacle obstacle, const std::string& recorded) const {
+void NameReconciler::report(Obstacle obstacle, const std::string& recorded) const {
     switch (obstacle) {
         case Obstacle::None:
             return;
@@ -51,7 +51,7 @@ void NameKeeper::report(Obstacle obstacle, const std::string& recorded) const {
     }
 }
 
-void NameKeeper::step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now) {
+void NameReconciler::step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now) {
     const MetaNode* node = meta.node(self);
     if (node == nullptr || !node->stays() || node->name == name_ || name_.empty()) return;
     if (now < next_attempt_) return;

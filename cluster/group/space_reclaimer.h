@@ -27,15 +27,15 @@ void log_disk_change(const Log& log, storage::DiskState before, const storage::D
 // set still allows: the reserve counts as used space.
 void refill_reserve(storage::RocksEngine& engine, const storage::DiskMarks& marks);
 
-class SpaceKeeper {
+class SpaceReclaimer {
   public:
     // `log` may be null.
-    SpaceKeeper(storage::RocksEngine& engine, storage::DiskWatch& watch, uint64_t flush_log_bytes,
-                const Log* log)
+    SpaceReclaimer(storage::RocksEngine& engine, storage::DiskWatch& watch,
+                   uint64_t flush_log_bytes, const Log* log)
         : engine_(engine), watch_(watch), log_(log), policy_(engine.plan(), flush_log_bytes) {}
-    ~SpaceKeeper() { stop(); }
-    SpaceKeeper(const SpaceKeeper&) = delete;
-    SpaceKeeper& operator=(const SpaceKeeper&) = delete;
+    ~SpaceReclaimer() { stop(); }
+    SpaceReclaimer(const SpaceReclaimer&) = delete;
+    SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
     // `flush` flushes the state and has the logs cut; its error is the result.
     [[nodiscard]] Status tend(std::chrono::nanoseconds now, bool periodic,

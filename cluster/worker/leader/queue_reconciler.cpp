@@ -1,4 +1,4 @@
-#include "cluster/worker/leader/queue_keeper.h"
+#include "cluster/worker/leader/queue_reconciler.h"
 
 #include <utility>
 
@@ -6,8 +6,8 @@
 
 namespace quorate::cluster {
 
-bool QueueKeeper::follow(const QueueDefinitions::Known& known, const ShardState& state,
-                         const Propose& propose) {
+bool QueueReconciler::follow(const QueueDefinitions::Known& known, const ShardState& state,
+                             const Propose& propose) {
     std::map<std::string, QueueTerms> wanted;
     for (const QueueRecord& record : known.table->all()) {
         const auto want = [&](std::string group, QueueTerms terms) {

@@ -1,10 +1,10 @@
-#include "broker/frontend/payload_turns.h"
+#include "broker/frontend/payload_scheduler.h"
 
 #include <algorithm>
 
 namespace quorate::broker {
 
-bool PayloadTurns::admit(Client& client, std::string_view payload, const SharedBytes* owner) {
+bool PayloadScheduler::admit(Client& client, std::string_view payload, const SharedBytes* owner) {
     // Stalled readers can hold the budget for limits.slow_reader_timeout. They must not stop the
     // ordinary messages of a client that has read everything.
     constexpr std::size_t kOrdinaryBytes = std::size_t{32} << 10U;
@@ -22,7 +22,7 @@ bool PayloadTurns::admit(Client& client, std::string_view payload, const SharedB
     return false;
 }
 
-void PayloadTurns::tick() {
+void PayloadScheduler::tick() {
     for (uint64_t room = memory_.payload_room(); room > 0 && !line_.empty(); line_.pop_front()) {
         Client* const client = loop_.find(line_.front().client);
         if (client == nullptr) continue;

@@ -1,4 +1,4 @@
-#include "broker/frontend/order_desk.h"
+#include "broker/frontend/order_barrier.h"
 
 #include <algorithm>
 
@@ -9,20 +9,20 @@
 
 namespace quorate::broker {
 
-bool OrderDesk::wait(Client& client) {
+bool OrderBarrier::wait(Client& client) {
     client.order.waits = true;
     note_wait(client);
     return false;
 }
 
-void OrderDesk::resume(Client& client) {
+void OrderBarrier::resume(Client& client) {
     if (!client.order.waits) return;
     client.order.waits = false;
     client.channel().resume(loop_.now);
     loop_.after_event(client);
 }
 
-bool OrderDesk::ordered(std::string_view topic) const {
+bool OrderBarrier::ordered(std::string_view topic) const {
     const auto matches = [this](std::string_view name) {
         return std::ranges::any_of(loop_.options.ordered_topics, [name](std::string_view filter) {
             const bool possible = filter.starts_with(name.front()) || filter.starts_with('+') ||
@@ -36,8 +36,8 @@ bool OrderDesk::ordered(std::string_view topic) const {
     return !own.empty() && own.size() != topic.size() && matches(own);
 }
 
-bool OrderDesk::may_publish(Client& client, const mqtt::MessageView& message,
-                            const PublishDesk& publishes) {
+bool OrderBarrier::may_publish(Client& client, const mqtt::MessageView& message,
+                               const PublishDesk& publishes) {
     const ConnectionOrder& order = client.order;
     if (client.channel().awaits_subscription()) {
         note_wait(client);  // the answer resumes the channel
@@ -47,7 +47,7 @@ bool OrderDesk::may_publish(Client& client, const mqtt::MessageView& message,
     return order.in_turn == 0 || publishes.may_follow(client, message) || wait(client);
 }
 
-bool OrderDesk::may_subscribe(Client& client) {
+bool OrderBarrier::may_subscribe(Client& client) {
     if (client.order.retained > 0) return wait(client);
     if (!client.order.outbox_retains) return true;
     const auto [at, added] = retained_.try_emplace(client.key());
@@ -58,21 +58,21 @@ bool OrderDesk::may_subscribe(Client& client) {
     return wait(client);
 }
 
-WorkerId OrderDesk::sequencer_for(Client& client, std::string_view topic) const {
+WorkerId OrderBarrier::sequencer_for(Client& client, std::string_view topic) const {
     ConnectionOrder& order = client.order;
     if (order.under_way == 0)
         order.worker = loop_.port->worker_of(cluster::shard_of_topic(topic, loop_.port->layout()));
     return order.worker;
 }
 
-void OrderDesk::sent(Client& client, OrderMarks marks, std::string_view topic) {
+void OrderBarrier::sent(Client& client, OrderMarks marks, std::string_view topic) {
     ConnectionOrder& order = client.order;
     ++order.under_way;
     if (marks.retained) ++order.retained;
     if (marks.in_turn && order.in_turn++ == 0) order.topic = hash64(topic);
 }
 
-void OrderDesk::settled(Client& client, OrderMarks marks) {
+void OrderBarrier::settled(Client& client, OrderMarks marks) {
     ConnectionOrder& order = client.order;
     const bool turn_passed = marks.in_turn && --order.in_turn == 0;
     const bool all_retained = marks.retained && --order.retained == 0;
@@ -80,7 +80,7 @@ void OrderDesk::settled(Client& client, OrderMarks marks) {
     if (turn_passed || all_retained) resume(client);
 }
 
-void OrderDesk::await_receipt(Client& client, OrderMarks marks, std::string_view topic) {
+void OrderBarrier::await_receipt(Client& client, OrderMarks marks, std::string_view topic) {
     ConnectionOrder& order = client.order;
     // A request leaves at the end of the turn, so it covers the turn's later messages of its topic.
     const bool shareable = marks.in_turn && !marks.retained;
@@ -91,36 +91,36 @@ void OrderDesk::await_receipt(Client& client, OrderMarks marks, std::string_view
     sent(client, marks, topic);
 }
 
-void OrderDesk::on_receipt(uint64_t token) {
+void OrderBarrier::on_receipt(uint64_t token) {
     if (token < first_receipt_ || token - first_receipt_ >= receipts_.size()) return;
     give(receipts_[token - first_receipt_]);
     for (; !receipts_.empty() && receipts_.front().given; ++first_receipt_)
         receipts_.pop_front();
 }
 
-void OrderDesk::give(AwaitedReceipt& receipt) {
+void OrderBarrier::give(AwaitedReceipt& receipt) {
     if (std::exchange(receipt.given, true)) return;
     if (Client* client = loop_.find(receipt.who)) settled(*client, receipt.marks);
 }
 
-void OrderDesk::retained_in_outbox(Client& client) {
+void OrderBarrier::retained_in_outbox(Client& client) {
     if (loop_.port->has(cluster::Feature::PublishOrder)) client.order.outbox_retains = true;
     settled(client, {.retained = true});
 }
 
-void OrderDesk::await_will(Client& client) {
+void OrderBarrier::await_will(Client& client) {
     client.order.awaits_will = true;
     OutboxWait& state = wills_[client.key()];
     state.since = loop_.now;
     query(client, state, true);
 }
 
-void OrderDesk::query(Client& client, OutboxWait& state, bool wills) {
+void OrderBarrier::query(Client& client, OutboxWait& state, bool wills) {
     state.next_query = loop_.now + kQueryAgain;
     loop_.port->query_outbox({client.session.shard, client.ref(), client.publisher(), wills});
 }
 
-bool OrderDesk::will_allows(Client& client, std::string_view topic) {
+bool OrderBarrier::will_allows(Client& client, std::string_view topic) {
     OutboxWait& state = wills_.at(client.key());
     const bool of_will =
         state.topics.empty() || std::ranges::count(state.topics, hash64(topic)) > 0;
@@ -132,7 +132,7 @@ bool OrderDesk::will_allows(Client& client, std::string_view topic) {
     return false;
 }
 
-void OrderDesk::on_outbox(const cluster::OutboxReport& report) {
+void OrderBarrier::on_outbox(const cluster::OutboxReport& report) {
     const ClientKey who{report.connection.slot, report.connection.generation};
     auto& waits = report.wills ? wills_ : retained_;
     const auto found = waits.find(who);
@@ -148,16 +148,16 @@ void OrderDesk::on_outbox(const cluster::OutboxReport& report) {
     resume(*client);
 }
 
-void OrderDesk::begin_takeover(const Client& client) {
+void OrderBarrier::begin_takeover(const Client& client) {
     takeovers_.try_emplace(client.key(), Takeover{loop_.now + kTakeoverWait});
     loop_.wakeup();
 }
 
-bool OrderDesk::takeover_pending(const Client& client) const {
+bool OrderBarrier::takeover_pending(const Client& client) const {
     return takeovers_.contains(client.key());
 }
 
-bool OrderDesk::watch_will(Client& client, OutboxWait& state) {
+bool OrderBarrier::watch_will(Client& client, OutboxWait& state) {
     const LoopTime now = loop_.now;
     if (now >= state.next_query) query(client, state, true);
     if (!state.blocked_since) {
@@ -178,7 +178,7 @@ bool OrderDesk::watch_will(Client& client, OutboxWait& state) {
     return false;
 }
 
-bool OrderDesk::watch_retained(Client& client, OutboxWait& state) {
+bool OrderBarrier::watch_retained(Client& client, OutboxWait& state) {
     const LoopTime now = loop_.now;
     if (now - state.since < loop_.options.publish_timeout) {
         if (now >= state.next_query) query(client, state, false);
@@ -189,7 +189,7 @@ bool OrderDesk::watch_retained(Client& client, OutboxWait& state) {
     return false;
 }
 
-bool OrderDesk::watch_takeover(Client& client, const Takeover& state) {
+bool OrderBarrier::watch_takeover(Client& client, const Takeover& state) {
     if (state.polls_left > 0) return true;
     if (client.channel().has_packets_left()) {
         if (loop_.now < state.deadline) return true;
@@ -203,18 +203,18 @@ bool OrderDesk::watch_takeover(Client& client, const Takeover& state) {
     return false;
 }
 
-void OrderDesk::finish_takeover(Client& client) {
+void OrderBarrier::finish_takeover(Client& client) {
     client.channel().let_go(loop_.now, mqtt::ReasonCode::SessionTakenOver);
     loop_.after_event(client);
 }
 
-Client* OrderDesk::connected(ClientKey who) const {
+Client* OrderBarrier::connected(ClientKey who) const {
     Client* client = loop_.find(who);
     const bool open = client != nullptr && client->channel().state() == Channel::State::Connected;
     return open ? client : nullptr;
 }
 
-void OrderDesk::after_poll() {
+void OrderBarrier::after_poll() {
     for (auto& [who, state] : takeovers_) {
         Client* client = connected(who);
         if (state.polls_left == 0 || client == nullptr) continue;
@@ -228,7 +228,7 @@ void OrderDesk::after_poll() {
     }
 }
 
-void OrderDesk::tick() {
+void OrderBarrier::tick() {
     const LoopTime now = loop_.now;
     while (!receipts_.empty() && receipts_.front().until <= now)
         on_receipt(first_receipt_);

@@ -16,9 +16,9 @@
 
 namespace quorate::broker {
 
-class GatewayDesk {
+class MqttSnHandler {
   public:
-    GatewayDesk(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
+    MqttSnHandler(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
 
     // False while the cluster has a node without Feature::SleepingClients.
     [[nodiscard]] bool available() const;

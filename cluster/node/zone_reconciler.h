@@ -15,9 +15,9 @@
 
 namespace quorate::cluster {
 
-class ZoneKeeper {
+class ZoneReconciler {
   public:
-    ZoneKeeper(std::string zone, MetaAsker& asker, const Log& log);
+    ZoneReconciler(std::string zone, MetaAsker& asker, const Log& log);
 
     // Requires: `meta` has applied this start of the node.
     void step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now);

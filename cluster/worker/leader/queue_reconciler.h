@@ -45,13 +45,14 @@ class QueueDefinitions {
     Known known_;
 };
 
-class QueueKeeper {
+class QueueReconciler {
   public:
     using Propose = std::function<void(const DeclareQueue&)>;
     // Every node obeys a change of the ACL rules, or has lost its lease, within this time.
     static constexpr std::chrono::milliseconds kRulesSettle{4'000};
 
-    QueueKeeper(ShardState::Identity identity, const Log& log) : identity_(identity), log_(log) {}
+    QueueReconciler(ShardState::Identity identity, const Log& log)
+        : identity_(identity), log_(log) {}
 
     // The shard is led anew.
     void start() { proposed_.reset(); }

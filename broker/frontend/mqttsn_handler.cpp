@@ -1,4 +1,4 @@
-#include "broker/frontend/gateway_desk.h"
+#include "broker/frontend/mqttsn_handler.h"
 
 #include <algorithm>
 #include <string>
@@ -46,24 +46,24 @@ std::optional<GatewayWill> will_as_stored(std::string_view flat) {
 
 }  // namespace
 
-bool GatewayDesk::available() const {
+bool MqttSnHandler::available() const {
     return loop_.port->has(cluster::Feature::SleepingClients);
 }
 
-bool GatewayDesk::wakes(const Client& client) {
+bool MqttSnHandler::wakes(const Client& client) {
     const GatewayTransport* const gateway = gateway_of(client);
     return gateway != nullptr && gateway->attach_mode() == GatewayAttach::Wake;
 }
 
 // Topic IDs and wills.
 
-bool GatewayDesk::valid_topic(std::string_view name) const {
+bool MqttSnHandler::valid_topic(std::string_view name) const {
     const mqtt::DecodeLimits& limits = loop_.channels.limits.decode;
     return mqtt::valid_topic_name(name) && mqtt::within_limits(name, limits.topics) &&
            (limits.allow_control_characters || !mqtt::has_control_character(name));
 }
 
-bool GatewayDesk::register_topic(Client& client, uint64_t token, const RegisteredTopic& topic) {
+bool MqttSnHandler::register_topic(Client& client, uint64_t token, const RegisteredTopic& topic) {
     if (topic.id == 0 || !valid_topic(topic.name)) {
         refuse(client, token);
         return true;
@@ -73,8 +73,8 @@ bool GatewayDesk::register_topic(Client& client, uint64_t token, const Registere
         cluster::RegisterTopic{client.session.id, client.session.epoch, topic.id, topic.name});
 }
 
-bool GatewayDesk::update_will(Client& client, uint64_t token,
-                              const std::optional<GatewayWill>& will) {
+bool MqttSnHandler::update_will(Client& client, uint64_t token,
+                                const std::optional<GatewayWill>& will) {
     std::string flat;
     if (will) {
         const ChannelLimits& limits = loop_.channels.limits;
@@ -106,18 +106,18 @@ bool GatewayDesk::update_will(Client& client, uint64_t token,
     return send(client, token, cluster::SetWill{client.session.id, client.session.epoch, flat});
 }
 
-bool GatewayDesk::send(Client& client, uint64_t token, const cluster::CommandBody& body) {
+bool MqttSnHandler::send(Client& client, uint64_t token, const cluster::CommandBody& body) {
     const auto operation = front_end_.sessions().store(client, body);
     if (operation) requests_[client.key()].push_back({token, *operation, loop_.now, std::nullopt});
     return operation.has_value();
 }
 
-void GatewayDesk::refuse(Client& client, uint64_t token) {
+void MqttSnHandler::refuse(Client& client, uint64_t token) {
     requests_[client.key()].push_back({token, 0, loop_.now, StoreResult::Refused});
     loop_.post([this, key = client.key()] { answer_requests(key); });
 }
 
-void GatewayDesk::on_stored(Client& client, uint64_t operation, cluster::AnswerCode code) {
+void MqttSnHandler::on_stored(Client& client, uint64_t operation, cluster::AnswerCode code) {
     const auto found = requests_.find(client.key());
     if (found == requests_.end()) return;
     const auto request = std::ranges::find(found->second, operation, &Request::operation);
@@ -126,7 +126,7 @@ void GatewayDesk::on_stored(Client& client, uint64_t operation, cluster::AnswerC
     answer_requests(client.key());
 }
 
-void GatewayDesk::answer_requests(ClientKey key) {
+void MqttSnHandler::answer_requests(ClientKey key) {
     const auto found = requests_.find(key);
     if (found == requests_.end()) return;
     const Client* const client = loop_.find(key);
@@ -140,7 +140,7 @@ void GatewayDesk::answer_requests(ClientKey key) {
     requests_.erase(found);
 }
 
-void GatewayDesk::expire_requests() {
+void MqttSnHandler::expire_requests() {
     std::vector<ClientKey> due;
     for (auto& [key, requests] : requests_) {
         Request& oldest = requests.front();
@@ -154,7 +154,7 @@ void GatewayDesk::expire_requests() {
 
 // Attaching, and the backlog of a woken client.
 
-void GatewayDesk::on_attached(Client& client, const cluster::AttachResult& result) {
+void MqttSnHandler::on_attached(Client& client, const cluster::AttachResult& result) {
     GatewayTransport* const gateway = gateway_of(client);
     if (gateway == nullptr) return;
     GatewaySession session;
@@ -178,7 +178,7 @@ void GatewayDesk::on_attached(Client& client, const cluster::AttachResult& resul
     if (client.session.woken) backlogs_[client.key()].end = result.next;
 }
 
-void GatewayDesk::on_detaching(const Client& client, cluster::Detached& body) const {
+void MqttSnHandler::on_detaching(const Client& client, cluster::Detached& body) const {
     static_assert(GatewayTransport::kNotesBytesMax == cluster::GatewayFarewell::kNotesBytesMax);
     const GatewayTransport* const gateway = gateway_of(client);
     if (gateway == nullptr || !loop_.port->has(cluster::Feature::GatewayNotes)) return;
@@ -186,12 +186,12 @@ void GatewayDesk::on_detaching(const Client& client, cluster::Detached& body) co
     if (!farewell.notes.empty()) body.gateway = std::move(farewell);
 }
 
-void GatewayDesk::release_association(const ConnectionRef& connection) const {
+void MqttSnHandler::release_association(const ConnectionRef& connection) const {
     for (const auto& watcher : watchers_)
         watcher({connection.slot, connection.generation});
 }
 
-void GatewayDesk::check_caught_up(Client& client) {
+void MqttSnHandler::check_caught_up(Client& client) {
     const auto found = backlogs_.find(client.key());
     const Channel& channel = client.channel();
     if (found == backlogs_.end() || channel.state() != Channel::State::Connected) return;
@@ -202,7 +202,7 @@ void GatewayDesk::check_caught_up(Client& client) {
     if (GatewayTransport* gateway = gateway_of(client)) gateway->on_caught_up();
 }
 
-bool GatewayDesk::may_deliver(Client& client, MessageNumber number) {
+bool MqttSnHandler::may_deliver(Client& client, MessageNumber number) {
     const auto found = backlogs_.find(client.key());
     if (found == backlogs_.end()) return false;
     if (number < found->second.end) return true;
@@ -211,7 +211,7 @@ bool GatewayDesk::may_deliver(Client& client, MessageNumber number) {
     return false;
 }
 
-void GatewayDesk::on_acknowledged(Client& client, const cluster::Answer& answer) {
+void MqttSnHandler::on_acknowledged(Client& client, const cluster::Answer& answer) {
     const auto found = backlogs_.find(client.key());
     const auto* const result = std::get_if<cluster::AckResult>(&answer.result);
     if (found == backlogs_.end() || result == nullptr) return;
@@ -222,7 +222,7 @@ void GatewayDesk::on_acknowledged(Client& client, const cluster::Answer& answer)
 
 // When the last messages of a backlog expire or are dropped, no delivery says so. The answer to an
 // empty Ack does, and its lane carries it across a change of leader.
-void GatewayDesk::ask_for_progress() {
+void MqttSnHandler::ask_for_progress() {
     for (auto at = backlogs_.begin(); at != backlogs_.end();) {
         Client* const client = loop_.find(at->first);
         if (client == nullptr || !client->session.attached) {
@@ -237,7 +237,7 @@ void GatewayDesk::ask_for_progress() {
     }
 }
 
-void GatewayDesk::tick() {
+void MqttSnHandler::tick() {
     expire_requests();
     ask_for_progress();
 }

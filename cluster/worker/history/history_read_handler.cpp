@@ -1,4 +1,4 @@
-#include "cluster/worker/history/history_desk.h"
+#include "cluster/worker/history/history_read_handler.h"
 
 #include <algorithm>
 #include <utility>
@@ -38,12 +38,12 @@ uint64_t turn_of(const PortRef& asker, const HistoryQuery& query, uint64_t newes
 
 }  // namespace
 
-ShardRunner* HistoryDesk::serving(ShardId shard) const {
+ShardRunner* HistoryReadHandler::serving(ShardId shard) const {
     ShardRunner* runner = runners_.leading_shard(shard);
     return runner != nullptr && runner->serving() ? runner : nullptr;
 }
 
-void HistoryDesk::receive(const PortRef& asker, const HistoryRequest& request) {
+void HistoryReadHandler::receive(const PortRef& asker, const HistoryRequest& request) {
     const ShardRunner* runner = serving(request.shard);
     if (runner == nullptr || std::max(requests_.size(), confirmed_.size()) >= kRequestsMax ||
         request_bytes_ >= kRequestBytesMax) {
@@ -65,7 +65,7 @@ void HistoryDesk::receive(const PortRef& asker, const HistoryRequest& request) {
     unconfirmed_[request.shard].push_back(id);
 }
 
-void HistoryDesk::follow(ShardId shard) {
+void HistoryReadHandler::follow(ShardId shard) {
     if (scans_ > 0) executor_.cancel(shard);
     unconfirmed_.erase(shard);
     for (auto at = requests_.begin(); at != requests_.end();) {
@@ -74,7 +74,7 @@ void HistoryDesk::follow(ShardId shard) {
     }
 }
 
-bool HistoryDesk::work() {
+bool HistoryReadHandler::work() {
     const Time now = worker_.clock().now();
     const auto lookup = [this](ShardId shard, SessionId session) {
         return newest_recorded(serving(shard), session);
@@ -97,7 +97,7 @@ bool HistoryDesk::work() {
     return begun;
 }
 
-bool HistoryDesk::begin_round(ShardId shard, const std::vector<uint64_t>& ids) {
+bool HistoryReadHandler::begin_round(ShardId shard, const std::vector<uint64_t>& ids) {
     ShardRunner* runner = serving(shard);
     const bool skipped = mutated(RuleMutant::HistoryWithoutRound);
     const bool begun = runner != nullptr && !skipped &&
@@ -106,7 +106,7 @@ bool HistoryDesk::begin_round(ShardId shard, const std::vector<uint64_t>& ids) {
     return begun;
 }
 
-void HistoryDesk::on_round(ShardId shard, const std::vector<uint64_t>& ids, bool confirmed) {
+void HistoryReadHandler::on_round(ShardId shard, const std::vector<uint64_t>& ids, bool confirmed) {
     const ShardRunner* runner = confirmed ? serving(shard) : nullptr;
     for (const uint64_t id : ids) {
         const auto found = requests_.find(id);
@@ -122,7 +122,7 @@ void HistoryDesk::on_round(ShardId shard, const std::vector<uint64_t>& ids, bool
 }
 
 // At the end of a turn, when the store has everything that was applied.
-void HistoryDesk::begin_scan(uint64_t id) {
+void HistoryReadHandler::begin_scan(uint64_t id) {
     constexpr std::chrono::milliseconds kScanMin{5};
     const auto found = requests_.find(id);
     if (found == requests_.end()) return;
@@ -148,7 +148,7 @@ void HistoryDesk::begin_scan(uint64_t id) {
     executor_.submit({request.shard, std::move(scan), &runner->store(), share, done});
 }
 
-void HistoryDesk::answer(uint64_t id, HistoryPage page) {
+void HistoryReadHandler::answer(uint64_t id, HistoryPage page) {
     const auto found = requests_.extract(id);
     if (!found) return;
     const Pending& pending = found.mapped();
@@ -166,14 +166,14 @@ void HistoryDesk::answer(uint64_t id, HistoryPage page) {
 }
 
 // Pages must not use up the room that the asker's thread has for QoS 0.
-bool HistoryDesk::is_congested(const PortRef& asker) const {
+bool HistoryReadHandler::is_congested(const PortRef& asker) const {
     if (!asker.local()) return services_.context().others->office.congested(node_of(asker.node));
     const Exchange& exchange = services_.exchange();
     return exchange.unread(asker.port) > exchange.unread_bytes_max() / 2;
 }
 
 // Any turn does what is due, so the timer only has to cause one.
-void HistoryDesk::wake_at(Time time, Time now) {
+void HistoryReadHandler::wake_at(Time time, Time now) {
     if (timer_at_ && *timer_at_ <= time) return;
     if (timer_at_) worker_.cancel(timer_);
     timer_at_.reset();

@@ -20,11 +20,11 @@
 
 namespace quorate::cluster {
 
-class NameKeeper {
+class NameReconciler {
   public:
     // `tls`: this node's files for the links, if they use TLS.
-    NameKeeper(std::string name, std::optional<link::LinkTlsFiles> tls, MetaAsker& asker,
-               const Log& log);
+    NameReconciler(std::string name, std::optional<link::LinkTlsFiles> tls, MetaAsker& asker,
+                   const Log& log);
 
     // Requires: `meta` has applied this start of the node.
     void step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now);

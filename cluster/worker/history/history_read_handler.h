@@ -25,7 +25,7 @@
 
 namespace quorate::cluster {
 
-class HistoryDesk {
+class HistoryReadHandler {
   public:
     static constexpr std::chrono::seconds kWithin{4};
     static constexpr std::size_t kRequestsMax = 8192;
@@ -33,8 +33,8 @@ class HistoryDesk {
     static constexpr std::size_t kScansMax = 8;
 
     // All outlive it.
-    HistoryDesk(WorkerServices& services, const RunnerTable& runners, Worker& worker,
-                HistoryExecutor& executor)
+    HistoryReadHandler(WorkerServices& services, const RunnerTable& runners, Worker& worker,
+                       HistoryExecutor& executor)
         : services_(services), runners_(runners), worker_(worker), executor_(executor) {}
 
     void receive(const PortRef& asker, const HistoryRequest& request);

@@ -18,9 +18,9 @@
 
 namespace quorate::broker {
 
-class SysDesk {
+class SysTopicHandler {
   public:
-    SysDesk(LoopContext& loop, AccessDesk& access) : loop_(loop), access_(access) {}
+    SysTopicHandler(LoopContext& loop, AccessDesk& access) : loop_(loop), access_(access) {}
 
     // After SUBACK and UNSUBACK. Requires: matches_broker_topic(entry.filter).
     void subscribed(Client& client, const SubscribeEntry& entry, uint32_t subscription_id,

@@ -1,4 +1,4 @@
-#include "broker/frontend/sys_desk.h"
+#include "broker/frontend/sys_topic_handler.h"
 
 #include "proto/mqtt/topic.h"
 
@@ -10,8 +10,8 @@ constexpr LoopTime kSysValuesFresh{1'000};
 
 }  // namespace
 
-void SysDesk::subscribed(Client& client, const SubscribeEntry& entry, uint32_t subscription_id,
-                         bool is_new) {
+void SysTopicHandler::subscribed(Client& client, const SubscribeEntry& entry,
+                                 uint32_t subscription_id, bool is_new) {
     if (client.channel().state() != Channel::State::Connected) return;
     subscribers_[client.key()].emplace(entry.share_name, entry.filter);
     count();
@@ -22,7 +22,7 @@ void SysDesk::subscribed(Client& client, const SubscribeEntry& entry, uint32_t s
     sweep();
 }
 
-void SysDesk::unsubscribed(const Client& client, const SubscribeEntry& entry) {
+void SysTopicHandler::unsubscribed(const Client& client, const SubscribeEntry& entry) {
     const auto found = subscribers_.find(client.key());
     if (found == subscribers_.end()) return;
     found->second.erase({entry.share_name, entry.filter});
@@ -31,7 +31,8 @@ void SysDesk::unsubscribed(const Client& client, const SubscribeEntry& entry) {
     if (waiting != waiting_.end() && entry.share_name.empty()) waiting->second.erase(entry.filter);
 }
 
-void SysDesk::resumed(const Client& client, const std::vector<cluster::HeldSubscription>& held) {
+void SysTopicHandler::resumed(const Client& client,
+                              const std::vector<cluster::HeldSubscription>& held) {
     if (client.channel().state() != Channel::State::Connected) return;
     for (const cluster::HeldSubscription& each : held) {
         if (each.filter.find("$SYS/") == std::string::npos) continue;
@@ -42,23 +43,23 @@ void SysDesk::resumed(const Client& client, const std::vector<cluster::HeldSubsc
     }
 }
 
-void SysDesk::drop(const Client& client) {
+void SysTopicHandler::drop(const Client& client) {
     if (subscribers_.erase(client.key()) == 0) return;
     waiting_.erase(client.key());
     count();
 }
 
-void SysDesk::count() {
+void SysTopicHandler::count() {
     loop_.metrics.set<Metric::SysSubscribers>(subscribers_.size());
 }
 
-void SysDesk::on_values(std::shared_ptr<const SysValues> values) {
+void SysTopicHandler::on_values(std::shared_ptr<const SysValues> values) {
     values_ = std::move(values);
     values_at_ = loop_.now;
     sweep();
 }
 
-void SysDesk::sweep() {
+void SysTopicHandler::sweep() {
     // Without a lease the ACL may be outdated.
     if (waiting_.empty() || !loop_.port->may_accept()) return;
     if (values_ == nullptr || loop_.now - values_at_ >= kSysValuesFresh)
@@ -68,7 +69,7 @@ void SysDesk::sweep() {
     }
 }
 
-void SysDesk::send(Client& client, const Waiting& filters) {
+void SysTopicHandler::send(Client& client, const Waiting& filters) {
     for (const auto& [filter, subscription_id] : filters) {
         for (const SysValue& value : *values_) {
             if (!mqtt::filter_matches(filter, value.topic)) continue;

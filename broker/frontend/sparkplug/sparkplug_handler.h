@@ -17,9 +17,10 @@
 
 namespace quorate::broker {
 
-class SparkplugDesk {
+class SparkplugHandler {
   public:
-    SparkplugDesk(LoopContext& loop, Admission& admission) : loop_(loop), admission_(admission) {}
+    SparkplugHandler(LoopContext& loop, Admission& admission)
+        : loop_(loop), admission_(admission) {}
 
     // After LoopContext::options has changed.
     void reconfigure();

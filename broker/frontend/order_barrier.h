@@ -29,14 +29,14 @@ namespace quorate::broker {
 class PublishDesk;
 class SessionDesk;
 
-class OrderDesk {
+class OrderBarrier {
   public:
     static constexpr LoopTime kReceiptWait{1000};
     static constexpr LoopTime kWillWait{2000};  // of topics other than the will's
     static constexpr LoopTime kTakeoverWait{2000};
     static constexpr uint32_t kInTurnMax = 4096;
 
-    OrderDesk(LoopContext& loop, SessionDesk& sessions) : loop_(loop), sessions_(sessions) {}
+    OrderBarrier(LoopContext& loop, SessionDesk& sessions) : loop_(loop), sessions_(sessions) {}
 
     // False: the packet waits, and the channel is resumed when it may be tried again.
     [[nodiscard]] bool may_publish(Client& client, const mqtt::MessageView& message,

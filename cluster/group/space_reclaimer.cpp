@@ -1,4 +1,4 @@
-#include "cluster/group/space_keeper.h"
+#include "cluster/group/space_reclaimer.h"
 
 #include <algorithm>
 #include <utility>
@@ -64,7 +64,7 @@ void refill_reserve(storage::RocksEngine& engine, const storage::DiskMarks& mark
     engine.refill_reserve();
 }
 
-void SpaceKeeper::collect(std::chrono::nanoseconds now) {
+void SpaceReclaimer::collect(std::chrono::nanoseconds now) {
     if (has_ended(log_compaction_))
         log_compaction_.get().ignore_because("the policy asks again while there is garbage");
     if (!has_ended(state_compaction_)) return;
@@ -76,8 +76,8 @@ void SpaceKeeper::collect(std::chrono::nanoseconds now) {
     }
 }
 
-Status SpaceKeeper::tend(std::chrono::nanoseconds now, bool periodic,
-                         std::vector<GroupSpace> groups, const std::function<Status()>& flush) {
+Status SpaceReclaimer::tend(std::chrono::nanoseconds now, bool periodic,
+                            std::vector<GroupSpace> groups, const std::function<Status()>& flush) {
     collect(now);
     watch_.check();
     const storage::StoreSizes sizes = engine_.sizes();
@@ -103,7 +103,7 @@ Status SpaceKeeper::tend(std::chrono::nanoseconds now, bool periodic,
     return {};
 }
 
-void SpaceKeeper::stop() {
+void SpaceReclaimer::stop() {
     cancelled_ = true;
     for (std::future<Status>* job : {&log_compaction_, &state_compaction_}) {
         if (job->valid()) job->get().ignore_because("the next start reclaims the rest");

@@ -14,9 +14,9 @@
 
 namespace quorate::broker {
 
-class PayloadTurns {
+class PayloadScheduler {
   public:
-    PayloadTurns(LoopContext& loop, MemoryQueues& memory) : loop_(loop), memory_(memory) {}
+    PayloadScheduler(LoopContext& loop, MemoryQueues& memory) : loop_(loop), memory_(memory) {}
 
     // `owner`: the block that the payload lies in, or null. After false the client's window opens
     // when it is its turn.

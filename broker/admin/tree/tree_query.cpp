@@ -1,4 +1,4 @@
-#include "broker/admin/tree/tree_asker.h"
+#include "broker/admin/tree/tree_query.h"
 
 #include <algorithm>
 #include <thread>
@@ -22,23 +22,23 @@ constexpr const char* kShardWithoutLeader =
 
 }  // namespace
 
-TreeAsker::TreeAsker(const AdminTarget& target, std::chrono::milliseconds patience)
+TreeQuery::TreeQuery(const AdminTarget& target, std::chrono::milliseconds patience)
     : target_(target),
       nodes_(target.nodes),
       deadline_(std::chrono::steady_clock::now() + patience) {}
 
-uint32_t TreeAsker::shard_of_name(const std::string& topic) const {
+uint32_t TreeQuery::shard_of_name(const std::string& topic) const {
     return cluster::shard_of_topic(topic, target_.layout).value();
 }
 
-std::set<uint32_t> TreeAsker::all_shards() const {
+std::set<uint32_t> TreeQuery::all_shards() const {
     std::set<uint32_t> all;
     for (uint32_t shard = 0; shard < target_.layout.shards; ++shard)
         all.insert(shard);
     return all;
 }
 
-std::map<uint32_t, NodeId> TreeAsker::leaders_of(const std::set<uint32_t>& shards) const {
+std::map<uint32_t, NodeId> TreeQuery::leaders_of(const std::set<uint32_t>& shards) const {
     std::map<uint32_t, NodeId> out;
     const auto summary = target_.summary();
     if (!summary.ok()) return out;
@@ -51,7 +51,7 @@ std::map<uint32_t, NodeId> TreeAsker::leaders_of(const std::set<uint32_t>& shard
 }
 
 template <typename Reply>
-void TreeAsker::ask(std::set<uint32_t> shards,
+void TreeQuery::ask(std::set<uint32_t> shards,
                     const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
                     const std::function<void(Reply&)>& take) {
     std::erase_if(shards, [this](uint32_t shard) { return missing_.contains(shard); });
@@ -84,7 +84,7 @@ void TreeAsker::ask(std::set<uint32_t> shards,
     }
 }
 
-LevelPage TreeAsker::level(const std::string& prefix, const std::optional<std::string>& after,
+LevelPage TreeQuery::level(const std::string& prefix, const std::optional<std::string>& after,
                            uint32_t limit) {
     const auto make = [&](const std::set<uint32_t>& shards) {
         v1::NodeQuestion question;
@@ -106,7 +106,7 @@ LevelPage TreeAsker::level(const std::string& prefix, const std::optional<std::s
     return page;
 }
 
-std::optional<std::string> TreeAsker::search(const v1::TopicSearchRequest& request,
+std::optional<std::string> TreeQuery::search(const v1::TopicSearchRequest& request,
                                              v1::TopicSearchReply& reply) {
     const auto make = [&request](const std::set<uint32_t>& shards) {
         v1::NodeQuestion question;
@@ -129,7 +129,7 @@ std::optional<std::string> TreeAsker::search(const v1::TopicSearchRequest& reque
 }
 
 // An answer has room for some whole payloads only, so the others are asked for again.
-void TreeAsker::read(std::set<std::string> topics, bool payloads, const Take& take) {
+void TreeQuery::read(std::set<std::string> topics, bool payloads, const Take& take) {
     while (!topics.empty()) {
         std::map<std::string, uint32_t> batch;  // with their shards
         std::set<uint32_t> all;
@@ -160,7 +160,7 @@ void TreeAsker::read(std::set<std::string> topics, bool payloads, const Take& ta
     }
 }
 
-void TreeAsker::load_births(const std::set<std::string>& topics, Births& births) {
+void TreeQuery::load_births(const std::set<std::string>& topics, Births& births) {
     std::set<std::string> absent;
     for (const std::string& topic : topics)
         absent.insert(certificate_topic(topic));
@@ -176,7 +176,7 @@ void TreeAsker::load_births(const std::set<std::string>& topics, Births& births)
     }
 }
 
-void TreeAsker::add_missing(const std::function<v1::MissingPart*()>& add) const {
+void TreeQuery::add_missing(const std::function<v1::MissingPart*()>& add) const {
     for (const auto& [shard, why] : missing_) {
         v1::MissingPart& part = *add();
         part.set_part(fmt::format("shard-{}", shard));

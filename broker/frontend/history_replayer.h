@@ -27,7 +27,7 @@
 
 namespace quorate::broker {
 
-class HistoryDesk {
+class HistoryReplayer {
   public:
     static constexpr std::size_t kPerClientMax = 4;
 
@@ -39,7 +39,7 @@ class HistoryDesk {
     // Called once for each waiter, from a task of the loop. Success: it is granted.
     using Answer = std::function<void(Waiter, mqtt::ReasonCode)>;
 
-    HistoryDesk(LoopContext& loop, AccessDesk& access, Answer answer)
+    HistoryReplayer(LoopContext& loop, AccessDesk& access, Answer answer)
         : loop_(loop), access_(access), answer_(std::move(answer)) {}
 
     [[nodiscard]] static mqtt::QoS granted_qos(const SubscribeEntry& entry) {

@@ -1,4 +1,4 @@
-#include "broker/frontend/order_desk.h"
+#include "broker/frontend/order_barrier.h"
 
 #include <memory>
 #include <string>
@@ -90,7 +90,7 @@ TEST_CASE("Ordered QoS 0 waits for a receipt, and for one second at most", "[ord
     CHECK(rig.port->receipts.size() == 1);
     rig.give_receipt();
     CHECK(rig.published(5));
-    rig.clock.skip(OrderDesk::kReceiptWait);
+    rig.clock.skip(OrderBarrier::kReceiptWait);
     CHECK(rig.published(6));
 }
 
@@ -112,7 +112,7 @@ TEST_CASE("A will that stays unfinished delays other topics, and ends a publishe
     client->send("PUBLISH status Online");
     OrderRig::await_read(*client);
     CHECK(rig.published(0));
-    rig.clock.skip(OrderDesk::kWillWait);
+    rig.clock.skip(OrderBarrier::kWillWait);
     CHECK(rig.published(1));
     CHECK(rig.port->outbox_queries.size() > 1);
     rig.clock.skip(std::chrono::seconds(10));
@@ -129,7 +129,7 @@ TEST_CASE("A take-over waits two seconds at most for packets that wait for their
     REQUIRE(rig.published(1));
     rig.take_over();
     CHECK(client->receive_nothing_more().empty());
-    rig.clock.skip(OrderDesk::kTakeoverWait);
+    rig.clock.skip(OrderBarrier::kTakeoverWait);
     CHECK(client->receive(1).at(0).starts_with("DISCONNECT 0x8"));
     CHECK(rig.published(1));
 }

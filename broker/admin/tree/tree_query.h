@@ -23,12 +23,12 @@ class TopicSearchRequest;
 
 namespace quorate::broker {
 
-class TreeAsker {
+class TreeQuery {
   public:
     using Take = std::function<void(v1::TopicMessage&)>;
 
     // Shards without a leader are asked again for `patience`, over all calls together.
-    TreeAsker(const AdminTarget& target, std::chrono::milliseconds patience);
+    TreeQuery(const AdminTarget& target, std::chrono::milliseconds patience);
 
     [[nodiscard]] LevelPage level(const std::string& prefix,
                                   const std::optional<std::string>& after, uint32_t limit);

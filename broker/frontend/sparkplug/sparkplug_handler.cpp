@@ -1,4 +1,4 @@
-#include "broker/frontend/sparkplug/sparkplug_desk.h"
+#include "broker/frontend/sparkplug/sparkplug_handler.h"
 
 #include <chrono>
 
@@ -15,7 +15,7 @@ std::chrono::microseconds precise_time_of_day() {
 
 }  // namespace
 
-void SparkplugDesk::reconfigure() {
+void SparkplugHandler::reconfigure() {
     active_ = loop_.options.sparkplug_aware || loop_.options.sparkplug_decoded;
     // Births that are missed meanwhile would leave wrong names here.
     if (!active_) births_.clear();
@@ -23,13 +23,13 @@ void SparkplugDesk::reconfigure() {
     loop_.status.death_times.enable(loop_.options.sparkplug_death_time);
 }
 
-void SparkplugDesk::connected(const Client& client) {
+void SparkplugHandler::connected(const Client& client) {
     if (!loop_.options.sparkplug_aware) return;
     if (client.slot() >= connected_at_.size()) connected_at_.resize(client.slot() + 1);
     connected_at_[client.slot()] = precise_time_of_day();
 }
 
-bool SparkplugDesk::before_publish(const Client& client, std::string_view topic) {
+bool SparkplugHandler::before_publish(const Client& client, std::string_view topic) {
     using enum sparkplug::MessageType;
     const auto parsed = parse_stored_sparkplug(loop_.options.tenants.get(), topic);
     if (!parsed) return true;
@@ -43,7 +43,7 @@ bool SparkplugDesk::before_publish(const Client& client, std::string_view topic)
     return !parsed->birth() || !certificates_.full();
 }
 
-bool SparkplugDesk::awaits_birth(const Client& client, const mqtt::MessageView& message) {
+bool SparkplugHandler::awaits_birth(const Client& client, const mqtt::MessageView& message) {
     using enum sparkplug::MessageType;
     const FrontEndOptions& options = loop_.options;
     if (!options.sparkplug_aware || options.origin_filters == nullptr) return false;
@@ -56,17 +56,17 @@ bool SparkplugDesk::awaits_birth(const Client& client, const mqtt::MessageView& 
     return decoded && reader_.awaits(client, *topic, message.payload);
 }
 
-bool SparkplugDesk::take_page(const cluster::RetainedPage& page) {
+bool SparkplugHandler::take_page(const cluster::RetainedPage& page) {
     if (page.token < CertificateReader::kFirstToken) return false;
     reader_.on_page(page);
     return true;
 }
 
-void SparkplugDesk::read_certificates() {
+void SparkplugHandler::read_certificates() {
     if (reader_.work()) admission_.on_credit();
 }
 
-void SparkplugDesk::after_publish(const Client& client, const mqtt::MessageView& message) {
+void SparkplugHandler::after_publish(const Client& client, const mqtt::MessageView& message) {
     const auto topic = parse_stored_sparkplug(loop_.options.tenants.get(), message.topic);
     // An empty message is no birth, and as a certificate it would be a deletion.
     if (!topic || !topic->birth() || message.payload.empty()) return;
@@ -86,7 +86,8 @@ void SparkplugDesk::after_publish(const Client& client, const mqtt::MessageView&
     loop_.look_at_time();
 }
 
-std::string SparkplugDesk::birth_of(const Client& client, const mqtt::MessageView& message) const {
+std::string SparkplugHandler::birth_of(const Client& client,
+                                       const mqtt::MessageView& message) const {
     using enum sparkplug::MessageType;
     if (births_.empty() || !loop_.port->has(cluster::Feature::BirthCertificates)) return {};
     const auto topic = parse_stored_sparkplug(loop_.options.tenants.get(), message.topic);
@@ -94,7 +95,7 @@ std::string SparkplugDesk::birth_of(const Client& client, const mqtt::MessageVie
     return births_.excerpt(client.key(), *topic, message.payload);
 }
 
-mqtt::WriterConnection SparkplugDesk::connection_of(const Client& client) const {
+mqtt::WriterConnection SparkplugHandler::connection_of(const Client& client) const {
     std::chrono::microseconds began = precise_time_of_day();
     // These pass on the births of others, so the age of their own connection says nothing.
     const bool relays = client.policy().relays || client.channel().bridge();
@@ -107,7 +108,7 @@ mqtt::WriterConnection SparkplugDesk::connection_of(const Client& client) const 
             static_cast<uint64_t>(began.count())};
 }
 
-void SparkplugDesk::write_certificates(PublishDesk& publishes) {
+void SparkplugHandler::write_certificates(PublishDesk& publishes) {
     const bool was_full = certificates_.full();
     certificates_.work(publishes);
     if (!was_full || certificates_.full()) return;

@@ -1,5 +1,5 @@
 // Which subscriptions to histories exist. history_deliveries.cpp has their pages and messages.
-#include "broker/frontend/history_desk.h"
+#include "broker/frontend/history_replayer.h"
 
 #include <algorithm>
 
@@ -22,13 +22,14 @@ bool is_reader(const Client& client, const HistoryDirectory::Entry& history) {
 
 }  // namespace
 
-const HistoryDirectory::Entry* HistoryDesk::history_of(std::string_view filter) const {
+const HistoryDirectory::Entry* HistoryReplayer::history_of(std::string_view filter) const {
     if (directory_ == nullptr) return nullptr;
     const auto found = directory_->by_name.find(history_name_of(filter));
     return found != directory_->by_name.end() ? &found->second : nullptr;
 }
 
-HistoryDesk::Subscription* HistoryDesk::find(const Client& client, std::string_view filter) {
+HistoryReplayer::Subscription* HistoryReplayer::find(const Client& client,
+                                                     std::string_view filter) {
     if (!client.replay.reads_history) return nullptr;
     for (Subscription& each : readers_.at(client.key()).subscriptions) {
         if (each.entry.filter == filter) return &each;
@@ -36,14 +37,14 @@ HistoryDesk::Subscription* HistoryDesk::find(const Client& client, std::string_v
     return nullptr;
 }
 
-void HistoryDesk::log_refused(const Client& client, std::string_view filter,
-                              std::string_view why) const {
+void HistoryReplayer::log_refused(const Client& client, std::string_view filter,
+                                  std::string_view why) const {
     loop_.log.info({"history_subscription_refused", "subscription to a history refused"},
                    {{"client", client.client_id()}, {"filter", filter}, {"why", why}});
 }
 
-mqtt::ReasonCode HistoryDesk::check(const Client& client, const SubscribeEntry& entry,
-                                    HistoryFilter& parsed) const {
+mqtt::ReasonCode HistoryReplayer::check(const Client& client, const SubscribeEntry& entry,
+                                        HistoryFilter& parsed) const {
     const auto refused = [&](mqtt::ReasonCode code, std::string_view why) {
         log_refused(client, entry.filter, why);
         return code;
@@ -69,8 +70,8 @@ mqtt::ReasonCode HistoryDesk::check(const Client& client, const SubscribeEntry& 
     return mqtt::ReasonCode::Success;
 }
 
-mqtt::ReasonCode HistoryDesk::screen(const Client& client, const SubscribeEntry& entry,
-                                     SubscribeEntry& topics) const {
+mqtt::ReasonCode HistoryReplayer::screen(const Client& client, const SubscribeEntry& entry,
+                                         SubscribeEntry& topics) const {
     HistoryFilter parsed;
     const mqtt::ReasonCode code = check(client, entry, parsed);
     topics.filter = std::move(parsed.topics);
@@ -78,7 +79,7 @@ mqtt::ReasonCode HistoryDesk::screen(const Client& client, const SubscribeEntry&
     return code;
 }
 
-bool HistoryDesk::take_place(Client& client) {
+bool HistoryReplayer::take_place(Client& client) {
     const auto refuse = [&](std::string_view limit) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::HistoryReaders);
         log_limit_on(loop_, client,
@@ -101,8 +102,10 @@ bool HistoryDesk::take_place(Client& client) {
     return refuse(room ? "history_readers in mqtt.queue_rules" : "limits.history_readers");
 }
 
-std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const SubscribeEntry& entry,
-                                                       uint32_t subscription_id, Waiter waiter) {
+std::optional<mqtt::ReasonCode> HistoryReplayer::subscribe(Client& client,
+                                                           const SubscribeEntry& entry,
+                                                           uint32_t subscription_id,
+                                                           Waiter waiter) {
     // Again, since the request may have waited for the auth hook.
     HistoryFilter parsed;
     if (const auto code = check(client, entry, parsed); mqtt::is_failure(code)) return code;
@@ -128,37 +131,37 @@ std::optional<mqtt::ReasonCode> HistoryDesk::subscribe(Client& client, const Sub
     return std::nullopt;
 }
 
-void HistoryDesk::start(Client& client, std::string_view filter) {
+void HistoryReplayer::start(Client& client, std::string_view filter) {
     Subscription* const subscription = find(client, filter);
     if (subscription != nullptr && subscription->cursor.placed()) subscription->started = true;
 }
 
-void HistoryDesk::abandon(Client& client, std::string_view filter) {
+void HistoryReplayer::abandon(Client& client, std::string_view filter) {
     Subscription* const subscription = find(client, filter);
     if (subscription != nullptr && !subscription->started)
         remove(client, *subscription, mqtt::ReasonCode::ImplementationSpecificError);
 }
 
-bool HistoryDesk::unsubscribe(Client& client, std::string_view filter) {
+bool HistoryReplayer::unsubscribe(Client& client, std::string_view filter) {
     Subscription* const subscription = find(client, filter);
     if (subscription == nullptr) return false;
     remove(client, *subscription, mqtt::ReasonCode::Success);
     return true;
 }
 
-void HistoryDesk::drop(Client& client) {
+void HistoryReplayer::drop(Client& client) {
     while (client.replay.reads_history) {
         remove(client, readers_.at(client.key()).subscriptions.back(),
                mqtt::ReasonCode::UnspecifiedError);
     }
 }
 
-void HistoryDesk::answer_waiters(Subscription& subscription, mqtt::ReasonCode code) {
+void HistoryReplayer::answer_waiters(Subscription& subscription, mqtt::ReasonCode code) {
     for (const Waiter waiter : std::exchange(subscription.waiters, {}))
         loop_.post([this, waiter, code] { answer_(waiter, code); });
 }
 
-void HistoryDesk::remove(Client& client, Subscription& subscription, mqtt::ReasonCode code) {
+void HistoryReplayer::remove(Client& client, Subscription& subscription, mqtt::ReasonCode code) {
     answer_waiters(subscription, code);
     asked_.erase(subscription.token);
     subscription.cursor.release_page();
@@ -173,13 +176,13 @@ void HistoryDesk::remove(Client& client, Subscription& subscription, mqtt::Reaso
     client.replay.reads_history = false;
 }
 
-void HistoryDesk::disconnect(Client& client, mqtt::ReasonCode reason, const char* text) {
+void HistoryReplayer::disconnect(Client& client, mqtt::ReasonCode reason, const char* text) {
     drop(client);
     loop_.ending.push_back({client.key(), reason, text});
     loop_.wakeup();
 }
 
-bool HistoryDesk::still_allowed(const Client& client) {
+bool HistoryReplayer::still_allowed(const Client& client) {
     if (!client.replay.reads_history) return true;
     return std::ranges::all_of(readers_.at(client.key()).subscriptions,
                                [&](const Subscription& each) {
@@ -190,7 +193,7 @@ bool HistoryDesk::still_allowed(const Client& client) {
                                });
 }
 
-bool HistoryDesk::review(Client& client) {
+bool HistoryReplayer::review(Client& client) {
     for (const Subscription& each : readers_.at(client.key()).subscriptions) {
         const HistoryDirectory::Entry* const history = history_of(each.entry.filter);
         if (history == nullptr) {
@@ -206,7 +209,7 @@ bool HistoryDesk::review(Client& client) {
     return true;
 }
 
-std::vector<SubscribeEntry> HistoryDesk::entries_of(const Client& client) const {
+std::vector<SubscribeEntry> HistoryReplayer::entries_of(const Client& client) const {
     std::vector<SubscribeEntry> out;
     if (!client.replay.reads_history) return out;
     for (const Subscription& each : readers_.at(client.key()).subscriptions)
@@ -215,7 +218,7 @@ std::vector<SubscribeEntry> HistoryDesk::entries_of(const Client& client) const 
     return out;
 }
 
-std::vector<Client*> HistoryDesk::clients() const {
+std::vector<Client*> HistoryReplayer::clients() const {
     std::vector<Client*> out;
     for (const auto& [key, reader] : readers_) {
         if (Client* const client = loop_.find(key)) out.push_back(client);
@@ -223,7 +226,7 @@ std::vector<Client*> HistoryDesk::clients() const {
     return out;
 }
 
-void HistoryDesk::reconfigure() {
+void HistoryReplayer::reconfigure() {
     if (directory_ == loop_.options.histories) return;
     directory_ = loop_.options.histories;
     for (Client* const client : clients())
@@ -232,7 +235,7 @@ void HistoryDesk::reconfigure() {
 }
 
 // A client that subscribed before the history was created would wait for its messages for ever.
-void HistoryDesk::end_ordinary_subscriptions() {
+void HistoryReplayer::end_ordinary_subscriptions() {
     for (const auto& client : loop_.clients) {
         if (client == nullptr) continue;
         const auto is_read = [&](const std::string& filter) {

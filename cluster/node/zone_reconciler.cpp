@@ -1,4 +1,4 @@
-#include "cluster/node/zone_keeper.h"
+#include "cluster/node/zone_reconciler.h"
 
 #include <utility>
 
@@ -11,10 +11,10 @@ constexpr std::chrono::seconds kReportDeferralAfter{10};
 
 }  // namespace
 
-ZoneKeeper::ZoneKeeper(std::string zone, MetaAsker& asker, const Log& log)
+ZoneReconciler::ZoneReconciler(std::string zone, MetaAsker& asker, const Log& log)
     : zone_(std::move(zone)), asker_(asker), log_(log) {}
 
-void ZoneKeeper::report_deferred(std::chrono::nanoseconds now) {
+void ZoneReconciler::report_deferred(std::chrono::nanoseconds now) {
     if (!deferred_since_) deferred_since_ = now;
     if (now < *deferred_since_ + kReportDeferralAfter) return;
     if (std::exchange(deferral_reported_, true)) return;
@@ -23,7 +23,7 @@ void ZoneKeeper::report_deferred(std::chrono::nanoseconds now) {
               {{"zone", zone_}});
 }
 
-void ZoneKeeper::step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now) {
+void ZoneReconciler::step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now) {
     const MetaNode* node = meta.node(self);
     if (node == nullptr || node->state == NodeState::Gone) return;
     if (zone_.empty() || node->zone == zone_) return;

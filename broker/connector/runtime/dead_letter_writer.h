@@ -15,10 +15,10 @@
 
 namespace quorate::broker::connector {
 
-class LetterKeeper {
+class DeadLetterWriter {
   public:
     // `limits`: of this partition.
-    LetterKeeper(FrontEnd& front_end, const DeadLetterLimits& limits, bool of_rule)
+    DeadLetterWriter(FrontEnd& front_end, const DeadLetterLimits& limits, bool of_rule)
         : front_end_(front_end), limits_(limits), of_rule_(of_rule) {}
 
     // Of a dead letter on its topic.

@@ -1,5 +1,5 @@
 // What the front-end does for the transport of an MQTT-SN client.
-#include "broker/frontend/gateway_desk.h"
+#include "broker/frontend/mqttsn_handler.h"
 
 #include "broker/access/will_author.h"
 #include "tests/unit/app/front_end_rig.h"
@@ -118,12 +118,12 @@ TEST_CASE("Requests of a gateway are answered after their commits, in their orde
     RecordingGateway gateway(rig, GatewayAttach::Connect);
     gateway.attach(0);
     gateway.take();
-    GatewayDesk& desk = rig.front_end.gateways();
-    REQUIRE(desk.register_topic(gateway.client(), 1, {1, "a"}));
-    REQUIRE(desk.update_will(gateway.client(), 2, GatewayWill{"$SYS/x", "m"}));
-    REQUIRE(desk.register_topic(gateway.client(), 3, {2, "a/+"}));
-    REQUIRE(desk.register_topic(gateway.client(), 4, {1, "b"}));
-    REQUIRE(desk.update_will(gateway.client(), 5, std::nullopt));
+    MqttSnHandler& handler = rig.front_end.gateways();
+    REQUIRE(handler.register_topic(gateway.client(), 1, {1, "a"}));
+    REQUIRE(handler.update_will(gateway.client(), 2, GatewayWill{"$SYS/x", "m"}));
+    REQUIRE(handler.register_topic(gateway.client(), 3, {2, "a/+"}));
+    REQUIRE(handler.register_topic(gateway.client(), 4, {1, "b"}));
+    REQUIRE(handler.update_will(gateway.client(), 5, std::nullopt));
     rig.turn();
     CHECK(gateway.take().empty());
     rig.answer(rig.command("register-topic").token, {});
@@ -135,7 +135,7 @@ TEST_CASE("Requests of a gateway are answered after their commits, in their orde
     CHECK(gateway.take() == GatewayEvents{"5 unknown"});
     rig.answer(late, {});
     rig.port->full_lanes.insert(gateway.client().session.shard);
-    CHECK_FALSE(desk.register_topic(gateway.client(), 6, {2, "b"}));
+    CHECK_FALSE(handler.register_topic(gateway.client(), 6, {2, "b"}));
     CHECK(gateway.take().empty());
     gateway.finish();
 }

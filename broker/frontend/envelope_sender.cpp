@@ -1,4 +1,4 @@
-#include "broker/frontend/envelope_desk.h"
+#include "broker/frontend/envelope_sender.h"
 
 #include <utility>
 #include <vector>
@@ -107,7 +107,7 @@ mqtt::ReasonCode EnvelopeResult::code() const {
     return ImplementationSpecificError;
 }
 
-std::optional<PublishVerdict> EnvelopeDesk::check(Client& client, const InboundPublish& publish) {
+std::optional<PublishVerdict> EnvelopeSender::check(Client& client, const InboundPublish& publish) {
     const bool command = is_command(publish);
     if (!loop_.port->has(cluster::Feature::WaitingMessages)) {
         const char* const what = command ? "commands" : "delayed messages";
@@ -125,8 +125,8 @@ std::optional<PublishVerdict> EnvelopeDesk::check(Client& client, const InboundP
     return refuse(client, publish, {Fate::Invalid, fault});
 }
 
-std::optional<PublishVerdict> EnvelopeDesk::authorize_command(Client& client,
-                                                              const InboundPublish& publish) {
+std::optional<PublishVerdict> EnvelopeSender::authorize_command(Client& client,
+                                                                const InboundPublish& publish) {
     AccessDesk& access = front_end_.access();
     const mqtt::Envelope& envelope = *publish.envelope;
     if (!access.may_command(client, publish.message, envelope.target)) {
@@ -144,7 +144,7 @@ std::optional<PublishVerdict> EnvelopeDesk::authorize_command(Client& client,
                   {Fate::Denied, "not authorized to publish to the receipt topic"});
 }
 
-PublishVerdict EnvelopeDesk::send(Client& client, const InboundPublish& publish) {
+PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publish) {
     const bool command = is_command(publish);
     const TenantAccount* const tenant = client.tenant_account();
     // A repeat of QoS 2 may have been accepted before, which only its shard knows.
@@ -168,7 +168,7 @@ PublishVerdict EnvelopeDesk::send(Client& client, const InboundPublish& publish)
 
 // All that one publisher delays on one topic waits in one shard, which keeps its order. A caller of
 // the publish API may have another client ID with each request.
-bool EnvelopeDesk::send_delayed(Client& client, const InboundPublish& publish, uint64_t token) {
+bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish, uint64_t token) {
     mqtt::MessageView message = publish.message;
     const ShardId shard = client.policy().has_session
                               ? client.session.shard
@@ -193,7 +193,7 @@ bool EnvelopeDesk::send_delayed(Client& client, const InboundPublish& publish, u
     return front_end_.sessions().send_unhurried_command(shard, token, body);
 }
 
-bool EnvelopeDesk::send_command(Client& client, const InboundPublish& publish, uint64_t token) {
+bool EnvelopeSender::send_command(Client& client, const InboundPublish& publish, uint64_t token) {
     const mqtt::Envelope& envelope = *publish.envelope;
     const mqtt::Mount* const tenant = client.tenant();
     const std::string target =
@@ -211,15 +211,15 @@ bool EnvelopeDesk::send_command(Client& client, const InboundPublish& publish, u
     return front_end_.sessions().send_unhurried_command(shard, token, body);
 }
 
-PublishVerdict EnvelopeDesk::refuse(Client& client, const InboundPublish& publish,
-                                    const EnvelopeResult& result) {
+PublishVerdict EnvelopeSender::refuse(Client& client, const InboundPublish& publish,
+                                      const EnvelopeResult& result) {
     log_refusal(client, is_command(publish), result);
     front_end_.access().free_identifier(client, publish);
     client.on_envelope(publish.ticket, publish.packet_id, result);
     return {PublishVerdict::Kind::Done, result.code()};
 }
 
-void EnvelopeDesk::log_refusal(Client& client, bool command, const EnvelopeResult& result) {
+void EnvelopeSender::log_refusal(Client& client, bool command, const EnvelopeResult& result) {
     if (command)
         return loop_.log.debug({"command_refused", "command refused"},
                                {{"client", client.client_id()}, {"why", result.text}});
@@ -237,7 +237,7 @@ void EnvelopeDesk::log_refusal(Client& client, bool command, const EnvelopeResul
         "mqtt.delayed_publish");
 }
 
-bool EnvelopeDesk::take_answer(uint64_t token, const cluster::Answer& answer) {
+bool EnvelopeSender::take_answer(uint64_t token, const cluster::Answer& answer) {
     const auto found = open_.find(token);
     if (found == open_.end()) return false;
     Open& open = found->second;
@@ -256,7 +256,7 @@ bool EnvelopeDesk::take_answer(uint64_t token, const cluster::Answer& answer) {
     return true;
 }
 
-void EnvelopeDesk::on_command_end(const mqtt::CommandEnd& end) {
+void EnvelopeSender::on_command_end(const mqtt::CommandEnd& end) {
     const auto found = open_.extract(end.ticket);
     if (!found) return;
     if (end.reason.empty()) return finish(found.mapped(), {Fate::Delivered});
@@ -264,7 +264,7 @@ void EnvelopeDesk::on_command_end(const mqtt::CommandEnd& end) {
            {Fate::Dropped, fmt::format("the command was not delivered: {}", end.reason)});
 }
 
-void EnvelopeDesk::finish(const Open& open, const EnvelopeResult& result) {
+void EnvelopeSender::finish(const Open& open, const EnvelopeResult& result) {
     Client* const client = loop_.find(open.client);
     if (client == nullptr || client->lifecycle.closed || open.qos == mqtt::QoS::AtMostOnce) {
         // A connection that is taken over still waits for its answers.
@@ -282,7 +282,7 @@ void EnvelopeDesk::finish(const Open& open, const EnvelopeResult& result) {
     if (client->policy().has_session || !open.accepted) acknowledge(*client, open, result.code());
 }
 
-void EnvelopeDesk::acknowledge(Client& client, const Open& open, mqtt::ReasonCode code) {
+void EnvelopeSender::acknowledge(Client& client, const Open& open, mqtt::ReasonCode code) {
     if (open.wait_s == 0) loop_.note_ack(open.qos, open.since);
     front_end_.tracer().end_span(client, open.ticket, code);
     front_end_.outcomes().published(client, open.ticket, code);
@@ -290,7 +290,7 @@ void EnvelopeDesk::acknowledge(Client& client, const Open& open, mqtt::ReasonCod
     loop_.after_event(client);
 }
 
-void EnvelopeDesk::tick() {
+void EnvelopeSender::tick() {
     std::vector<Open> late;
     std::erase_if(open_, [&](const auto& each) {
         if (each.second.deadline <= loop_.now) late.push_back(each.second);
