@@ -40,8 +40,8 @@ class OwnerSurvey {
     const NodeAsker asker_;
     const std::function<Result<cluster::ClusterSummary>()> summary_;
     std::mutex mutex_;
-    std::vector<Question> waiting_;    // guarded by mutex_
-    WorkPool thread_{1, kWaitingMax};  // last: its tasks use the rest
+    std::vector<Question> waiting_;                    // guarded by mutex_
+    WorkPool thread_{"owner-survey", 1, kWaitingMax};  // last: its tasks use the rest
 };
 
 }  // namespace quorate::broker

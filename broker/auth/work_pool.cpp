@@ -13,9 +13,10 @@ constexpr std::size_t kFewTasks = 32;
 
 }  // namespace
 
-WorkPool::WorkPool(uint32_t threads, std::size_t waiting_max) : waiting_max_(waiting_max) {
+WorkPool::WorkPool(const char* name, uint32_t threads, std::size_t waiting_max)
+    : waiting_max_(waiting_max) {
     for (uint32_t i = 0; i < threads; ++i)
-        threads_.emplace_back([this] { work(); });
+        threads_.emplace_back([this, name] { work(name); });
 }
 
 WorkPool::~WorkPool() {
@@ -39,8 +40,8 @@ std::size_t WorkPool::waiting() const {
     return waiting_.size();
 }
 
-void WorkPool::work() {
-    ::pthread_setname_np(::pthread_self(), "passwords");
+void WorkPool::work(const char* name) {
+    ::pthread_setname_np(::pthread_self(), name);
     ::setpriority(PRIO_PROCESS, 0, kNiceness);
     for (;;) {
         Task task;

@@ -19,7 +19,8 @@ namespace quorate::broker {
 
 class WorkPool {
   public:
-    WorkPool(uint32_t threads, std::size_t waiting_max);
+    // `name` is a literal of at most 15 characters, which `top -H` shows for each thread.
+    WorkPool(const char* name, uint32_t threads, std::size_t waiting_max);
     ~WorkPool();
     WorkPool(const WorkPool&) = delete;
     WorkPool& operator=(const WorkPool&) = delete;
@@ -32,7 +33,7 @@ class WorkPool {
     void stop();
 
   private:
-    void work();
+    void work(const char* name);
 
     const std::size_t waiting_max_;
     mutable std::mutex mutex_;

@@ -9,6 +9,7 @@
 
 #include <grpcpp/channel.h>
 #include <grpcpp/generic/generic_stub.h>
+#include <pthread.h>
 
 #include <fmt/format.h>
 
@@ -44,7 +45,10 @@ class AdminCalls::Call {
     void start() {
         started_ = true;
         try {
-            thread_ = std::thread([this] { finish(run()); });
+            thread_ = std::thread([this] {
+                ::pthread_setname_np(::pthread_self(), "console-call");
+                finish(run());
+            });
         } catch (const std::system_error&) {
             finish(Failure{Code::ResourceExhausted, "the node cannot start another thread"});
         }

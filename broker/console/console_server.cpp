@@ -5,6 +5,8 @@
 #include <thread>
 #include <utility>
 
+#include <pthread.h>
+
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -92,7 +94,10 @@ class ConsoleServer::Impl final : private ConnectionHandler, private LoopHooks {
 
     [[nodiscard]] Status start() {
         if (Status status = listener_.start(); !status.ok()) return status;
-        thread_ = std::thread([this] { loop_.run(); });
+        thread_ = std::thread([this] {
+            ::pthread_setname_np(::pthread_self(), "console");
+            loop_.run();
+        });
         return {};
     }
     [[nodiscard]] uint16_t port() const { return group_->port(); }

@@ -86,8 +86,8 @@ class Inspector {
     ConnectorTester tester_;
     ConnectorBrowser browser_;
     // Keeps slow questions from making this node look unresponsive in the overview.
-    WorkPool monitor_thread_{1, kWaitingMax};
-    WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest
+    WorkPool monitor_thread_{"monitor", 1, kWaitingMax};
+    WorkPool threads_{"inspector", kThreads, kWaitingMax};  // last: its tasks use the rest
 };
 
 // This node's part of the service quorate.v1.Upkeep: inspector_upkeep.cpp.

@@ -62,7 +62,7 @@ class TenantAccountant {
     mutable std::mutex mutex_;  // guards the next two
     std::string part_;
     std::shared_ptr<const TenantReport> report_ = std::make_shared<const TenantReport>();
-    WorkPool thread_{1, 4};  // last: its tasks use the rest
+    WorkPool thread_{"tenant-usage", 1, 4};  // last: its tasks use the rest
 };
 
 }  // namespace quorate::broker

@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include <pthread.h>
+
 namespace quorate::broker {
 namespace {
 
@@ -19,7 +21,10 @@ Result<std::unique_ptr<HttpServer>> HttpServer::open(const ListenerOptions& list
     auto server = std::make_unique<HttpServer>(Passkey{}, std::move(group).value(),
                                                std::move(endpoint), metrics, clock);
     if (Status status = server->listener_.start(); !status.ok()) return status.error();
-    server->thread_ = std::thread([&server = *server] { server.loop_.run(); });
+    server->thread_ = std::thread([&server = *server] {
+        ::pthread_setname_np(::pthread_self(), "metrics");
+        server.loop_.run();
+    });
     return server;
 }
 

@@ -176,12 +176,12 @@ void CredentialStore::rehash(const std::string& user, std::string_view password)
 
 void CredentialStore::start_passwords(const Config& config) {
     if (rehashes_ == nullptr && config.auth.rehash_passwords) {
-        rehashes_ = std::make_unique<WorkPool>(1, kWaitingMax);
+        rehashes_ = std::make_unique<WorkPool>("rehash", 1, kWaitingMax);
     }
     if (passwords_ != nullptr || !checks_passwords(config)) return;
     // Every client that may be without a session may wait for its password check.
-    passwords_ =
-        std::make_unique<WorkPool>(parts_.password_workers, config.limits.max_unauthenticated);
+    passwords_ = std::make_unique<WorkPool>("passwords", parts_.password_workers,
+                                            config.limits.max_unauthenticated);
 }
 
 bool CredentialStore::reload_auth(Config& config) {

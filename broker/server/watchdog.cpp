@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include <pthread.h>
+
 #include <fmt/format.h>
 
 namespace quorate::broker {
@@ -26,7 +28,10 @@ bool StallDetector::stalled(std::optional<std::chrono::nanoseconds> overdue_turn
 }
 
 ExitDeadline::ExitDeadline(std::chrono::seconds limit, const char* message)
-    : thread_([this, limit, message] { watch(limit, message); }) {}
+    : thread_([this, limit, message] {
+          ::pthread_setname_np(::pthread_self(), "exit-deadline");
+          watch(limit, message);
+      }) {}
 
 ExitDeadline::~ExitDeadline() {
     {

@@ -4,6 +4,8 @@
 #include <latch>
 #include <utility>
 
+#include <pthread.h>
+
 #include "cluster/control/placement.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
@@ -247,7 +249,10 @@ Result<Incarnation> NodeControl::start_incarnation() {
     // Not always the same first, who may be dead.
     asked_standing_ = options_.seed % 1024;
     serving_.store(true);
-    thread_ = std::thread([this] { run(); });
+    thread_ = std::thread([this] {
+        ::pthread_setname_np(::pthread_self(), "node-control");
+        run();
+    });
     poke();
 
     const StartNode start{identity_.node, options_.bootstrap.address, options_.feature_level};

@@ -3,6 +3,8 @@
 #include <future>
 #include <memory>
 
+#include <pthread.h>
+
 #include "cluster/node/bootstrap_driver.h"
 
 namespace quorate::cluster {
@@ -109,6 +111,7 @@ bool SeedWatch::pause() {
 
 void SeedWatch::start(std::function<void(const Rival&)> found) {
     thread_ = std::thread([this, found = std::move(found)] {
+        ::pthread_setname_np(::pthread_self(), "seed-watch");
         for (int seen = 0; pause() && own_().stake != Stake::Settled;) {
             const std::optional<Rival> rival = look(true);
             seen = rival ? seen + 1 : 0;

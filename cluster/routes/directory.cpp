@@ -1,9 +1,14 @@
 #include "cluster/routes/directory.h"
 
+#include <pthread.h>
+
 namespace quorate::cluster {
 
 Directory::Directory(std::size_t readers)
-    : tables_(readers, [this] { wake(); }), thread_([this] { run(); }) {}
+    : tables_(readers, [this] { wake(); }), thread_([this] {
+          ::pthread_setname_np(::pthread_self(), "routes");
+          run();
+      }) {}
 
 Directory::Directory(std::size_t readers, std::function<void()> awake)
     : told_(std::move(awake)), tables_(readers, [this] { wake(); }) {}

@@ -9,6 +9,8 @@
 #include <thread>
 #include <utility>
 
+#include <pthread.h>
+
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/replacing.h"
 #include "cluster/runtime/repair_grants.h"
@@ -58,6 +60,7 @@ class Companion {
         if (!go_on) return;
         thread_ =
             std::thread([this, &go_on, waits_for = std::move(waits_for), stop = std::move(stop)] {
+                ::pthread_setname_np(::pthread_self(), "start-watch");
                 std::unique_lock lock(mutex_);
                 while (!changed_.wait_for(lock, kLook, [this] { return over_; })) {
                     if (!go_on(waits_for())) return stop();

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include <pthread.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -109,7 +110,10 @@ Status StartSurvey::check_only_replicas(const std::vector<GroupId>& groups) {
     };
     std::vector<std::thread> helpers;
     while (helpers.size() + 1 < std::min<std::size_t>(options_.host.workers, groups.size()))
-        helpers.emplace_back(work);
+        helpers.emplace_back([&work] {
+            ::pthread_setname_np(::pthread_self(), "start-survey");
+            work();
+        });
     work();
     for (std::thread& helper : helpers)
         helper.join();

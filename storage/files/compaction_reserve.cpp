@@ -10,6 +10,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include <pthread.h>
+
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
@@ -117,7 +119,10 @@ class CompactionReserve::StallSwitch {
         changed_.notify_all();
     }
     void start() {
-        thread_ = std::thread([this] { run(); });
+        thread_ = std::thread([this] {
+            ::pthread_setname_np(::pthread_self(), "reserve");
+            run();
+        });
     }
     void stop() {
         {

@@ -46,7 +46,7 @@ class TenantRemover {
     std::map<std::string, Clock::time_point> seen_since_;
     Clock::time_point next_run_;
     Clock::time_point next_warning_;
-    WorkPool thread_{1, 4};  // last: its tasks use the rest
+    WorkPool thread_{"tenant-removal", 1, 4};  // last: its tasks use the rest
 };
 
 }  // namespace quorate::broker

@@ -9,6 +9,7 @@
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <pthread.h>
 
 #include "broker/connector/api/crash_scope.h"
 
@@ -73,6 +74,7 @@ Status start_thread(Task work) {
     try {
         std::thread([work = std::move(work),
                      connector = std::string(CrashScope::connector())]() mutable {
+            ::pthread_setname_np(::pthread_self(), "connector-dial");
             const CrashScope scope(connector);
             std::exchange(work, {})();
         }).detach();

@@ -3,6 +3,8 @@
 #include <system_error>
 #include <utility>
 
+#include <pthread.h>
+
 namespace quorate::broker::connector {
 
 void StoreWriter::put_from_file(std::vector<Definition> definitions) {
@@ -48,7 +50,10 @@ void StoreWriter::start() {
     if (stopping_ || std::exchange(running_, true)) return;
     if (thread_.joinable()) thread_.join();
     try {
-        thread_ = std::thread([this] { run(); });
+        thread_ = std::thread([this] {
+            ::pthread_setname_np(::pthread_self(), "connector-store");
+            run();
+        });
     } catch (const std::system_error& error) {
         running_ = false;
         log_.error({"connector_thread_failed", "cannot start a thread for connectors"},

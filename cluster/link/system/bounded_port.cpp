@@ -11,6 +11,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <pthread.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -114,7 +115,10 @@ uint16_t BoundedPort::port() const {
 }
 
 void BoundedPort::start() {
-    thread_ = std::thread([this] { run(); });
+    thread_ = std::thread([this] {
+        ::pthread_setname_np(::pthread_self(), "grpc-accept");
+        run();
+    });
 }
 
 void BoundedPort::vouch_for(std::string_view peer) {

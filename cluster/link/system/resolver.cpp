@@ -9,6 +9,7 @@
 
 #include <arpa/inet.h>
 #include <netdb.h>
+#include <pthread.h>
 #include <sys/socket.h>
 
 #include "cluster/link/transport.h"
@@ -150,7 +151,10 @@ void Resolver::ask(std::vector<std::string> addresses, Reply reply) {
     impl_->waiting.push_back(std::move(lookup));
     const std::size_t open = impl_->waiting.size() + impl_->under_way.size();
     if (threads_.size() < std::min(open, kLookupThreadsMax))
-        threads_.emplace_back([impl = impl_] { impl->run(); });
+        threads_.emplace_back([impl = impl_] {
+            ::pthread_setname_np(::pthread_self(), "link-resolver");
+            impl->run();
+        });
     impl_->changed.notify_one();
 }
 

@@ -37,7 +37,7 @@ FrontEndOptions with_users(WorkPool& pool, const std::string& users = kAlice) {
 // A pool of one thread that is busy until it is let go.
 class BusyPool {
   public:
-    explicit BusyPool(std::size_t waiting_max) : pool_(1, waiting_max) {
+    explicit BusyPool(std::size_t waiting_max) : pool_("passwords", 1, waiting_max) {
         REQUIRE(pool_.submit([this] {
             begun_.set_value();
             go_.get_future().wait();
@@ -62,7 +62,7 @@ class BusyPool {
 }  // namespace
 
 TEST_CASE("A client with the right password attaches as the user that it proved to be", "[auth]") {
-    WorkPool pool(1, 8);
+    WorkPool pool("passwords", 1, 8);
     FrontEndRig rig(with_users(pool));
     auto client = rig.open();
     client->send("CONNECT v5 clean id=c user=alice pass=horse");
@@ -75,7 +75,7 @@ TEST_CASE("A client with the right password attaches as the user that it proved 
 TEST_CASE("A session that is nobody's is left to a user only where all listeners are known",
           "[auth][G9]") {
     const bool among_others = GENERATE(false, true);
-    WorkPool pool(1, 8);
+    WorkPool pool("passwords", 1, 8);
     FrontEndRig rig(with_users(pool), among_others);
     auto client = rig.open();
     client->send("CONNECT v5 expiry=100 id=c user=alice pass=horse");
@@ -145,7 +145,7 @@ TEST_CASE("Many guesses at once tell no more than as many one after the other", 
 }
 
 TEST_CASE("Who connects too often waits, and a stranger cannot use up what he may", "[auth]") {
-    WorkPool pool(1, 8);
+    WorkPool pool("passwords", 1, 8);
     FrontEndOptions options = with_users(pool);
     options.connects = 2;
     FrontEndRig rig(options);
@@ -181,7 +181,7 @@ TEST_CASE("When too many passwords wait, further clients are told to come later"
 }
 
 TEST_CASE("Anonymous clients are disconnected when only users are let in any more", "[auth]") {
-    WorkPool pool(1, 8);
+    WorkPool pool("passwords", 1, 8);
     FrontEndOptions options = with_users(pool);
     options.anonymous_at = {true};
     FrontEndRig rig(options);
@@ -198,7 +198,7 @@ TEST_CASE("Anonymous clients are disconnected when only users are let in any mor
 }
 
 TEST_CASE("A user who is taken out of the file is disconnected, others stay", "[auth]") {
-    WorkPool pool(1, 8);
+    WorkPool pool("passwords", 1, 8);
     FrontEndOptions options = with_users(pool, kAlice + kBob);
     FrontEndRig rig(options);
     auto client = rig.open();

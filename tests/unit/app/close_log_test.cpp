@@ -45,7 +45,7 @@ TEST_CASE("The log names a wrong password, and the client is not told more than 
     auth.chains = {{AuthMethod::PasswordFile}};
     auth.password_file = dir.file("users");
     std::vector<AuthFault> faults;
-    WorkPool pool(1, 8);
+    WorkPool pool("passwords", 1, 8);
     FrontEndOptions options;
     options.auth = AuthChain::load(auth, faults);
     options.passwords = &pool;

@@ -8,7 +8,7 @@
 namespace quorate::broker::test {
 
 TEST_CASE("A pool refuses what is more than may wait, and does the rest", "[auth]") {
-    WorkPool pool(1, 2);
+    WorkPool pool("passwords", 1, 2);
     std::promise<void> go;
     std::promise<void> begun;
     std::promise<void> last;
@@ -31,7 +31,7 @@ TEST_CASE("A pool refuses what is more than may wait, and does the rest", "[auth
 }
 
 TEST_CASE("A stopped pool ends what it does, drops what waits and takes nothing", "[auth]") {
-    WorkPool pool(1, 10'000'000);  // never full: only stop() refuses
+    WorkPool pool("passwords", 1, 10'000'000);  // never full: only stop() refuses
     std::promise<void> begun;
     std::atomic<bool> stopping = false;
     std::atomic<int> done = 0;
