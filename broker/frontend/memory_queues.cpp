@@ -13,10 +13,10 @@ namespace {
 
 constexpr uint32_t kTicksPerLook = 10;
 constexpr std::memory_order kAnyOrder = std::memory_order_relaxed;
-// However small the budget for queues is set, outputs keep this.
+// Outputs keep this budget however small limits.queue_memory_bytes is.
 constexpr uint64_t kOutputBudgetMin = uint64_t{32} << 20U;
 
-// Brings this loop's part of the sum up to date.
+// Updates this loop's share of a node-wide sum from `reported` to `now`, and returns the sum.
 uint64_t report(std::atomic<uint64_t>& sum, uint64_t now, uint64_t& reported) {
     if (now != reported) sum.fetch_add(now - std::exchange(reported, now), kAnyOrder);
     return sum.load(kAnyOrder);
@@ -98,6 +98,7 @@ void MemoryQueues::evicted(const Client& client, DropCause cause, uint64_t lost)
          client.client_id(),
          evicting_for_.empty() ? option_behind(cause) : evicting_for_,
          std::max<uint64_t>(lost, 1)});
+    // This call comes from inside the channel, so the client is disconnected later, in end_turn().
     evicted_.push_back(client.key());
 }
 
@@ -132,7 +133,8 @@ void MemoryQueues::report_usage() {
 }
 
 uint64_t MemoryQueues::report_copied(uint64_t bytes) {
-    // In whole steps, or every turn of every loop would write the sum.
+    // The bytes are rounded down to whole steps. Otherwise every iteration of every loop would
+    // write to the shared sum.
     constexpr uint64_t kStep = uint64_t{1} << 20U;
     const uint64_t bursts = loop_.channels.counters.burst_bytes;
     const uint64_t own = (bytes - std::min(bytes, bursts)) / kStep * kStep;
@@ -154,13 +156,14 @@ void MemoryQueues::send(const RuleHold& hold, bool release) {
     const uint64_t queue =
         hash64(as_text(std::as_bytes(std::span(&client, 1))),
                loop_.port->incarnation().value() * cluster::kLoopsMax + loop_.port->loop().value());
-    // One that finds no room is repeated, or ends by itself.
+    // A full lane is harmless: a hold is sent again later, and without a release the hold expires.
     (void)loop_.port->command(shard, kUnwatchedToken, cluster::HoldRule{publisher, queue, release});
 }
 
 void MemoryQueues::hold_rule(const Client& client, ShardId rule_shard, uint64_t publisher) {
     if (rule_shard.value() >= loop_.port->layout().shards) return;
     const auto [hold, is_new] = holds_.try_emplace({client.key(), rule_shard, publisher});
+    // Outputs that still arrive after kRepeatAfter show that the rule's leader lacks the hold.
     if (!is_new && loop_.now - hold->second < cluster::HoldRule::kRepeatAfter) return;
     hold->second = loop_.now;
     send(hold->first, false);
@@ -189,7 +192,7 @@ void MemoryQueues::tick() {
     renew_holds();
     const ChannelContext& context = loop_.channels;
     pressed_ticks_ = context.queue_pressure ? pressed_ticks_ + 1 : 0;
-    // Without pressure it looks only for the metric and for totals.
+    // Without pressure the scan serves only the metrics and the quotas, so once a second is enough.
     if (!context.queue_pressure && ++ticks_ % kTicksPerLook != 0) return;
     QueueRanking users(node_.users, loop_.port->loop().value());
     QueueRanking accounts(node_.accounts, loop_.port->loop().value());
@@ -214,7 +217,7 @@ void MemoryQueues::tick() {
             accounts.add(account, slot, bytes, rule->limits.total_bytes);
     }
     loop_.metrics.set<Metric::PacingQueues>(pacing);
-    // The loops' values add up.
+    // The metric is summed over all loops, so only one loop reports the node's limit.
     if (loop_.port->loop() == LoopId(0))
         loop_.metrics.set<Metric::QueueBudgetLimit>(BudgetLabel::Memory,
                                                     context.limits.queue_memory_bytes);
@@ -223,7 +226,8 @@ void MemoryQueues::tick() {
         evict(slot, "max_total_queued_bytes in mqtt.queue_rules");
     for (const uint32_t slot : tenants.take_above_limits())
         evict(slot, "max_queued_bytes of the tenant");
-    // By the third tick under pressure the other loops have said how large their queues are.
+    // Loops rank their users only under pressure. Eviction waits for the third such tick, by which
+    // the other loops have reported their queues.
     const bool informed = pressed_ticks_ > 2;
     while (informed && node_.queued.load(kAnyOrder) > context.limits.queue_memory_bytes) {
         const auto slot = users.take_largest();

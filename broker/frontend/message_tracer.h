@@ -1,7 +1,7 @@
-// What is told of clients and their messages: to the log, to a receiver of traces, and of
-// deliveries to administrators who trace. OutcomeTracer tells them of the rest.
+// Reports publishes and deliveries to the debug log and to the span exporter, and deliveries also
+// to administrators' traces. OutcomeTracer reports all other events to those traces.
 //
-// Thread: the loop's. Owner: the front-end. Errors: none.
+// Thread: the event loop's. Owner: the front-end. Errors: none.
 #pragma once
 
 #include <chrono>
@@ -16,9 +16,9 @@ class MessageTracer {
     // A PUBLISH between begin_publish() and end_publish().
     struct Traced {
         InboundPublish publish;
-        std::string place{};  // of its properties, if a trace was added
+        std::string place{};  // stores the message's properties if a traceparent was added
         std::chrono::system_clock::time_point began = std::chrono::system_clock::now();
-        bool first = false;  // the trace begins here
+        bool first = false;  // whether the W3C trace begins with this message
 
         [[nodiscard]] uint64_t began_ns() const {
             return static_cast<uint64_t>(began.time_since_epoch() / std::chrono::nanoseconds(1));
@@ -27,37 +27,39 @@ class MessageTracer {
 
     MessageTracer(LoopContext& loop, uint64_t seed) : loop_(loop), trace_ids_(seed) {}
 
-    // Somebody traces, and is told of the event if he asked for such; or messages that belong to a
-    // trace of their own (W3C) are told to the log or to a receiver of traces, or are given one.
-    // Looked up once a turn.
+    // Returns true if an administrator's trace runs, debug logging is on, spans are exported, or
+    // the broker begins W3C traces. The value is refreshed once per loop iteration.
     [[nodiscard]] bool traced() const { return loop_.channels.traced; }
-    // A watch of the topic tree may want this message.
+    // Returns true if an administrator's tail (see TopicTail) may want messages of this topic.
     [[nodiscard]] bool watched(std::string_view topic) const { return tailing_ && wanted(topic); }
-    // Asked once for each PUBLISH: whether it is the one in kTimedOneIn whose delivery is timed.
+    // Returns true for the one PUBLISH in kTimedOneIn whose delivery is timed. Call it once for
+    // each PUBLISH.
     [[nodiscard]] bool time_next() { return --until_timed_ == 0; }
     void trace_delivery(const Client& client, const mqtt::PublishFields& publish);
     void begin_publish(Traced& traced);
     void end_publish(Client& client, const Traced& traced, PublishVerdict verdict);
-    // A PUBLISH that was Pending is answered now.
+    // Ends and exports the span of a PUBLISH whose verdict was Pending, when its answer comes.
     void end_span(Client& client, uint32_t ticket, mqtt::ReasonCode reason);
-    // Of a client that is gone: what was not answered never will be.
+    // Ends all open spans of a client that is gone with an error, since no answer will come.
     void end_spans(Client& client);
     void end_turn();
 
   private:
-    static constexpr uint32_t kTimedOneIn = 127;  // a prime: not always the same of a batch
+    // The value is a prime, so that the timed message is not always at the same place in a batch.
+    static constexpr uint32_t kTimedOneIn = 127;
 
     void log_step(const Client& client, const TraceEvent& event);
     [[nodiscard]] bool wanted(std::string_view topic) const;
-    // Gives the message a trace if it is its turn; its properties are in `place` then.
+    // Adds a traceparent to a random sample of the messages that have none, and returns true if it
+    // did. The message's properties then point into `place`.
     [[nodiscard]] bool begin_trace(mqtt::MessageView& message, std::string& place);
-    // Whether the receiver of traces is to be told of a message with these properties.
+    // Returns true if the span of a message with these properties is to be exported.
     [[nodiscard]] bool exported(std::string_view properties) const;
 
     LoopContext& loop_;
     Random trace_ids_;
     uint32_t until_timed_ = kTimedOneIn;
-    bool tailing_ = false;  // looked up once a turn
+    bool tailing_ = false;  // whether a tail runs; refreshed once per loop iteration
 };
 
 }  // namespace quorate::broker

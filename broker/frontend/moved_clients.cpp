@@ -42,6 +42,7 @@ void MovedClients::forget_oldest() {
     const auto [key, at] = by_age_.front();
     by_age_.pop_front();
     const auto found = moves_.find(key);
+    // A client that was moved again has a later entry in by_age_, and stays until that one goes.
     if (found != moves_.end() && found->second.at == at) moves_.erase(found);
 }
 

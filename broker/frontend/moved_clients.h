@@ -1,11 +1,11 @@
-// The clients that a rebalance has sent away lately, by a hash of their client ID.
+// Remembers the clients that a rebalance has recently moved, by a hash of their client ID.
 //
-// A load balancer may lead such a client to a node that has enough. That node closes the
-// connection, so the client tries again, but only for a few seconds after the move: it may know no
-// other address. No other client is ever turned away.
+// A load balancer may send such a client to a node that has enough clients. That node closes the
+// connection, so that the client tries again. It does so only for a few seconds after the move,
+// because the client may know no other address. No other client is ever turned away.
 //
-// Thread: any; time is an argument. Owner: NodeStatus. Errors: none. Bounded: beyond kMax the
-// oldest are forgotten, and may be moved again.
+// Thread: any; the caller passes the time. Owner: NodeStatus. Errors: none.
+// Bounded: beyond kMax moves the oldest are forgotten, and those clients may be moved again.
 #pragma once
 
 #include <atomic>
@@ -29,12 +29,13 @@ class MovedClients {
 
     [[nodiscard]] static uint64_t key_of(std::string_view client_id);
 
-    // `own`: this node sends it away.
+    // Records a move. `own` is true if this node is the one that disconnects the client.
     void add(uint64_t key, bool own, Time now);
-    // Until then this node has enough clients.
+    // Declares that this node has enough clients until that time, and so turns moved ones away.
     void set_full_until(Time until) { full_until_.store(until, std::memory_order_relaxed); }
     [[nodiscard]] bool turns_away(std::string_view client_id, Time now) const;
-    // Whether this node has sent that client away. If it connects, it has found no other node.
+    // Returns true if this node itself moved the client within kRememberedFor. If such a client
+    // connects here again, it has found no other node.
     [[nodiscard]] bool came_back(std::string_view client_id, Time now) const;
     void expire(Time now);
 
@@ -46,8 +47,8 @@ class MovedClients {
     void forget_oldest();
 
     std::atomic<Time> full_until_{Time(0)};
-    std::atomic<bool> any_{false};
-    mutable std::mutex mutex_;  // guards the rest
+    std::atomic<bool> any_{false};  // lets came_back() skip the lock while no move is known
+    mutable std::mutex mutex_;      // guards the members below
     std::unordered_map<uint64_t, Move> moves_;
     std::deque<std::pair<uint64_t, Time>> by_age_;
 };

@@ -30,8 +30,8 @@ StoreResult store_result(cluster::AnswerCode code) {
     }
 }
 
-// As the client gave it, but with its mount: a content rule may have moved the stored will into
-// quarantine.
+// Returns the will as the client gave it, except that the topic keeps its tenant's mount. If a
+// content rule has moved the stored will into quarantine, that change is undone.
 std::optional<GatewayWill> will_as_stored(std::string_view flat) {
     const auto message = mqtt::decode_message(flat);
     if (!message) return std::nullopt;
@@ -89,12 +89,14 @@ bool MqttSnHandler::update_will(Client& client, uint64_t token,
                                will->qos <= limits.max_qos &&
                                (!will->retain || limits.retain_available) &&
                                will->topic.size() + will->payload.size() <= limits.max_packet_size;
-        if (supported && client.awaits_will(request.message)) return false;  // it is tried again
+        // The auth hook has yet to decide on this will, so the caller has to try again.
+        if (supported && client.awaits_will(request.message)) return false;
         const std::string earlier_topic(client.will_topic());
         const AccessKinds earlier_kind = client.extras().will_kind;
         if (!supported ||
             mqtt::is_failure(front_end_.sessions().encode_will(client, request, flat).reason)) {
-            // A content rule refuses a will after the ACL has recorded it.
+            // The ACL check records the new will in the client before a content rule can refuse it.
+            // The earlier will stays in force, so its record is restored.
             client.extras().will_topic = earlier_topic;
             client.extras().will_kind = earlier_kind;
             refuse(client, token);
@@ -134,6 +136,7 @@ void MqttSnHandler::answer_requests(ClientKey key) {
     std::deque<Request>& requests = found->second;
     for (; gateway != nullptr && !requests.empty(); requests.pop_front()) {
         const Request& request = requests.front();
+        // Answers leave in the order of the requests, so an open request holds back later ones.
         if (!request.result) return;
         gateway->on_stored(request.token, *request.result);
     }
@@ -172,7 +175,7 @@ void MqttSnHandler::on_attached(Client& client, const cluster::AttachResult& res
         session.sleep_s = result.gateway->sleep_s;
         session.notes = result.gateway->notes;
     }
-    // The will of an MQTT-SN client has no delay, so only a sleep can have held one back.
+    // The flag means a cancelled will delay or an ended sleep, and MQTT-SN has no will delay.
     session.slept = result.replaced_will;
     gateway->on_session(std::move(session));
     if (client.session.woken) backlogs_[client.key()].end = result.next;
@@ -220,8 +223,9 @@ void MqttSnHandler::on_acknowledged(Client& client, const cluster::Answer& answe
     check_caught_up(client);
 }
 
-// When the last messages of a backlog expire or are dropped, no delivery says so. The answer to an
-// empty Ack does, and its lane carries it across a change of leader.
+// When the last messages of a backlog expire or are dropped, no delivery reveals it. So an empty
+// Ack is sent for a stalled backlog: its answer names the first unacknowledged message, and its
+// lane resends it after a change of leader.
 void MqttSnHandler::ask_for_progress() {
     for (auto at = backlogs_.begin(); at != backlogs_.end();) {
         Client* const client = loop_.find(at->first);

@@ -19,18 +19,18 @@ class StandaloneMode final : public NodeMode {
     std::unique_ptr<PublishDesk> make_publisher(const PublishDesk::Parts& parts) override {
         return std::make_unique<LocalPublisher>(loop_, parts);
     }
-    // Not while a listener lets anonymous clients in: the session's maker may come back for it.
+    // While a listener admits anonymous clients, the session's creator may come back for it.
     bool adopts_sessions() const override {
         return std::ranges::count(loop_.options.anonymous_at, true) == 0;
     }
-    // Alone, a command is sent once.
+    // A standalone node never resends a command, so there is no resend to give up.
     void give_up(std::vector<uint64_t>&& /*tokens*/) override {}
     bool accepts_qos0(ShardId /*shard*/, Term /*term*/) override { return true; }
     bool acks_may_wait(Client& /*client*/) const override { return false; }
 
     void scan_all_shards(ReplaySchedule::Replay& replay) const override {
         replay.whole_worker = true;
-        // The lowest shard of each worker: the scan goes on from there over its others.
+        // The scan begins at each worker's lowest shard, and continues over its other shards.
         std::vector<bool> seen(loop_.port->workers(), false);
         for (uint32_t s = 0; s < loop_.port->layout().shards; ++s) {
             const WorkerId worker = loop_.port->worker_of(ShardId(s));
@@ -39,7 +39,8 @@ class StandaloneMode final : public NodeMode {
             replay.todo.push_back({ShardId(s), {}});
         }
     }
-    // The last page is asked for also where nothing is retained: its end has to be noted.
+    // The query is sent even if no shard has retained messages, because the session's shard must
+    // record the end of the replay.
     void pass_empty_shards(cluster::RetainedQuery& query) override {
         const auto filled = loop_.port->next_retained(query.at.shard);
         if (filled && *filled != query.at.shard) query.at = {*filled, {}};
@@ -47,7 +48,7 @@ class StandaloneMode final : public NodeMode {
     }
 
     void tick() override {}
-    // An answer comes as soon as the disk lets it, so only CONNECT has a timeout.
+    // Every answer comes as soon as the disk allows, so only CONNECT has a timeout.
     void sweep() override {
         if (loop_.status.disk_stopped())
             return front_end_.sessions().refuse_late_attaches(LoopTime(0), kDiskIsFull);
@@ -69,7 +70,7 @@ class ClusterMode final : public NodeMode {
     std::unique_ptr<PublishDesk> make_publisher(const PublishDesk::Parts& parts) override {
         return std::make_unique<ClusterPublisher>(loop_, parts);
     }
-    // The listeners of other nodes are theirs: its maker may come back there.
+    // Another node may admit anonymous clients, so the session's creator may come back there.
     bool adopts_sessions() const override { return false; }
     void give_up(std::vector<uint64_t>&& tokens) override {
         loop_.port->give_up(std::move(tokens));
@@ -82,9 +83,9 @@ class ClusterMode final : public NodeMode {
         heard_[shard.value()] = term;
         return true;
     }
-    // Among other nodes an Ack costs as much as the message did: an entry, and a sync on three
-    // disks. Nobody waits for it while what it frees is a small part of window and queue. If this
-    // node dies meanwhile, messages of QoS 1 and PUBRELs come again.
+    // In a cluster an Ack costs as much as the message did: a log entry, and a sync on three disks.
+    // Deferring it stalls nothing while it frees only a small part of the window and the queue. If
+    // this node dies meanwhile, the client gets those QoS 1 messages and PUBRELs again.
     bool acks_may_wait(Client& client) const override {
         if (!client.session.acks_staged || client.session.want_again) return false;
         const auto& limits = loop_.channels.limits;
@@ -93,7 +94,7 @@ class ClusterMode final : public NodeMode {
         const MemoryQueueLimits queue = client.channel().queue_limits();
         const bool few_bytes = count * extras.largest <= queue.bytes_max / 64 &&
                                extras.received + limits.max_output_bytes / 2 < extras.granted;
-        // A shared group gives a new member little, and more with each acknowledgement.
+        // A shared group gives a new member little room, and more with each acknowledgement.
         const bool few = count <= client.channel().credit() / 4 &&
                          count <= queue.messages_max / 64 &&
                          count * 2 <= cluster::SharedPresence::kFirstRoom + extras.acks_sent;
@@ -104,20 +105,20 @@ class ClusterMode final : public NodeMode {
                });
     }
 
-    // One at a time, since each may be led elsewhere; RetainedDesk::take() adds the next.
+    // Shards are read one by one, as their leaders may differ. RetainedDesk::take() adds the next.
     void scan_all_shards(ReplaySchedule::Replay& replay) const override {
         replay.todo.push_back({ShardId(), {}});
         replay.all_shards = true;
     }
-    // What other nodes hold is not known here, so no shard is passed.
+    // This node does not know what other nodes hold, so no shard is skipped.
     void pass_empty_shards(cluster::RetainedQuery& query) override {
         const ShardId next = query.at.shard.next();
         if (next.value() < loop_.port->layout().shards) query.durable->then = next;
     }
 
-    // Leaders move and time runs out without a parcel for this loop.
+    // The port is polled, because leader changes and timeouts send no message to this loop.
     void tick() override { front_end_.receive(); }
-    // An answer may never come.
+    // In a cluster an answer may never come, so requests need timeouts.
     void sweep() override {
         const LoopTime limit = loop_.options.publish_timeout;
         front_end_.sessions().refuse_late_attaches(
@@ -130,7 +131,7 @@ class ClusterMode final : public NodeMode {
   private:
     FrontEnd& front_end_;
     LoopContext& loop_;
-    std::vector<Term> heard_;  // by shard: the highest that has sent QoS 0
+    std::vector<Term> heard_;  // by shard: the highest term that has sent QoS 0
 };
 
 }  // namespace

@@ -1,7 +1,7 @@
-// Everything in which the front-end of a standalone node differs from that of a cluster node. One
-// of the two implementations is chosen when the loop gets its port.
+// Holds all behaviour in which the front-end of a standalone node differs from that of a cluster
+// node. One of the two implementations is chosen when the event loop gets its port.
 //
-// Thread: the loop's. Owner: the front-end.
+// Thread: the event loop's. Owner: the front-end.
 #pragma once
 
 #include <memory>
@@ -20,21 +20,22 @@ class NodeMode {
 
     [[nodiscard]] virtual std::unique_ptr<PublishDesk> make_publisher(
         const PublishDesk::Parts& parts) = 0;
-    // Whether an authenticated client may take a session that an anonymous one created.
+    // Returns true if an authenticated client may take a session that an anonymous one created.
     [[nodiscard]] virtual bool adopts_sessions() const = 0;
     // See LoopPort::give_up().
     virtual void give_up(std::vector<uint64_t>&& tokens) = 0;
-    // False: the QoS 0 message comes from a deposed leader of the shard.
+    // Returns false if a QoS 0 message with this term comes from a deposed leader.
     [[nodiscard]] virtual bool accepts_qos0(ShardId shard, Term term) = 0;
-    // Whether the client's acknowledgements can wait for the next tick.
+    // Returns true if the commit of the client's acknowledgements can wait for the next tick.
     [[nodiscard]] virtual bool acks_may_wait(Client& client) const = 0;
-    // Where a memory session begins to scan for retained messages that may be in any shard.
+    // Sets the shards at which a replay begins if its filter may match in any shard.
     virtual void scan_all_shards(ReplaySchedule::Replay& replay) const = 0;
-    // Where a scan by a durable session goes on after its shard.
+    // Sets the shard at which a durable session's replay continues after this query. Where shards
+    // are known to have no retained messages, they are skipped, also by the query itself.
     virtual void pass_empty_shards(cluster::RetainedQuery& query) = 0;
-    // Ten times a second.
+    // Runs ten times a second.
     virtual void tick() = 0;
-    // Once a second: refuses or repeats the requests whose answers are overdue.
+    // Refuses or repeats the requests whose answers are overdue. Runs once a second.
     virtual void sweep() = 0;
 };
 

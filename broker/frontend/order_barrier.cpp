@@ -40,7 +40,7 @@ bool OrderBarrier::may_publish(Client& client, const mqtt::MessageView& message,
                                const PublishDesk& publishes) {
     const ConnectionOrder& order = client.order;
     if (client.channel().awaits_subscription()) {
-        note_wait(client);  // the answer resumes the channel
+        note_wait(client);  // the SUBACK or UNSUBACK resumes the channel
         return false;
     }
     if (order.awaits_will && !will_allows(client, message.topic)) return wait(client);
@@ -60,6 +60,7 @@ bool OrderBarrier::may_subscribe(Client& client) {
 
 WorkerId OrderBarrier::sequencer_for(Client& client, std::string_view topic) const {
     ConnectionOrder& order = client.order;
+    // The worker changes only while nothing is in flight, so one Sequencer orders all messages.
     if (order.under_way == 0)
         order.worker = loop_.port->worker_of(cluster::shard_of_topic(topic, loop_.port->layout()));
     return order.worker;
@@ -82,7 +83,8 @@ void OrderBarrier::settled(Client& client, OrderMarks marks) {
 
 void OrderBarrier::await_receipt(Client& client, OrderMarks marks, std::string_view topic) {
     ConnectionOrder& order = client.order;
-    // A request leaves at the end of the turn, so it covers the turn's later messages of its topic.
+    // A request leaves at the end of the loop iteration, so its receipt also covers the later
+    // messages of the same topic in that iteration.
     const bool shareable = marks.in_turn && !marks.retained;
     if (shareable && order.receipt_turn == turn_ && order.in_turn > 0) return;
     if (!loop_.port->request_receipt(topic, first_receipt_ + receipts_.size())) return;
@@ -124,6 +126,8 @@ bool OrderBarrier::will_allows(Client& client, std::string_view topic) {
     OutboxWait& state = wills_.at(client.key());
     const bool of_will =
         state.topics.empty() || std::ranges::count(state.topics, hash64(topic)) > 0;
+    // Other topics wait for kWillWait at most. The will's own topic waits until the will is
+    // published, or the will could replace the newer message; watch_will() bounds that wait.
     if (!of_will) {
         state.blocked_since.reset();
         return loop_.now - state.since >= kWillWait;
@@ -218,7 +222,8 @@ void OrderBarrier::after_poll() {
     for (auto& [who, state] : takeovers_) {
         Client* client = connected(who);
         if (state.polls_left == 0 || client == nullptr) continue;
-        // A turn that took too long leaves input unhandled.
+        // An iteration that ran out of time leaves input unhandled, so its poll does not count. If
+        // a packet waits for earlier ones, watch_takeover() finishes the takeover instead.
         const bool cut_short = loop_.channels.enough && client->channel().has_packets_left();
         if ((cut_short && loop_.now < state.deadline) || --state.polls_left > 0) {
             loop_.wakeup();

@@ -81,6 +81,8 @@ void OutcomeTracer::begin_publish(const Client& client, mqtt::MessageView& messa
     ruling_ = {};
     const uint8_t traces = loop_.status.traces.wanting(event_of(client, "publish", message));
     if (traces == 0) return;
+    // The stamp identifies the message in a trace, so stamps must differ even if the clock has not
+    // advanced. The low bits name the traces that follow the message.
     last_stamp_ = std::max(now_ns & ~mqtt::kTraceBits, last_stamp_ + mqtt::kTraceBits + 1);
     message.stamp = last_stamp_ | traces;
 }
@@ -123,7 +125,7 @@ void OutcomeTracer::note_ruled(TraceEvent event) {
 
 void OutcomeTracer::end_publish(Client& client, const InboundPublish& publish,
                                 PublishVerdict verdict) {
-    if (verdict.kind == PublishVerdict::Kind::Busy) return;  // it comes again
+    if (verdict.kind == PublishVerdict::Kind::Busy) return;  // the PUBLISH will be tried again
     const mqtt::MessageView& message = publish.message;
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     TraceEvent event = event_of(client, "publish", message);
@@ -172,7 +174,8 @@ void OutcomeTracer::answer_publish(const Client& client, uint32_t ticket, mqtt::
                                    const char* why) {
     const auto found = open_.find({client.key(), false, ticket});
     const bool refused = mqtt::is_failure(reason);
-    // What a closed connection is owed is given up, and may arrive all the same; see gone().
+    // The publishes of a closed connection are given up, but may still be delivered. So they are
+    // not reported as refused, and gone() closes their entries.
     if (found == open_.end() || (refused && client.lifecycle.closed)) return;
     loop_.status.traces.answer(
         found->second.marks.front(),
@@ -290,7 +293,7 @@ void OutcomeTracer::will_ends(Client& client, bool denied) {
 void OutcomeTracer::gone(const Client& client) {
     auto at = open_.lower_bound({client.key(), false, 0});
     for (; at != open_.end() && std::get<0>(at->first) == client.key(); at = open_.erase(at)) {
-        // What became of a message is still told by its receivers.
+        // A PUBLISH gets no outcome here, because its receivers still report what became of it.
         const char* const word = std::get<1>(at->first) ? outcome::kUnknown : "";
         for (const mqtt::TraceMark mark : at->second.marks) {
             loop_.status.traces.answer(

@@ -1,12 +1,12 @@
-// The password checks of one loop's clients that wait for the work pool or the hook, and which of
-// them to skip.
+// Tracks the password checks of one event loop that wait for the work pool or the auth hook, and
+// flags those that can be skipped.
 //
-// A fleet that reconnects at once can queue more checks than its clients will wait for. If those of
-// clients that gave up were computed, the retries would keep the queue full and nobody would get
-// in. The check of a client that leaves at once is computed, so that a wrong guess counts against
-// it.
+// A fleet that reconnects at once can queue more checks than its clients will wait for. If the
+// checks of clients that gave up were computed, the retries would keep the queue full and nobody
+// would get in. The check of a client that leaves within kGaveUpAfter is still computed, so that a
+// wrong guess counts against that client.
 //
-// Thread: the loop's; a flag is read on the pool.
+// Thread: the event loop's; the work pool reads the Abandoned flags.
 #pragma once
 
 #include <atomic>

@@ -1,9 +1,10 @@
 // Durable sessions take turns when their outputs hold too many different large payloads.
 //
-// A payload that the loop holds already costs nothing and always passes. Another one is declined
-// while the node's budget is used up: it stays in its queue, and its session joins a line.
+// A payload that the loop already holds costs nothing and is always admitted. Any other is declined
+// while the node's budget is used up: it stays in its queue, and its session joins a waiting line.
 //
-// Thread: the loop's. Owner: the front-end. Errors: none. Bounded: a client is in the line once.
+// Thread: the event loop's. Owner: the front-end. Errors: none.
+// Bounded: a client is in the line at most once.
 #pragma once
 
 #include <cstdint>
@@ -18,10 +19,10 @@ class PayloadScheduler {
   public:
     PayloadScheduler(LoopContext& loop, MemoryQueues& memory) : loop_(loop), memory_(memory) {}
 
-    // `owner`: the block that the payload lies in, or null. After false the client's window opens
-    // when it is its turn.
+    // Returns false if the payload must wait; Client::window_open() is then called when the
+    // client's turn comes. `owner` is the block that contains the payload, or null.
     [[nodiscard]] bool admit(Client& client, std::string_view payload, const SharedBytes* owner);
-    // Ten times a second.
+    // Resumes as many waiting clients as the budget has room for. Runs ten times a second.
     void tick();
 
   private:

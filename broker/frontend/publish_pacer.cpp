@@ -14,6 +14,7 @@ LoopTime PaceAccount::charge(LoopTime now, LoopTime hold) {
             period_ends_ = now + kPeriod;
             long_holds_ = LoopTime(0);
         }
+        // Only the time by which this hold outlasts the earlier long holds is charged.
         const LoopTime added = std::max(LoopTime(0), now + hold - std::max(now, long_until_));
         if (long_holds_ + added > kLongHoldsMax) {
             hold = kShortHold;
@@ -46,7 +47,7 @@ void PublishPacer::backlogged(Client& client, LoopTime valid) {
     account.exempt_until(now + valid);
     if (account.held_until() <= now) return;
     account.end_holds(now);
-    // Not from here: the channel may be in the middle of an event.
+    // The answers are left to release(), because the channel may be in the middle of an event.
     held_.push({now, client.slot(), client.key().generation, 0, true});
 }
 

@@ -3,7 +3,8 @@
 namespace quorate::broker {
 namespace {
 
-// Sizes that are about the same count as equal, or many such queues would go one a tick.
+// Sizes within a quarter of the largest count as equal. Otherwise the loops would wait for each
+// other's reports, and many similar queues would be evicted at only one per tick.
 bool about_as_large(uint64_t bytes, uint64_t largest) {
     return bytes >= largest - largest / 4;
 }

@@ -1,9 +1,11 @@
-// Which queue in memory pays next: the largest of the largest holder, over all loops of the node.
+// Chooses the in-memory queue to evict next: the largest queue of the largest holder, over all
+// event loops of the node. A holder is the account that queues are charged to, such as a user or a
+// tenant.
 //
-// Each loop ranks its own queues beside what the others have reported at their last tick, and
-// evicts only its own.
+// Each loop ranks its own queues together with what the other loops reported at their last tick,
+// and evicts only its own.
 //
-// Thread: HolderReports any; a QueueRanking one loop. Errors: none. Spec: G17.
+// Thread: any for HolderReports; one event loop's for a QueueRanking. Errors: none. Spec: G17.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +25,7 @@ struct HolderReports {
         uint64_t bytes = 0;
         uint64_t largest = 0;
     };
-    static constexpr std::size_t kEntriesMax = 256;  // of a loop: its largest holders
+    static constexpr std::size_t kEntriesMax = 256;  // a loop reports only its largest holders
 
     std::mutex mutex;
     std::map<uint16_t, std::vector<Entry>> by_loop;  // guarded by mutex
@@ -33,12 +35,13 @@ class QueueRanking {
   public:
     QueueRanking(HolderReports& reports, uint16_t loop) : reports_(reports), loop_(loop) {}
 
-    // Requires: no take has been called.
+    // Requires: neither take_largest() nor take_above_limits() has been called.
     void add(uint64_t holder, uint32_t slot, uint64_t bytes, uint64_t limit = 0);
-    // Both return the slots of clients, which they forget. None: it is another loop's turn.
+    // Both return the slots of clients to evict, and remove their queues from the ranking. They
+    // leave a holder alone if another loop has a clearly larger queue of that holder.
     [[nodiscard]] std::optional<uint32_t> take_largest();
     [[nodiscard]] std::vector<uint32_t> take_above_limits();
-    // Tells the other loops what is left.
+    // Reports the remaining queues to the other loops.
     void report() const;
 
   private:

@@ -32,6 +32,7 @@ std::vector<BatchedPage> plan_batch(std::span<ReplaySchedule::Replay* const> rep
         if (!shards.empty()) break;
     }
     if (pages.size() == 1 && !pages.front().ahead) pages.clear();
+    // The whole budget is divided among the pages, in proportion to what each needs at least.
     for (BatchedPage& page : pages) {
         page.bytes = static_cast<uint32_t>(
             std::clamp<uint64_t>(page.bytes * bytes_max / bytes, 1, kBatchedPageBytesMax));

@@ -19,7 +19,7 @@ ClientRates::Time bytes_cost(std::size_t bytes, uint64_t rate) {
 
 }  // namespace
 
-// It may outlive its publisher, but then its channel is closed and calls nothing.
+// The client may outlive its publisher, but its channel is then closed and makes no more calls.
 class SessionlessPublisher::SessionlessClient final : public Client {
   public:
     SessionlessClient(SessionlessPublisher& owner, ClientPolicy policy)
@@ -40,7 +40,7 @@ class SessionlessPublisher::SessionlessClient final : public Client {
         owner_.state_ = State::Ended;
         owner_.end_cause_ = cause;
         if (policy().counted) return Client::close(cause);
-        // It was never counted or logged as a connection, so neither is its end.
+        // The client was never counted or logged as a connection, so neither is its end.
         lifecycle.closed = true;
         owner_.wake();
     }
@@ -122,7 +122,8 @@ bool SessionlessPublisher::take_rate(const mqtt::MessageView& message, bool repo
     rate_key_ = who.anonymous() ? who.peer.network_hash(kAddressSeed) : hash64(who.username);
     LimitLabel limit = LimitLabel::PublishRate;
     if (rates_->take(rate_key_, loop.options.publish_rate, loop.options.publish_period, loop.now)) {
-        // A second's worth may come at once and one message more, or a larger one never would.
+        // The burst is one second's worth of bytes plus one message. Without that extra message,
+        // one that is larger than the rate would never pass.
         if (bytes_rate == 0 ||
             rates_->spend(~rate_key_, bytes_cost(rated_bytes(message), bytes_rate),
                           std::chrono::seconds(1), loop.now))

@@ -1,10 +1,11 @@
-// The transport of an MQTT 5 client that only publishes and has no session. Its CONNECT is made up
-// and answered here, without a command to a shard; all else is the front-end's usual work.
+// The transport of an MQTT 5 client that only publishes and has no session. This class makes up the
+// CONNECT and answers it without a command to a shard. The front-end handles the rest as usual.
 //
 //   open(): Fresh --begin_login()--> LoggingIn --finish_login()--> Ready;  any of them --> Ended
 //
-// Thread: the loop's. Owner: any, until the client's transport is closed. The hooks run inside
-// events of the front-end, so only on_publish() may call it, with take_rate() and forward().
+// Thread: the event loop's. Owner: any object, which must keep the publisher until the client's
+// transport is closed. The virtual hooks run inside events of the front-end, so they must not call
+// the front-end. The exception is on_publish(), which may use take_rate() and forward().
 #pragma once
 
 #include <memory>
@@ -21,12 +22,12 @@ class SessionlessPublisher : public ClientTransport {
 
     [[nodiscard]] Client& client() const { return *client_; }
     [[nodiscard]] State state() const { return state_; }
-    // Requires: Ended.
+    // Requires: state() is Ended.
     [[nodiscard]] const CloseCause& end_cause() const { return end_cause_; }
-    // Closes the client's transport, if it has one, and makes it Fresh.
+    // Closes the client's transport, if there is a client, and resets the state to Fresh.
     void close();
 
-    // Of ClientTransport:
+    // These implement ClientTransport.
     std::byte* prepare(std::size_t size) final;
     void commit(std::size_t size) final;
     std::size_t output_bytes() const final { return 0; }
@@ -38,40 +39,41 @@ class SessionlessPublisher : public ClientTransport {
     void abort() override;
 
   protected:
-    // `rates`: see take_rate(); null for a trusted client.
+    // `rates` holds the buckets that take_rate() charges. It is null for a trusted client.
     SessionlessPublisher(FrontEnd& front_end, ClientRates* rates)
         : front_end_(front_end), rates_(rates) {}
 
-    // Makes the client, without a session or the rates of a connection. With a `proof` it is that
-    // user and does not authenticate.
+    // Creates the client, which has no session and no per-connection rate limits. With a `proof`,
+    // the client is that user and skips authentication.
     void open(ClientPolicy policy = {}, std::unique_ptr<const Proof> proof = nullptr);
     [[nodiscard]] bool is_open() const { return client_ != nullptr; }
-    // Makes packet() the CONNECT.
+    // Encodes a CONNECT into packet().
     void begin_login(std::string_view client_id, std::optional<std::string_view> username = {},
                      std::optional<std::string_view> password = {});
-    // Feeds the CONNECT and, once it is accepted, answers it. True: this call did so.
+    // Feeds the CONNECT and answers it once it is accepted. Returns true if this call answered it.
     bool finish_login();
-    // The packet that the front-end has not taken yet.
+    // Returns the packet that the front-end has not consumed yet.
     [[nodiscard]] std::string& packet() { return packet_; }
     [[nodiscard]] const std::string& packet() const { return packet_; }
-    // False: packet() has to wait.
+    // Offers packet() to the front-end. Returns false if it was not consumed and must be fed again.
     bool feed();
     // Calls on_ack() for each PUBACK and PUBREC since the last call.
     void read_acks();
-    // Charges limits.publish_rate and limits.publish_bytes. A new client may come with every
-    // message, so the buckets belong to the user, or to the address of an anonymous one. False:
-    // nothing is charged, and with `report` that is counted and logged.
+    // Charges limits.publish_rate and limits.publish_bytes. Each message may come from a new
+    // client, so the buckets belong to the user, or to the address of an anonymous client. Returns
+    // false, and charges nothing, if a limit is reached. With `report`, that is counted and logged.
     [[nodiscard]] bool take_rate(const mqtt::MessageView& message, bool report);
-    // Publishes after take_rate(), and refunds what has to wait.
+    // Publishes a message that take_rate() has charged, and refunds the charge if it has to wait.
     [[nodiscard]] PublishVerdict forward(const InboundPublish& publish);
     [[nodiscard]] FrontEnd& front_end() const { return front_end_; }
 
-    // There is something to feed or read, or the client has ended.
+    // Is called when there is something to feed or read, or when the client has ended.
     virtual void wake() {}
-    // The channel has read a PUBLISH.
+    // Is called when the channel has read a PUBLISH.
     virtual PublishVerdict on_publish(const InboundPublish& publish) { return forward(publish); }
-    virtual void on_throttled(bool /*by_rate*/) {}  // as in Client
-    virtual void on_envelope(uint32_t /*ticket*/, const EnvelopeResult& /*result*/) {}  // the same
+    // These two receive the calls of the Client methods with the same names.
+    virtual void on_throttled(bool /*by_rate*/) {}
+    virtual void on_envelope(uint32_t /*ticket*/, const EnvelopeResult& /*result*/) {}
     virtual void on_ack(const mqtt::Ack& /*ack*/) {}
 
   private:
@@ -80,13 +82,13 @@ class SessionlessPublisher : public ClientTransport {
 
     FrontEnd& front_end_;
     ClientRates* rates_;
-    uint64_t rate_key_ = 0;  // of the bucket for messages; its complement is that for bytes
+    uint64_t rate_key_ = 0;  // the key of the message bucket; ~rate_key_ is the byte bucket's
     Client* client_ = nullptr;
     State state_ = State::Fresh;
     CloseCause end_cause_;
     std::string packet_;
     std::string output_;
-    std::size_t output_size_ = 0;  // committed
+    std::size_t output_size_ = 0;  // the committed bytes of output_
 };
 
 }  // namespace quorate::broker

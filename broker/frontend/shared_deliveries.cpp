@@ -9,8 +9,8 @@
 namespace quorate::broker {
 namespace {
 
-// The channel keeps one number for a message of a shared group: the leader's ticket, which has 48
-// bits, and the leader's shard.
+// The channel keeps only one number for a message of a shared group. That number packs the leader's
+// ticket, which has 48 bits, and the leader's shard.
 constexpr uint32_t kShardBits = 16;
 constexpr uint64_t kShardMask = (1U << kShardBits) - 1;
 
@@ -20,7 +20,7 @@ uint64_t shared_ticket(const cluster::SharedDelivery& delivery) {
     return (delivery.ticket << kShardBits) | delivery.shard.value();
 }
 
-// Null: it is no member.
+// Returns null if the client is not a member of the group.
 const Client::SharedMembership* membership(const Client& client, uint64_t group_hash) {
     const auto all = client.memberships();
     const auto found = std::ranges::find(all, group_hash, &Client::SharedMembership::group_hash);
@@ -34,9 +34,10 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     const bool there = found != nullptr && found->channel().state() == Channel::State::Connected;
     if (delivery.group_hash == no_group_) [[unlikely]]
         return on_direct(there ? found : nullptr, delivery);
-    // G3: its UNSUBSCRIBE may have overtaken the message.
+    // The client's UNSUBSCRIBE may have overtaken the message (G3).
     const auto* member = there ? membership(*found, delivery.group_hash) : nullptr;
-    // The part of a spread group hears of a lower QoS after its SUBACK.
+    // When a member subscribes again with a lower QoS, the part of a spread group learns of it only
+    // after the SUBACK. What the part still sends at the old QoS is returned.
     if (member == nullptr || (delivery.shard != member->shard && delivery.qos > member->qos)) {
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::Unsent, {}});
@@ -59,12 +60,13 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     offer.shared_ticket = answered ? ticket : 0;
     const uint32_t subscription_id = member->subscription_id;
     if (subscription_id != 0) offer.subscription_ids = {&subscription_id, 1};
-    // It waits for its order only if it fits, or a drop policy would discard it.
+    // A message of an ordered group waits here, since returning it would reorder it. It must fit
+    // into the queue, though, or a drop policy would discard it.
     const bool keeps =
         delivery.ordered && found->channel().queued_bytes() + PendingQueue::cost(offer) <=
                                 found->channel().queue_limits().bytes_max;
     if (answered && !found->session.durable && !has_room(*found, keeps)) {
-        // Its window is full: another member shall have it.
+        // The member's window is full, so the group shall pick another member.
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
         no_room_.push_back({found->key(), delivery.shard});
@@ -89,7 +91,7 @@ void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& 
     offer.qos = delivery.qos;
     offer.shared = &delivery.message;
     offer.shared_ticket = shared_ticket(delivery);
-    // No subscription vouches for the right to read it.
+    // No subscription stands behind a command, so the right to read it is checked here.
     if (!access_.may_receive(*client, *message))
         return shared_settled(*client, offer.shared_ticket, AckKind::Denied);
     const OfferResult result = client->channel().offer(loop_.now, offer);
@@ -97,8 +99,9 @@ void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& 
         shared_settled(*client, offer.shared_ticket, AckKind::Dropped);
 }
 
-// Other subscriptions share the member's window. While it makes progress a message waits here for
-// its turn, since a return costs two commits and the message's place.
+// The member's window may be full because its other subscriptions share it. While the member makes
+// progress, a message waits in its queue, since returning the message costs two commits and its
+// place in the order.
 bool SharedDeliveries::has_room(Client& client, bool ordered) const {
     const Channel& channel = client.channel();
     if (channel.credit() > 0 && channel.queued_messages() == 0) return true;
@@ -109,7 +112,7 @@ bool SharedDeliveries::has_room(Client& client, bool ordered) const {
     std::size_t windows = 0;
     for (const Client::SharedMembership& member : client.memberships())
         windows += member.window;
-    // With room in its window, what is queued waits for the auth hook and not for the member.
+    // If the window has room, queued messages wait for the auth hook and not for a slow member.
     const bool awaits_hook = channel.credit() > 0 && access_.asks_hook(client);
     return (awaits_hook || loop_.now < client.extras().takes_shared_until) &&
            channel.queued_messages() < std::min<std::size_t>(windows, limits.messages_max) &&
@@ -136,6 +139,8 @@ void SharedDeliveries::shared_settled(Client& client, uint64_t ticket, AckKind k
         ack.kind =
             kind == AckKind::Refused ? Rejected : (kind == AckKind::TooLarge ? TooLarge : Dropped);
     }
+    // Without Feature::GroupDenials the group cannot pass a denied message to another member, so
+    // the message is settled and counted as dropped.
     if (kind == AckKind::Denied && loop_.port->has(cluster::Feature::GroupDenials)) {
         ack.kind = cluster::SharedAck::Kind::Denied;
     } else if (kind == AckKind::Denied) {

@@ -1,7 +1,8 @@
 // Hands the messages of shared groups to this loop's members, and reports each outcome to the
 // group's shard.
 //
-// Thread: the loop's. Owner: the front-end. Errors: a message that cannot be sent is returned.
+// Thread: the event loop's. Owner: the front-end.
+// Errors: a message that cannot be sent is returned to its group.
 #pragma once
 
 #include <vector>
@@ -21,9 +22,10 @@ class SharedDeliveries {
 
     void on_shared(const cluster::SharedDelivery& delivery);
     void shared_settled(Client& client, uint64_t ticket, AckKind kind);
-    // The member has settled a message, or has room again.
+    // Records that the member has settled a message or has room again. For the next second,
+    // messages may then queue behind its full window; see has_room().
     void note_progress(Client& client) const;
-    // Tells groups whose member had no room that it has some again.
+    // Sends Room to each group that got NoRoom from a member which has room again.
     void tell_room();
 
   private:
@@ -32,8 +34,8 @@ class SharedDeliveries {
         ShardId shard;
     };
 
-    // A command to a clean session, or its end for a caller who waits, comes as if from a group
-    // without a name. `client` is null unless it is connected.
+    // Handles a command to a clean session, or a command's outcome for a waiting caller. Both
+    // arrive as deliveries of a group with an empty name. `client` is null unless it is connected.
     void on_direct(Client* client, const cluster::SharedDelivery& delivery);
     [[nodiscard]] bool has_room(Client& client, bool ordered = false) const;
 

@@ -4,7 +4,9 @@ namespace quorate::broker {
 
 void SlowedLogins::tick() {
     AuthFailures& failures = loop_.status.auth_failures;
-    // A guess is charged only after its check, so room for one would release them all.
+    // The releases of one tick are capped. A guess is charged to its address only after the
+    // password check, so may_guess() stays true meanwhile: room for one guess would release every
+    // login.
     int releases = 16;
     for (auto at = waiting_.begin(); at != waiting_.end();) {
         const bool gone = loop_.find(at->who) == nullptr;

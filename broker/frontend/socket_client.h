@@ -1,6 +1,7 @@
-// A client on a socket: binds a Connection to ClientTransport, in the client's own allocation.
+// A client on a socket. SocketTransport adapts a Connection to ClientTransport, and is a member of
+// SocketClient so that it needs no allocation of its own.
 //
-// Thread: the loop's. Owner: the front-end.
+// Thread: the event loop's. Owner: the front-end.
 #pragma once
 
 #include "broker/frontend/client.h"
@@ -27,8 +28,8 @@ class SocketTransport final : public ClientTransport {
     void await_drain() override {
         if (!connection_.closing()) connection_.notify_when_writable();
     }
-    // Output that was only just written cannot have been read yet: the socket tells of progress
-    // when it first refuses bytes, and again whenever it takes some.
+    // A client cannot have read output that was only just written, so a blocked socket gets a grace
+    // period. It begins when the socket first refuses bytes, and again whenever it takes some.
     bool reads_output(LoopTime now) const override {
         constexpr LoopTime kStalledAfter{2'000};
         return !connection_.write_blocked() ||
@@ -39,8 +40,9 @@ class SocketTransport final : public ClientTransport {
     void pause_reading() override {
         if (connection_.closing()) return;
         connection_.pause_reading();
-        // It may all be written at once, and then nobody else would say that it is. Of less
-        // than that it would be told at once, and ask again without end.
+        // Even large output may be written in one go, and only this request then reports the drain.
+        // Below the low-water mark the report would come at once, and the caller would ask again in
+        // an endless loop.
         if (output_bytes() > connection_.loop().options().output_low_water_bytes) await_drain();
     }
     void resume_reading(bool again) override {
@@ -75,7 +77,7 @@ class SocketClient final : public Client {
         set_transport(&socket_);
     }
 
-    // The calls of every delivery skip the second virtual dispatch.
+    // Every delivery makes these calls, so they skip the virtual call through ClientTransport.
     std::byte* prepare(std::size_t size) override {
         ASSERT(transport() != nullptr, "a channel writes nothing after its end");
         return socket_.prepare(size);

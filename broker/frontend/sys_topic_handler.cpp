@@ -5,7 +5,7 @@
 namespace quorate::broker {
 namespace {
 
-// For so long values are reused, which bounds the work that subscribers can cause.
+// Values are reused for this long, which bounds the work that subscribers can cause.
 constexpr LoopTime kSysValuesFresh{1'000};
 
 }  // namespace

@@ -1,7 +1,7 @@
-// Which tenant a client belongs to: what its listener, its stored user, its token and the auth hook
-// say, and never what it says itself.
+// Decides which tenant a client belongs to. Only its listener, its stored user, its token and the
+// auth hook can name the tenant; the client itself never can.
 //
-// Thread: the loop's; pure functions.
+// Thread: the event loop's. The function is pure.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,8 @@
 namespace quorate::broker {
 
 struct TenantChoice {
-    const Tenant* tenant = nullptr;  // null: it has none, or is refused
-    const char* refusal = nullptr;   // why it may not log in, as a static text; null: it may
+    const Tenant* tenant = nullptr;  // null if the client has no tenant or is refused
+    const char* refusal = nullptr;   // a static text that explains a refusal; null if accepted
 };
 
 // `proof` is null for an anonymous client.

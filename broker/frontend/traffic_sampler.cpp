@@ -10,8 +10,8 @@
 namespace quorate::broker {
 namespace {
 
-// A flood need not wait for adapt(): beyond so many samples, every kSamplesPerDoubling more double
-// the gap.
+// The gap grows in a flood without waiting for adapt(): beyond this many samples, it doubles with
+// every kSamplesPerDoubling further ones.
 constexpr uint32_t kSamplesBeforeDoubling = TrafficSampler::kSamplesPerSecond * 3 / 2;
 constexpr uint32_t kSamplesPerDoubling = 16;
 constexpr uint32_t kMeanGapMax = 1U << 20U;
@@ -27,7 +27,7 @@ uint32_t TrafficSampler::take(LoopTime now, ClientKey publisher, std::string_vie
     sample.publisher = publisher;
     sample.weight = mean_gap_;
     sample.payload_bytes = static_cast<uint32_t>(payload_bytes);
-    sample.topic.assign(topic.substr(0, kTopicBytesMax + 1));  // one more shows that it is cut
+    sample.topic.assign(topic.substr(0, kTopicBytesMax + 1));  // an extra byte reveals a cut
     weight_ += mean_gap_;
     if (++taken_ > kSamplesBeforeDoubling && taken_ % kSamplesPerDoubling == 0)
         mean_gap_ = std::min(2 * mean_gap_, kMeanGapMax);
@@ -48,6 +48,7 @@ uint32_t TrafficSampler::gap() {
     if (mean_gap_ == 1) return 1;
     constexpr uint64_t kSteps = uint64_t{1} << 32U;
     const double uniform = static_cast<double>(random_.below(kSteps) + 1) / kSteps;
+    // This inverts the geometric distribution function, with a probability of 1 / mean_gap_.
     return 1 + static_cast<uint32_t>(std::log(uniform) / std::log1p(-1.0 / mean_gap_));
 }
 

@@ -1,12 +1,12 @@
 // Keeps a random sample of the recent publishes of one loop, from which its busiest topics and
 // publishers are found on request.
 //
-// Channels count down ChannelContext::until_sampled and call take() at 0. The gaps are geometric,
-// so each message has the same chance whatever the order of the publishers. Their mean follows the
-// load: up to kSamplesPerSecond, every message is taken.
+// Channels count down ChannelContext::until_sampled and call take() at 0. The gaps between samples
+// are geometrically distributed, so each message has the same chance whatever the order of the
+// publishers. The mean gap follows the load: up to kSamplesPerSecond, every message is sampled.
 //
-// Thread: the loop's. Owner: the front-end. Errors: none. Bounded: kSamplesMax samples, each with
-// kTopicBytesMax of its topic.
+// Thread: the event loop's. Owner: the front-end. Errors: none.
+// Bounded: it keeps kSamplesMax samples, each with about kTopicBytesMax bytes of its topic at most.
 #pragma once
 
 #include <cstddef>
@@ -26,25 +26,27 @@ class TrafficSampler {
     static constexpr std::size_t kSamplesMax = 4096;
     static constexpr std::size_t kTopicBytesMax = 256;
 
-    // An estimate, per second.
+    // The estimated traffic of one topic, per second.
     struct TopicRate {
-        std::string topic;  // a longer one than kTopicBytesMax is cut, and ends with "..."
+        std::string topic;  // if longer than kTopicBytesMax, it is cut and ends with "..."
         double messages = 0;
         double payload_bytes = 0;
-        double variance = 0;  // of `messages`
+        double variance = 0;  // the variance of the estimate in `messages`
     };
 
     explicit TrafficSampler(uint64_t seed) : random_(seed) {}
 
-    // Returns the next gap.
+    // Records a sample, and returns the gap to the next one.
     [[nodiscard]] uint32_t take(LoopTime now, ClientKey publisher, std::string_view topic,
                                 std::size_t payload_bytes);
-    // About once a second. Every countdown must then begin again with gap().
+    // Sets the mean gap from the load since the last call. Call it about once a second, and then
+    // restart every countdown with gap().
     void adapt(LoopTime now);
-    // How many messages from now the next sample is; 1: the next one.
+    // Draws the number of messages until the next sample; 1 means the very next message.
     [[nodiscard]] uint32_t gap();
 
-    // Both cover TrafficMeter::span_at(now), in no order.
+    // Both cover the last TrafficMeter::span_at(now), or less if its older samples are overwritten.
+    // Callers must not rely on the order of the results.
     [[nodiscard]] std::vector<TopicRate> topics(LoopTime now) const;
     [[nodiscard]] std::vector<ClientKey> publishers(LoopTime now) const;
 
@@ -52,18 +54,18 @@ class TrafficSampler {
     struct Sample {
         LoopTime at{0};
         ClientKey publisher;
-        uint32_t weight = 1;  // the messages that it stands for
+        uint32_t weight = 1;  // the number of messages that the sample stands for
         uint32_t payload_bytes = 0;
         std::string topic;
     };
 
     Random random_;
-    std::vector<Sample> samples_;  // a ring, once it is full
+    std::vector<Sample> samples_;  // a ring buffer once it is full
     std::size_t oldest_ = 0;
     uint32_t mean_gap_ = 1;
     LoopTime adapted_at_{0};
-    uint32_t taken_ = 0;  // since then, as is the next
-    uint64_t weight_ = 0;
+    uint32_t taken_ = 0;   // the number of samples since adapted_at_
+    uint64_t weight_ = 0;  // the sum of those samples' weights
 };
 
 }  // namespace quorate::broker

@@ -1,6 +1,7 @@
-// The clients whose window is full, or has grown: their channels have no timer for it.
+// Calls Channel::watch_window() at each tick for the clients whose window is full or has grown,
+// because channels have no timer of their own for that.
 //
-// Thread: the loop's. Owner: the front-end. Errors: none. Memory: one entry for each such client.
+// Thread: the event loop's. Owner: the front-end. Errors: none. Memory: one entry per such client.
 #pragma once
 
 #include <utility>
