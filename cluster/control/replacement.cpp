@@ -12,7 +12,7 @@ std::vector<GroupId> awaited_groups(const MetaState& meta, NodeId self,
     if (own == nullptr || own->replaced_by != NodeId()) return {};
     const auto of_predecessor = [&](ReplicaId replica) {
         const MetaNode& node = *meta.node(node_of(replica));
-        // By name too: a replacement may have been replaced in turn, and even be forgotten.
+        // Match the name too: the replacement may itself have been replaced, and then forgotten.
         return node.replaced_by == self || (node.replaced_by != NodeId() && node.name == own->name);
     };
     std::vector<GroupId> out;

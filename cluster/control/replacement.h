@@ -1,7 +1,7 @@
-// What a node that has replaced another waits for before it is ready.
+// Finds the groups that a replacement node must wait for before it reports that it is ready.
 //
-// Whoever replaces machines takes the next one when this one is ready. That is safe only when no
-// group counts on a vote of the lost disk any more, whether the vote has moved to this node or to
+// An operator replaces the next machine as soon as this one is ready. That is safe only when no
+// group depends on a vote of the lost disk any more, whether the vote has moved to this node or to
 // another, and whether or not the planner has begun that move.
 //
 // The answer follows from `meta` alone, so a restart changes nothing. The record of a replaced node
@@ -19,14 +19,14 @@
 
 namespace quorate::cluster {
 
-// A group without a leader cannot move, and is not waited for. Elections and the first announcement
-// of a leader take much less than this, so they do not make the node ready for a moment.
+// A group that has had no leader for this long cannot move, so the node stops waiting for it. An
+// election and the announcement of its winner are much shorter, so they do not make the node ready.
 inline constexpr std::chrono::seconds kLeaderlessGroupAfter{10};
 
-// For how long this node could have heard of a leader of the group, and has not.
+// Returns for how long this node has heard of no leader of the group, while it could have.
 using LeaderlessFor = std::function<std::chrono::nanoseconds(GroupId)>;
 
-// Ascending. Empty for a node that has replaced nobody.
+// Returns the groups with a voter on a node that `self` has replaced, in ascending order.
 [[nodiscard]] std::vector<GroupId> awaited_groups(const MetaState& meta, NodeId self,
                                                   const LeaderlessFor& leaderless_for);
 

@@ -9,7 +9,7 @@
 namespace quorate::cluster {
 namespace {
 
-// Entries. A voter further behind would hold its group up until it has them.
+// A voter that lags by more entries than this would stall its group until it has caught up.
 constexpr uint64_t kSafeLagMax = 1000;
 
 bool lags(const SurveyedReplica& replica, const SurveyedGroup& group) {
@@ -28,7 +28,8 @@ std::string why_needed(NodeId node, GroupId id, const MetaGroup& group, const Cl
     const bool brief = absence == Absence::Brief;
     if (brief && !seen.led) return {};
 
-    // The worst that a voter of the majority may be, and the worst that the best one may be.
+    // `counts` is the worst condition in which a voter still counts toward the majority. At least
+    // one of those voters must also be no worse than `serves`.
     const auto own = seen.replicas.find(node);
     const bool is_hurt =
         own != seen.replicas.end() && own->second.condition != ReplicaCondition::Whole;

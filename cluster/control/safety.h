@@ -1,10 +1,10 @@
-// The one definition of "safe without this node", for each group. `restart-safe`, and with it the
-// Helm chart, asks it of all groups, and a repair of those that it is going to discard.
+// Defines when a group is "safe without a node". `restart-safe`, which the Helm chart uses, checks
+// this for all groups. A repair checks it for the groups whose replicas it is going to discard.
 //
 // A group is safe without a node if the other voters that are whole, current and able to take over
 // are a majority. A voter that holds a grant for a repair counts as lost. If the node's own replica
-// is not whole either, it also counts on voters that serve beside a damaged file, provided that one
-// is whole: otherwise two such nodes would wait for each other for ever.
+// is not whole either, voters that still serve despite a damaged file count too, provided that one
+// voter is whole. Otherwise two damaged nodes would wait for each other forever.
 //
 // Pure functions. Thread: any. Errors: none. Spec: R-8.
 #pragma once
@@ -19,7 +19,7 @@
 
 namespace quorate::cluster {
 
-enum class ReplicaCondition : uint8_t {  // the worst last
+enum class ReplicaCondition : uint8_t {  // ordered from best to worst
     Whole,
     Damaged,    // it serves, but needs a file that is damaged
     Stateless,  // it only votes and stores entries
@@ -32,23 +32,24 @@ struct SurveyedReplica {
 };
 
 struct SurveyedGroup {
-    std::map<NodeId, SurveyedReplica> replicas;  // of the nodes that have answered
-    std::set<NodeId> stalled;                    // their leader says that they do not keep up
+    std::map<NodeId, SurveyedReplica> replicas;  // Only nodes that have answered are listed.
+    std::set<NodeId> stalled;                    // The leader reports that these nodes fall behind.
     bool led = false;
 };
 
-// What the nodes say of their replicas and of themselves at one moment.
+// Holds what the nodes report about themselves and their replicas at one moment.
 struct ClusterSurvey {
     std::map<GroupId, SurveyedGroup> groups;
-    std::map<NodeId, std::string> impaired;  // why a node could not take over from another at once
+    std::map<NodeId, std::string> impaired;  // Says why a node cannot take over at once.
 };
 
 enum class Absence : uint8_t {
     Lasting,  // the replica may never return
-    Brief,    // it keeps its data while its node repairs others: the group only has to go on
+    Brief,    // The replica keeps its data while its node repairs others; service must go on.
 };
 
-// Why the group needs that node, as a sentence without its subject; empty: it is safe without it.
+// Returns why the group needs `node`, as a sentence that lacks its subject ("would lose its quorum:
+// ..."). Returns an empty string if the group is safe without the node.
 [[nodiscard]] std::string why_needed(NodeId node, GroupId id, const MetaGroup& group,
                                      const ClusterSurvey& survey,
                                      Absence absence = Absence::Lasting);

@@ -16,7 +16,7 @@ bool is_among(NodeId node, const Spread::Nodes& nodes) {
     return std::ranges::find(nodes, node) != nodes.end();
 }
 
-// How many voters may fail.
+// Returns how many voters may fail without the loss of the majority.
 std::size_t spare_voters(std::size_t voters) {
     return (voters - 1) / 2;
 }
@@ -79,7 +79,8 @@ std::size_t Spread::fewest_in_a_zone(std::size_t voters, bool Host::*counted) co
     return voters;
 }
 
-// Pending zones may make the share look smaller than it is: a safe group is left alone meanwhile.
+// While zones are pending, a node without one counts as a zone of its own, so the share may look
+// too small. The larger bound keeps a group that is already safe from being moved meanwhile.
 std::size_t Spread::share(std::size_t voters) const {
     const std::size_t fewest = fewest_[std::min(voters, MetaState::kVotersMax)];
     return zones_pending_ ? std::max(fewest, spare_voters(voters)) : fewest;
@@ -109,7 +110,9 @@ std::size_t Spread::in_fullest_zone(const Nodes& voters) const {
     return most;
 }
 
-// True where waiting helps: for a node that is down to return or to be dead, or for a zone.
+// Returns true if the step would make a group that survives the loss of any zone unsafe, although
+// waiting can avoid that: a node that is down may return or be declared dead, or a pending zone may
+// be reported. A step that replaces a lost voter is never held back.
 bool Spread::gives_up_safety(const Nodes& voters, const Nodes& next) const {
     const auto safe = [this](const Nodes& nodes) {
         return in_fullest_zone(nodes) <= spare_voters(nodes.size());
@@ -130,7 +133,7 @@ bool Spread::unsafe_in_vain(const Nodes& voters, const Nodes& target) const {
            gives_up_safety(voters, target);
 }
 
-// Every node has a copy of `meta` and `wildcards` anyway.
+// Only shards have a load, because every node has a replica of `meta` and `wildcards` anyway.
 std::size_t Spread::load_for(GroupId id, NodeId node) const {
     return shard_of_group(id) ? hosts_.at(node).load : 0;
 }
@@ -173,12 +176,13 @@ Spread::Nodes Spread::resized(GroupId id, Nodes voters, const HasRoom& has_room)
         if (newcomer == NodeId()) break;
         voters.push_back(newcomer);
     }
+    // Add voters only in pairs: an even number tolerates no more failures than one voter fewer.
     if ((voters.size() - before) % 2 == 1) voters.pop_back();
     return voters;
 }
 
-// All that are lost at once: one that stays could hold the move up, if its replica is to be
-// rebuilt.
+// Replaces all lost voters in one step, up to a minority. A lost voter that remained could block
+// the move if its replica has to be rebuilt.
 Spread::Nodes Spread::repaired(GroupId id, const Nodes& voters, const HasRoom& has_room) const {
     Nodes going = voters;
     std::erase_if(going, [this](NodeId node) { return hosts_.at(node).keeps; });
@@ -190,7 +194,7 @@ Spread::Nodes Spread::repaired(GroupId id, const Nodes& voters, const HasRoom& h
         Nodes rest = next;
         std::erase(rest, from);
         const NodeId to = best_newcomer(id, rest, voters.size(), has_room, hosts_.at(from).overdue);
-        if (to == NodeId()) break;  // rather a copy that is down than one copy fewer
+        if (to == NodeId()) break;  // Keep the replica that is down rather than have one fewer.
         next = with_replaced(next, from, to);
         std::erase(going, from);
     }
@@ -204,8 +208,9 @@ Spread::Nodes Spread::spread_out(GroupId id, const Nodes& voters, const HasRoom&
     std::erase_if(surplus, [&](NodeId node) { return in_zone_of(node, voters) < fullest; });
     const NodeId from = first_to_drop(id, surplus, voters);
     const NodeId to = best_newcomer(id, voters, voters.size(), has_room);
+    // The move evens the zones out only if the new zone has at least two voters fewer.
     if (to == NodeId() || in_zone_of(to, voters) + 2 > fullest) return voters;
-    // A joint change with a voter that is down would need all the others.
+    // If one of the remaining voters is down, the joint change would need all the others.
     const bool rest_up = std::ranges::all_of(
         voters, [&](NodeId node) { return node == from || hosts_.at(node).up; });
     return rest_up ? with_replaced(voters, from, to) : voters;
@@ -233,7 +238,7 @@ std::optional<Spread::Move> Spread::move_between(NodeId from, NodeId to,
         const Nodes& voters = targets_.at(id);
         if (is_among(to, voters)) continue;
         if (!same_zone && in_zone_of(to, voters) >= share(voters.size())) continue;
-        // By weight, so that a node shares its shards with many others.
+        // Choose by placement weight, so that a node shares its shards with many other nodes.
         if (!best || placement_weight(id, to) > placement_weight(*best, to)) best = id;
     }
     if (!best) return std::nullopt;

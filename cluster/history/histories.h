@@ -1,6 +1,6 @@
-// The histories of one shard, by the session that each belongs to.
+// Holds the histories of one shard, keyed by the session that each belongs to.
 //
-// Pure. Thread: the shard's worker. Owner: ShardState. Errors: load() answers Corrupt with the key.
+// Pure. Thread: the shard's worker. Owner: ShardState. Errors: load() returns Corrupt with the key.
 // Spec: G13, R-16.
 #pragma once
 
@@ -20,27 +20,27 @@ namespace quorate::cluster {
 
 class Histories {
   public:
-    // Null: the session is no history.
+    // Returns null if the session is not a history.
     [[nodiscard]] HistoryLog* find(SessionId session);
     [[nodiscard]] const HistoryLog* find(SessionId session) const;
     [[nodiscard]] const std::map<SessionId, HistoryLog>& all() const { return logs_; }
-    // Makes an empty log if the session has none. Call HistoryLog::set_limits() on a new one.
+    // Creates an empty log if the session has none. Call HistoryLog::set_limits() on a new log.
     [[nodiscard]] HistoryLog& open(SessionId session);
     void erase(SessionId session, storage::StateBatch& batch);
 
-    // Of the entry that is applied; it holds until end_entry().
+    // Sets the wall time of the Raft entry that is being applied. It holds until end_entry().
     void set_wall_time(std::optional<uint64_t> wall_ms) { entry_wall_ms_ = wall_ms; }
-    // For a new message of the log. An entry without a wall time repeats the log's latest.
+    // Returns the time for a new message: the entry's wall time, or without one the log's latest.
     [[nodiscard]] uint64_t wall_time(const HistoryLog& log) const;
 
     void expire(ClusterTime now, storage::StateBatch& batch);
     [[nodiscard]] std::optional<ClusterTime> next_expiry() const;
     void end_entry(storage::StateBatch& batch);
 
-    // Since the load, with those that have ended.
+    // Returns the bytes deleted since load(), including those of histories that were erased.
     [[nodiscard]] uint64_t deleted_bytes() const;
     [[nodiscard]] uint64_t digest() const;
-    // Reads neither messages nor their index.
+    // Loads the heads and the segment records, but neither the messages nor their index.
     [[nodiscard]] Status load(const storage::StateStore& store);
 
   private:

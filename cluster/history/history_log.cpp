@@ -45,7 +45,7 @@ void HistoryLog::append(std::string_view topic, const HistoryRecord& record,
         history_index_prefix(session_, open.first).last_text(topic).u8(0).u64(number).view(),
         [&record](RecordWriter& out) { write_history_index(out, record.wall_ms); });
     if (bytes_ <= head_.limits.bytes_max) return;
-    expire(record.at, batch);  // what is too old does not count as deleted early
+    expire(record.at, batch);  // Expire first: old messages must not count as cut for size.
     cut(size_point(head_.limits.bytes_max), head_.dropped_bytes, batch);
 }
 
@@ -76,6 +76,7 @@ uint64_t HistoryLog::cut(uint64_t before, uint64_t& dropped, storage::StateBatch
         deleted_bytes_ += gone.bytes;
         to = gone.end();
     }
+    // A cut inside a segment only hides messages. They are deleted later, with their segment.
     if (to == from) return messages;
     batch.remove_range(history_message_key(session_, from).view(),
                        history_message_key(session_, to).view());
@@ -134,7 +135,7 @@ uint64_t HistoryLog::size_point(uint64_t bytes_max) const {
 
 uint64_t HistoryLog::excess(const HistoryLimits& limits, ClusterTime now) const {
     const uint64_t first = std::max(head_.first, age_point(head_.limits, now));
-    // The next message closes an open segment of that size, and deletes it.
+    // An open segment above the new limit goes too: the next message closes it and deletes it.
     if (bytes_ - spare_bytes() > limits.bytes_max) return next() - first;
     return std::max({first, age_point(limits, now), size_point(limits.bytes_max)}) - first;
 }

@@ -1,5 +1,5 @@
-// What is asked of a history, and what it answers. A history is the log of one connector session,
-// whose messages have numbers that rise by one from 1.
+// Defines the requests to a history and their responses. A history is the log of one connector
+// session, whose messages have numbers that rise by one from 1.
 //
 // Pure. Thread: any; values. Spec: G13.
 #pragma once
@@ -18,50 +18,50 @@ namespace quorate::cluster {
 // Times are those of the leader's wall clock, in ms since the Unix epoch.
 struct HistoryStatus {
     SessionId session;
-    uint64_t first = 1;  // the oldest that a read may show; equal to `next` if there is none
+    uint64_t first = 1;  // the oldest readable number; equals `next` if the history is empty
     uint64_t next = 1;
     uint64_t messages = 0;
-    uint64_t bytes = 0;  // as its limit counts them
+    uint64_t bytes = 0;  // counted in the same way as for HistoryLimits::bytes_max
     uint64_t oldest_ms = 0;
     uint64_t newest_ms = 0;
-    // Messages, since the session began.
+    // These count the messages dropped since the session began, by cause.
     uint64_t dropped_age = 0;
     uint64_t dropped_bytes = 0;
     uint64_t dropped_budget = 0;
     uint64_t dropped_purged = 0;
 };
 
-// One page of the messages with numbers in (after, through].
+// Requests one page of the messages with numbers in (after, through].
 struct HistoryQuery {
     static constexpr uint32_t kMessagesMax = 1000;
     static constexpr uint32_t kBytesMax = uint32_t{1} << 20U;  // a first message may exceed it
     static constexpr std::chrono::milliseconds kScanMax{200};
     static constexpr std::chrono::milliseconds kWaitMax{1000};
 
-    std::string client_id;             // of the session
-    SessionId session{};               // that the numbers belong to; 0: whichever has the ID
+    std::string client_id;             // Names the history's session.
+    SessionId session{};               // The numbers belong to this session; 0 accepts any.
     std::string filter{};              // a valid topic filter; empty: all topics, also below `$`
-    std::optional<uint64_t> after{};   // none: from the oldest that is kept
-    uint64_t through = UINT64_MAX;     // above the newest, it means the newest
+    std::optional<uint64_t> after{};   // If unset, the read starts at the oldest message.
+    uint64_t through = UINT64_MAX;     // A number above the newest means the newest.
     uint64_t since_ms = 0;             // inclusive
     uint64_t until_ms = UINT64_MAX;    // exclusive
     uint32_t messages = kMessagesMax;  // 0 reads nothing, and only checks the range
     uint32_t bytes = kBytesMax;
     bool newest_first = false;
-    bool waits = false;  // for up to kWaitMax, if nothing has been recorded behind `after`
+    bool waits = false;  // Wait up to kWaitMax if nothing has been recorded after `after`.
 };
 
 struct HistoryMessage {
     uint64_t number = 0;
     uint64_t time_ms = 0;
     bool expired = false;
-    std::string flat;  // with its origin; its Message Expiry Interval is what remains
+    std::string flat;  // Includes the origin; its Message Expiry Interval is the time left.
 };
 
 enum class HistoryCode : uint8_t {
     Ok,
     NotFound,      // the client ID has no history
-    OtherSession,  // it has another one than HistoryQuery::session
+    OtherSession,  // the client ID's session is not HistoryQuery::session
     Gone,          // the successor of `after` has been deleted or hidden
     Future,        // `after` is above the newest
     Unavailable,   // no confirmed leader, or no room for the request: ask again
@@ -72,10 +72,10 @@ struct HistoryPage {
     HistoryCode code = HistoryCode::Ok;
     SessionId session{};
     std::vector<HistoryMessage> messages{};  // may be empty although the range is not exhausted
-    // The next query's `after`, or with newest_first its `through`.
+    // Pass this as the next query's `after`, or as its `through` if newest_first is set.
     uint64_t next = 0;
-    bool complete = false;  // nothing of the range, as it was recorded then, is left
-    uint64_t newest = 0;    // of the history when the read began; 0: it has never had a message
+    bool complete = false;  // The range is exhausted, as far as it was recorded at the read.
+    uint64_t newest = 0;  // the history's newest number when the read began; 0 if it never had one
     Timelines timelines{};
 };
 

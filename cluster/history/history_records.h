@@ -1,6 +1,6 @@
-// The keys and records of a history in its shard's store. See docs/formats.md.
+// Defines the keys and records of a history in its shard's store. See docs/formats.md.
 //
-// Pure. Thread: any; values. Errors: a reader returns nothing for bytes that are no such record.
+// Pure. Thread: any; values. Errors: the read functions return nullopt for a malformed record.
 #pragma once
 
 #include <cstdint>
@@ -23,11 +23,11 @@ struct HistoryLimits {
     }
 };
 
-// What a history has apart from its segments.
+// Holds the state of a history apart from its segments.
 struct HistoryHead {
     HistoryLimits limits;
     uint64_t first = 1;  // lower numbers are deleted, or hidden by a purge
-    // Their sum is `first` - 1.
+    // These count dropped messages by cause. Their sum is `first` - 1.
     uint64_t dropped_age = 0;
     uint64_t dropped_bytes = 0;
     uint64_t dropped_budget = 0;
@@ -37,14 +37,14 @@ struct HistoryHead {
     [[nodiscard]] static std::optional<HistoryHead> read(std::string_view value);
 };
 
-// Consecutive messages that are deleted together. It has at least one.
+// A segment is a run of one or more consecutive messages that are deleted together.
 struct HistorySegment {
     static constexpr uint32_t kMessagesMax = 65'536;  // part of the stored format
 
-    uint64_t first = 0;  // in its key
+    uint64_t first = 0;  // the first message's number, which is stored in the key
     uint32_t count = 0;
     uint64_t bytes = 0;
-    // A wall clock can step back, so these need not be of the first and the last message.
+    // A wall clock can step back, so these need not be the times of the first and last message.
     uint64_t lowest_ms = 0;
     uint64_t highest_ms = 0;
     ClusterTime first_at;
@@ -59,7 +59,7 @@ struct HistorySegment {
 struct HistoryRecord {
     uint64_t wall_ms = 0;
     ClusterTime at;
-    ClusterTime expires_at;  // by the message clock; 0: never
+    ClusterTime expires_at;  // measured by the MessageClock; 0 means never
     std::string_view flat;
 
     void write(RecordWriter& out) const;
@@ -71,14 +71,14 @@ struct HistoryRecord {
 void write_history_index(RecordWriter& out, uint64_t wall_ms);
 [[nodiscard]] std::optional<uint64_t> read_history_index(std::string_view value);
 
-// With `first` 0, of the head.
+// With `first` 0, this returns the key of the HistoryHead.
 [[nodiscard]] inline StateKey history_segment_key(SessionId session, uint64_t first) {
     return StateKey(Family::HistorySegment).u64(session.value()).u64(first);
 }
 [[nodiscard]] inline StateKey history_message_key(SessionId session, uint64_t number) {
     return StateKey(Family::HistoryMessage).u64(session.value()).u64(number);
 }
-// A whole key goes on with the topic, a zero byte and the message's number.
+// A full index key continues with the topic, a zero byte and the message's number.
 [[nodiscard]] inline StateKey history_index_prefix(SessionId session, uint64_t segment) {
     return StateKey(Family::HistoryIndex).u64(session.value()).u64(segment);
 }

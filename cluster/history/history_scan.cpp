@@ -15,17 +15,18 @@
 namespace quorate::cluster {
 namespace {
 
-// Fewer messages are read faster than they are looked up.
+// A span with fewer messages than this is faster to read than to look up in the index.
 constexpr uint64_t kIndexedSpanMin = 16;
-// A reader that follows the log gets by without a cursor, which makes the store write its buffer.
+// Up to this many messages are read singly. A reader that follows the end of the log thus needs no
+// cursor, whose opening would make the store write out its buffer.
 constexpr uint64_t kSingleReadsMax = 64;
 // With more matches in a segment, every page would sort them again: a scan finds them sooner.
 constexpr std::size_t kIndexMatchesMax = 4096;
 constexpr uint64_t kStepsPerTimeCheck = 32;
 constexpr std::size_t kIndexSuffixBytes = 1 + sizeof(uint64_t);
 
-// What the index keys of all matching topics begin with, behind their segment. None: any topic can
-// match.
+// Returns the prefixes, after the segment part, of the index keys of all topics that can match. An
+// empty result means that any topic can match, so the index does not help.
 std::vector<std::string> index_prefixes(std::string_view filter) {
     const std::size_t wildcard = filter.find_first_of("+#");
     if (filter.empty() || wildcard == 0) return {};
@@ -39,7 +40,7 @@ std::vector<std::string> index_prefixes(std::string_view filter) {
 
 }  // namespace
 
-// The state of one call of read().
+// Holds the state of one call of read().
 class HistoryScan::Reader {
   public:
     Reader(const HistoryScan& scan, const storage::StateStore& store,
@@ -52,6 +53,8 @@ class HistoryScan::Reader {
           from_(scan.from_) {}
 
     HistoryPage run() {
+        // The cursors are snapshots, and must be open before the first stored number is read. A
+        // deletion in between then cannot leave a hole in the page (R-16).
         open_cursors();
         code_ = find_beginning();
         bool whole = code_ == HistoryCode::Ok;
@@ -87,7 +90,7 @@ class HistoryScan::Reader {
         const StateKey from = history_message_key(session, lowest);
         const StateKey to = history_message_key(session, end);
         indexed = indexed && !prefixes_.empty();
-        // Without the cache, each seek would read its block again.
+        // A bulk cursor bypasses the block cache, so each seek would read its block again.
         const bool seeks = indexed || query_.newest_first;
         messages_ = seeks ? store_.cursor(from.view(), to.view())
                           : store_.bulk_cursor(from.view(), to.view());
@@ -96,7 +99,8 @@ class HistoryScan::Reader {
                                history_index_prefix(session, end).view());
     }
 
-    // Whether the store has answered without an error.
+    // Returns whether the read succeeded. Any error but corruption may pass, so it is recorded, and
+    // run() reports the page as Unavailable.
     template <typename Read>
     bool succeeded(const Read& read) {
         if (!read.ok() && read.error().code != ErrorCode::Corrupt) failed_read_ = read.error();
@@ -108,7 +112,7 @@ class HistoryScan::Reader {
         const Result<bool> found =
             store_.get(history_segment_key(scan_.session_, 0).view(), value_);
         if (!succeeded(found)) return HistoryCode::Failed;
-        // The history or this replica has gone. The next plan says which.
+        // The history or this replica has been removed. The plan of the retry will tell which.
         if (!*found) return HistoryCode::Unavailable;
         const auto head = HistoryHead::read(value_);
         if (!head) return HistoryCode::Failed;
@@ -116,17 +120,17 @@ class HistoryScan::Reader {
         return HistoryCode::Ok;
     }
 
-    // Deletion can overtake single reads, which have no snapshot.
+    // Single reads have no snapshot, so the message may just have been deleted, and a retry helps.
     HistoryCode why_missing(uint64_t number) {
         uint64_t first = 0;
         if (const HistoryCode code = stored_first(first); code != HistoryCode::Ok) return code;
         return first > number ? HistoryCode::Unavailable : HistoryCode::Failed;
     }
 
-    // Moves `from_` over what has been deleted since the plan, and over what is too old.
+    // Advances `from_` past messages that have been deleted since the plan or are too old.
     HistoryCode find_beginning() {
         if (const HistoryCode code = stored_first(from_); code != HistoryCode::Ok) return code;
-        // Cluster time never falls. The first probe settles it for most reads.
+        // Cluster time never falls, so a binary search works. Most reads need only one probe.
         for (uint64_t probe = from_, end = scan_.aging_end_; from_ < end;
              probe = from_ + (end - from_) / 2) {
             const auto record = fetch(probe);
@@ -142,7 +146,7 @@ class HistoryScan::Reader {
                                                                  : HistoryCode::Ok;
     }
 
-    // Its view lives until the next call. Nothing: it is missing, damaged or unreadable.
+    // Returns nullopt for a missing, damaged or unreadable record. The next call ends the view.
     std::optional<HistoryRecord> fetch(uint64_t number) {
         const StateKey key = history_message_key(scan_.session_, number);
         if (messages_ == nullptr) {
@@ -165,7 +169,7 @@ class HistoryScan::Reader {
         return wall_ms >= query_.since_ms && wall_ms < query_.until_ms;
     }
 
-    // False: the page ends, at `position_` or with an error.
+    // Returns false if the page ends in this span, at `position_` or with an error.
     bool read_span(const Span& span) {
         if (span.from >= span.to) return true;
         const bool backwards = query_.newest_first;
@@ -187,7 +191,8 @@ class HistoryScan::Reader {
         return true;
     }
 
-    // Adds the span's matches among the keys with that prefix. False: a scan is cheaper.
+    // Adds the span's matches among the index keys with the prefix `topics` to `matches_`. Returns
+    // false if a scan of the span is cheaper, or after an error, which sets `code_`.
     bool look_up(const Span& span, const std::string& topics) {
         const StateKey segment = history_index_prefix(scan_.session_, span.segment);
         const std::string prefix = std::string(segment.view()) + topics;
@@ -213,7 +218,7 @@ class HistoryScan::Reader {
         return succeeded(index_->status()) || fail();
     }
 
-    // False: the page ends before this message.
+    // Adds the message to the page if it matches. Returns false if the page ends before it.
     bool take(uint64_t number) {
         position_ = query_.newest_first ? number : number - 1;
         if (found_.size() >= std::min(query_.messages, HistoryQuery::kMessagesMax)) return false;
@@ -235,7 +240,7 @@ class HistoryScan::Reader {
             out.expired = left_ms == 0;
             message->message_expiry_s = static_cast<uint32_t>((left_ms + 999) / 1000);  // G8
         }
-        // A delivery from here is neither timed nor traced as the first one was.
+        // Clear the stamp, or a delivery from the history would be timed and traced like the first.
         message->stamp = 0;
         message->exempt = false;
         mqtt::encode_message(out.flat, *message);
@@ -252,16 +257,16 @@ class HistoryScan::Reader {
     const HistoryQuery& query_;
     const std::function<bool()>& out_of_time_;
     const std::vector<std::string> prefixes_;
-    std::unique_ptr<storage::StateCursor> messages_;  // null: they are read singly
-    std::unique_ptr<storage::StateCursor> index_;     // null: it would not help
+    std::unique_ptr<storage::StateCursor> messages_;  // Null if messages are read singly.
+    std::unique_ptr<storage::StateCursor> index_;     // Null if the index would not help.
     HistoryCode code_ = HistoryCode::Ok;
     std::optional<Error> failed_read_;
     uint64_t from_;
-    uint64_t fetched_ = 0;   // where `messages_` stands
+    uint64_t fetched_ = 0;   // the number at which `messages_` is positioned
     uint64_t position_ = 0;  // HistoryPage::next, if the page ends now
     uint64_t steps_ = 0;
     uint64_t bytes_ = 0;
-    std::vector<uint64_t> matches_;  // of the span that is looked up
+    std::vector<uint64_t> matches_;  // the numbers that the index gave for the current span
     std::vector<HistoryMessage> found_;
     std::string value_;
 };
@@ -316,7 +321,7 @@ HistoryPage HistoryScan::last_page(uint64_t from) const {
     page.newest = newest_;
     page.timelines = timelines_;
     if (code_ != HistoryCode::Ok) return page;
-    // The part of the range that is left.
+    // If the plan stopped at kSpansMax, narrow [from, to) to what is left for later pages.
     uint64_t to = to_;
     if (more_spans_ && query_.newest_first) {
         to = spans_.back().from;

@@ -1,11 +1,11 @@
-// One read of a history: planned on the shard's worker from what is in memory, and carried out on
-// any thread from the store.
+// Performs one read of a history. The shard's worker plans it from what is in memory, and any
+// thread then carries it out on the store.
 //
-// The worker goes on deleting meanwhile. So a read opens its cursors, which are snapshots, and then
-// reads where the history begins: they have everything from there on. It never returns a page with
-// a hole.
+// The worker goes on deleting meanwhile. So a read first opens its cursors, which are snapshots,
+// and then reads the history's first number. The cursors hold everything from that number on, so a
+// page never has a hole.
 //
-// Pure. Thread: one at a time. Errors: as HistoryPage::code. Spec: G13, R-16.
+// Pure. Thread: any, one at a time. Errors: reported in HistoryPage::code. Spec: G13, R-16.
 #pragma once
 
 #include <cstddef>
@@ -27,10 +27,10 @@ namespace quorate::cluster {
 
 class HistoryLog;
 
-// ShardState::plan_history_read() makes one. It refers to nothing in the shard's memory.
+// ShardState::plan_history_read() creates the scan. It refers to nothing in the shard's memory.
 class HistoryScan {
   public:
-    // Answers NotFound.
+    // Creates a scan whose read() returns NotFound.
     HistoryScan() = default;
     // `now` decides what is too old, and `message_now` what has expired.
     HistoryScan(const HistoryLog& log, HistoryQuery query, ClusterTime now, ClusterTime message_now,
@@ -40,17 +40,17 @@ class HistoryScan {
     // is not dropped during the call. `out_of_time` ends the page early, after some progress.
     [[nodiscard]] HistoryPage read(const storage::StateStore& store,
                                    const std::function<bool()>& out_of_time) const;
-    // A read that fails and may pass makes the page Unavailable. `report` is told the cause, on the
-    // thread of read().
+    // A store error that may be transient makes the page Unavailable. `report` is then called with
+    // the error, on the thread of read().
     void on_failed_read(std::function<void(const Error&)> report) { report_ = std::move(report); }
-    // Whether read() would use the store. If not, the worker may call it itself.
+    // Returns whether read() would use the store. If not, the worker may call read() itself.
     [[nodiscard]] bool reads_store() const { return aging_end_ != 0 || !spans_.empty(); }
 
   private:
     class Reader;
     static constexpr std::size_t kSpansMax = 256;
 
-    // The numbers [from, to) of the segment that begins at `segment`.
+    // A span covers the numbers [from, to) of the segment whose first number is `segment`.
     struct Span {
         uint64_t segment = 0;
         uint64_t from = 0;
@@ -58,7 +58,7 @@ class HistoryScan {
     };
 
     void choose_spans(const HistoryLog& log);
-    // The page of a read that has found nothing in its spans, with the range beginning at `from`.
+    // Returns the page, without messages, of a read that began at `from` and finished all spans.
     [[nodiscard]] HistoryPage last_page(uint64_t from) const;
 
     HistoryCode code_ = HistoryCode::NotFound;
@@ -71,9 +71,9 @@ class HistoryScan {
     uint64_t newest_ = 0;
     uint64_t from_ = 1;  // the range is [from_, to_), and may be empty
     uint64_t to_ = 1;
-    uint64_t aging_end_ = 0;   // messages from `from_` up to here may be too old; 0: none is
-    std::vector<Span> spans_;  // in the order of reading; the times of other segments do not match
-    bool more_spans_ = false;  // than kSpansMax
+    uint64_t aging_end_ = 0;   // Messages in [from_, aging_end_) may be too old; 0 if none can be.
+    std::vector<Span> spans_;  // Kept in reading order; omits segments outside the time range.
+    bool more_spans_ = false;  // The range needs more than kSpansMax spans.
     std::function<void(const Error&)> report_;
 };
 

@@ -1,12 +1,12 @@
-// The declared queues as of one state of `meta`, which keeps each beside the users, under the name
-// `#queue NAME`, as the text
+// Holds the declared queues as of one state of `meta`. `meta` stores each queue in its UserTable,
+// under the name `#queue NAME`, as the text
 //
 //   1 MESSAGES BYTES POLICY AGE DELIVERIES EMQX FILTER
 //
-// All but FILTER are decimal numbers. NAME and FILTER are as they are stored, so those of a
-// tenant's queue have its prefixes (mqtt::Mount). It needs Feature::WaitingMessages.
+// All but FILTER are decimal numbers. NAME and FILTER are in their stored form, so those of a
+// tenant's queue have its prefixes (mqtt::Mount). These records need Feature::WaitingMessages.
 //
-// Pure. Thread: any; immutable. Errors: a text of another form gives no record. Spec: G18, R-17.
+// Pure. Thread: any; immutable. Errors: a malformed text yields no record. Spec: G18, R-17.
 #pragma once
 
 #include <memory>
@@ -28,7 +28,7 @@ struct QueueRecord {
     std::string name;
     std::string filter;
     QueueTerms terms{{1'000'000, uint64_t{1} << 30U}};
-    bool emqx = false;  // `$queue/NAME` and `$queue/NAME/FILTER` join it too
+    bool emqx = false;  // Clients may also subscribe as `$queue/NAME` or `$queue/NAME/FILTER`.
 
     bool operator==(const QueueRecord&) const = default;
 
@@ -51,7 +51,7 @@ class QueueTable {
     [[nodiscard]] static Shared read(const UserTable& records, Shared earlier = nullptr);
 
     [[nodiscard]] std::span<const QueueRecord> all() const { return records_; }
-    // These two return null if there is no such queue. The second also takes its dead letters.
+    // These return null if there is no such queue. of_group() also accepts its dead-letter group.
     [[nodiscard]] const QueueRecord* find(std::string_view name) const;
     [[nodiscard]] const QueueRecord* of_group(std::string_view share_name,
                                               std::string_view filter) const;

@@ -71,7 +71,7 @@ MetaCode Staging::add(const StageChanges& command, storage::StateBatch& batch) {
     std::string bytes;
     RecordWriter out(bytes);
     write_staged(out, command.changes);
-    // The same command may be applied twice.
+    // The same command may be applied twice. A repeated part succeeds if its bytes are the same.
     if (command.part < parts)
         return *own->second[command.part] == bytes ? MetaCode::Applied : MetaCode::Stale;
     if (bytes.size() + (parts > 0 ? bytes_of(own->second) : 0) > command.bytes_max)
@@ -81,6 +81,7 @@ MetaCode Staging::add(const StageChanges& command, storage::StateBatch& batch) {
     std::size_t total = 0;
     for (const auto& [stage, each] : stages_)
         total += bytes_of(each);
+    // Make room by dropping other stages, lowest first. The check above ensures that this one fits.
     while (stages_.size() > kStagesMax || total > command.bytes_max) {
         auto oldest = stages_.begin();
         if (oldest->first == command.stage) ++oldest;

@@ -1,10 +1,10 @@
-// What `meta` keeps for `quoratectl apply`: the changes that wait for their switch, and who has
-// applied each record.
+// Holds what `meta` keeps for `quoratectl apply`: the staged changes that wait to be switched (put
+// into effect), and the writer that applied each record.
 //
-// A stage counts for nothing until it is switched, so no stage waits for another. A switch ends all
-// of them, because the others were planned against the state before it.
+// A stage has no effect until it is switched, so no stage waits for another. A switch ends all
+// stages, because the others were planned against the state before it.
 //
-// Pure. Thread: one while it changes; a copy shares the large parts. Owner: the MetaState.
+// Pure. Thread: one at a time while it changes; copies share the large parts. Owner: MetaState.
 #pragma once
 
 #include <chrono>
@@ -36,45 +36,46 @@ class Staging {
     static constexpr std::size_t kStagesMax = 16;
     static constexpr std::size_t kWritersMax = 4'000'000;
 
-    // The stage that was switched last; 0: none yet.
+    // Returns the stage that was switched last, or 0 if there is none yet.
     [[nodiscard]] uint64_t switched() const { return switched_; }
     [[nodiscard]] const Stages& stages() const { return stages_; }
-    // The views point into this object. Nothing: it has not exactly that many parts.
+    // Returns nullopt unless the stage has exactly `parts` parts. The views point into this object.
     [[nodiscard]] std::optional<std::vector<StagedChange>> changes_of(uint64_t stage,
                                                                       uint32_t parts) const;
-    // Empty: no apply has written the record.
+    // Returns an empty view if no `apply` has written the record.
     [[nodiscard]] std::string_view writer_of(RecordKind kind, std::string_view name) const;
-    // In the order of the names, while `visit` returns true.
+    // Calls `visit` with each record's name and writer, in order of name, until it returns false.
     void scan_writers(RecordKind kind,
                       const std::function<bool(std::string_view, std::string_view)>& visit) const;
 
     [[nodiscard]] MetaCode add(const StageChanges& command, storage::StateBatch& batch);
     void drop(uint64_t stage, storage::StateBatch& batch);
-    // Takes the writers of `changes` and ends every stage. False: too many, and nothing changes.
+    // Records the writers of `changes` and ends every stage. Returns false, and changes nothing, if
+    // there would be more than kWritersMax writers.
     [[nodiscard]] bool finish(uint64_t stage, std::span<const StagedChange> changes,
                               storage::StateBatch& batch);
 
-    // Loads a record, in the order of the keys. False: it is damaged.
+    // Loads one stored record; call it in key order. Returns false if the record is damaged.
     [[nodiscard]] bool take(uint8_t kind, std::string_view key, std::string_view value);
     void digest(RecordWriter& out) const;
 
   private:
     uint64_t switched_ = 0;
     Stages stages_;
-    UserTable writers_;  // by the kind of the record and its name
+    UserTable writers_;  // keyed by the record's kind (one byte) and name
 };
 
-// What the brokers keep in `meta`, as of one moment.
+// Holds the records that the brokers keep in `meta`, all as of one moment.
 struct BrokerRecords {
     // style-exempt(shared_ptr): see MetaState::users().
     std::shared_ptr<const MetaUsers> users;
-    // Null: see Cluster::rules(). style-exempt(shared_ptr): the same.
+    // May be null; see Cluster::rules(). style-exempt(shared_ptr): as for `users`.
     std::shared_ptr<const MetaRules> rules;
-    std::shared_ptr<const MetaTexts> connectors;  // style-exempt(shared_ptr): the same
-    std::shared_ptr<const Staging> staging;       // style-exempt(shared_ptr): the same
+    std::shared_ptr<const MetaTexts> connectors;  // style-exempt(shared_ptr): as for `users`
+    std::shared_ptr<const Staging> staging;       // style-exempt(shared_ptr): as for `users`
 };
 
-// Finds the stages whose client has gone. The leader of `meta` drops them.
+// Finds abandoned stages, which have not grown for kPatience. The leader of `meta` drops them.
 class StageWatch {
   public:
     static constexpr std::chrono::seconds kPatience{120};
@@ -83,7 +84,7 @@ class StageWatch {
                                                    std::chrono::nanoseconds now);
 
   private:
-    // When a stage was first seen with that many parts.
+    // Maps a stage and its number of parts to the time at which that pair was first seen.
     std::map<std::pair<uint64_t, uint32_t>, std::chrono::nanoseconds> seen_;
 };
 

@@ -46,7 +46,8 @@ void UserTable::apply(const TextChange& change) {
     if (before == nullptr ? !change.text : change.text == *before) return;
     if (empty() && change.text) return append(change.name, *change.text);
     const auto slot = pages_.begin() + static_cast<std::ptrdiff_t>(page_of(change.name));
-    // The original of this table still holds its pages, so one without a second owner is new.
+    // Copy on write. The table that this one was copied from still holds its pages, so a page with
+    // a single owner was created by this call of with(), and no other thread can see it.
     if (slot->use_count() > 1) *slot = shared_page(**slot);
     Page& page = **slot;
     const auto at = std::ranges::lower_bound(page, change.name, {}, &Entry::first);
@@ -99,7 +100,7 @@ const UserTable::Entry& UserTable::pick_user(uint64_t hash) const {
     const Page& page = *pages_[hash % pages_.size()];
     const Entry& picked = page[(hash >> 32U) % page.size()];
     if (is_user(picked.first)) return picked;
-    // The other names stand together, so a user is at one of the ends.
+    // The names that begin with # are adjacent, so the first or the last entry is a user.
     const Entry& last = pages_.back()->back();
     return is_user(last.first) ? last : pages_.front()->front();
 }

@@ -1,7 +1,7 @@
-// The users that `meta` holds, sorted by name. A change makes another table that shares all the
-// pages that it leaves alone, so it costs about the same however many users there are.
+// Holds the users in `meta`, sorted by name. A change creates a new table that shares all pages
+// that it does not touch, so it costs about the same however many users there are.
 //
-// Names that begin with # are no users: brokers keep bans, tokens, tenants and queues under them.
+// Names that begin with # are not users: brokers keep bans, tokens, tenants and queues under them.
 // Pure. Thread: any; immutable. Errors: none.
 #pragma once
 
@@ -19,7 +19,7 @@ namespace quorate::cluster {
 
 struct TextChange {
     std::string_view name;
-    std::optional<std::string_view> text;  // none: it is removed
+    std::optional<std::string_view> text;  // If unset, the entry is removed.
 };
 
 [[nodiscard]] inline bool is_user(std::string_view name) {
@@ -31,32 +31,32 @@ class UserTable {
     using Entry = std::pair<std::string, std::string>;  // name and text
 
     [[nodiscard]] UserTable with(std::span<const TextChange> changes) const;
-    // Before it is shared. Requires: `name` follows all others.
+    // Adds an entry in place. Requires: the table is not shared yet, and `name` sorts last.
     void append(std::string_view name, std::string_view text);
 
-    // The text; null: there is none.
+    // Returns the text stored under `name`, or null if there is none.
     [[nodiscard]] const std::string* find(std::string_view name) const;
     [[nodiscard]] bool contains(std::string_view name) const { return find(name) != nullptr; }
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] bool empty() const { return size_ == 0; }
     [[nodiscard]] std::size_t user_count() const { return users_; }
-    // In order, from the first name that is not below `from`, while `visit` returns true.
+    // Visits entries in order, from the first name not below `from`, until `visit` returns false.
     void scan(std::string_view from, const std::function<bool(const Entry&)>& visit) const;
-    // The entries of the pages that `other` does not share.
+    // Visits the entries of those pages that this table does not share with `other`.
     void scan_unshared(const UserTable& other,
                        const std::function<void(const Entry&)>& visit) const;
-    // Some user. Requires: user_count() > 0.
+    // Returns an arbitrary user, chosen by `hash`. Requires: user_count() > 0.
     [[nodiscard]] const Entry& pick_user(uint64_t hash) const;
 
   private:
     using Page = std::vector<Entry>;  // never empty
     static constexpr std::size_t kPageMax = 512;
 
-    // Where the name is or belongs. Requires: !empty().
+    // Returns the index of the page where `name` is or belongs. Requires: !empty().
     [[nodiscard]] std::size_t page_of(std::string_view name) const;
     void apply(const TextChange& change);
 
-    // style-exempt(shared_ptr): tables share them, on many threads.
+    // style-exempt(shared_ptr): tables on many threads share the pages.
     std::vector<std::shared_ptr<Page>> pages_;
     std::size_t size_ = 0;
     std::size_t users_ = 0;

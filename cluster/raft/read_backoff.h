@@ -1,7 +1,7 @@
-// The pause after a failed read of the disk. It doubles with each failure, from one tick to five
-// seconds, and begins again at one tick when reads have not failed for that long.
+// Times the pause after a failed disk read. The pause doubles with each failure, from one tick to
+// five seconds, and starts again at one tick when no read has failed for five seconds after it.
 //
-// Pure. Thread and owner: a replica's.
+// Pure. Thread: the replica's worker. Owner: the replica's RaftNode or Group.
 #pragma once
 
 #include <algorithm>

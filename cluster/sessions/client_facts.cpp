@@ -4,7 +4,7 @@
 
 namespace quorate::cluster {
 
-// Part of the stored format, as all that an event says.
+// These names are part of the stored format, like everything else in an event.
 std::string_view disconnect_cause_name(DisconnectCause cause) {
     static constexpr std::array<std::string_view, 12> kNames{
         "disconnect",     "connection_lost", "keep_alive",     "taken_over",

@@ -1,7 +1,7 @@
-// What only a client's node knows of its connection, for the events that its shard makes. Needs
-// Feature::ClientEvents.
+// Defines the details of a connection that only the client's node knows, and that its shard needs
+// for client events. They need Feature::ClientEvents.
 //
-// Pure. Thread: any; values. Errors: a reader fails on bytes that are no facts. Spec: G12.
+// Pure. Thread: any; values. Errors: read() fails its reader on malformed bytes. Spec: G12.
 #pragma once
 
 #include <cstddef>
@@ -12,17 +12,17 @@
 
 namespace quorate::cluster {
 
-// Views, as in the command that carries them. An empty text is `null` in the event.
+// The strings are views into the command that carries them. An empty one is `null` in the event.
 struct ClientFacts {
-    // Part of the stored format. write() cuts what is longer, so 512 bytes hold all facts.
+    // These are part of the stored format. write() truncates longer strings, so 512 bytes hold all.
     static constexpr std::size_t kNodeBytesMax = 128;
     static constexpr std::size_t kAddressBytesMax = 128;
     static constexpr std::size_t kListenerBytesMax = 240;
 
-    std::string_view node;      // its name
+    std::string_view node;      // the node's name
     std::string_view address;   // "192.0.2.7:50112"
     std::string_view listener;  // "tls://0.0.0.0:8883"
-    uint16_t keep_alive_s = 0;  // as in force
+    uint16_t keep_alive_s = 0;  // the keep-alive that is in force
 
     bool operator==(const ClientFacts&) const = default;
 
@@ -43,7 +43,7 @@ struct ClientFacts {
     }
 };
 
-// Why a connection has ended. Part of the stored format: never renumber.
+// Says why a connection has ended. The values are part of the stored format: never renumber them.
 enum class DisconnectCause : uint8_t {
     Disconnect = 0,  // the client sent DISCONNECT
     ConnectionLost = 1,
@@ -54,12 +54,12 @@ enum class DisconnectCause : uint8_t {
     QuotaExceeded = 6,
     Kicked = 7,
     Server = 8,   // stop, drain, overload
-    Refused = 9,  // after its Attach
+    Refused = 9,  // the connection was refused after its Attach
     Asleep = 10,
     NodeDown = 11,
 };
 
-// The `reason` of a `disconnected` event.
+// Returns the `reason` field of a `disconnected` event.
 [[nodiscard]] std::string_view disconnect_cause_name(DisconnectCause cause);
 
 }  // namespace quorate::cluster

@@ -56,8 +56,8 @@ void put_letter_counters(SessionId session, const DeadLetters::Queue& queue,
 
 }  // namespace
 
-// Letters of other kinds may have the same place. They came before the message was queued, or
-// stand for a part of it, so its own letter is the last one there.
+// Letters of other kinds may have the same place. They came before the message was queued, or stand
+// for a part of it, so the message's own letter is the last one with that place.
 uint64_t DeadLetters::Queue::letter_of(MessageNumber message) const {
     auto at = order.upper_bound({message, UINT64_MAX});
     if (at == order.begin() || (--at)->first != message) return 0;

@@ -1,11 +1,11 @@
-// The dead letters of connectors' sessions: rejected messages that wait for an operator.
+// Holds the dead letters of connectors' sessions: rejected messages that wait for an operator.
 //
-// They stand beside the session's queue, in its shard, so that one command moves a message from
-// here to there. Each holds a reference to a stored body, and a redrive hands that reference on.
-// Their numbers rise from 1 within a session. Causes are only in the store.
+// They are in the same shard as the session's queue, so that one command can move a message between
+// the two. Each letter holds a reference to a stored body, and a redrive passes that reference on.
+// Letters are numbered from 1 within a session. Their causes are only in the store, not in memory.
 //
-// Thread: the shard's worker. Owner: ShardState. Errors: load() and read() answer Corrupt with the
-// key. Bounded: by ShardState. Spec: R-12.
+// Thread: the shard's worker. Owner: ShardState. Errors: load() and read() return Corrupt with the
+// key. Bounded: ShardState enforces the limits. Spec: R-12.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,8 @@ class DeadLetters {
   public:
     struct Letter {
         BodyId body;
-        // The number of its message in the queue. Without one, the queue's next when it came.
+        // Holds the message's number in the queue. For a message that was not queued, it holds the
+        // number that the queue would have given next when the letter arrived.
         MessageNumber place;
         uint32_t message_bytes = 0;
         uint32_t cause_bytes = 0;
@@ -43,17 +44,17 @@ class DeadLetters {
     };
     struct Queue {
         uint64_t next = 1;
-        uint64_t dropped = 0;  // by limits and budgets
+        uint64_t dropped = 0;  // letters dropped by limits and budgets
         uint64_t bytes = 0;
         std::map<uint64_t, Letter> letters;  // by number
-        // Place and number of all but the Partial ones: the order of a redrive.
+        // Holds the place and number of each letter that is not Partial, in redrive order.
         std::set<std::pair<MessageNumber, uint64_t>> order;
 
-        // The number of the letter of that queued message; 0: it has none.
+        // Returns the number of that queued message's letter, or 0 if it has none.
         [[nodiscard]] uint64_t letter_of(MessageNumber message) const;
     };
 
-    // Null: the session has never had one.
+    // Returns null if the session has never had a dead letter.
     [[nodiscard]] const Queue* find(SessionId session) const;
     [[nodiscard]] const std::map<SessionId, Queue>& all() const { return queues_; }
     [[nodiscard]] uint64_t size() const { return size_; }
@@ -70,7 +71,7 @@ class DeadLetters {
     void erase(SessionId session, MessageStore& bodies, storage::StateBatch& batch);
 
     [[nodiscard]] uint64_t digest() const;
-    // After the bodies.
+    // Requires: `bodies` is loaded.
     [[nodiscard]] Status load(const storage::StateStore& store, MessageStore& bodies);
 
   private:

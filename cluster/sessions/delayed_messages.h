@@ -1,8 +1,8 @@
-// The messages of one shard that wait for their time, in the order in which they fall due.
+// Holds the delayed messages of one shard, in the order in which they fall due.
 //
-// Their bodies are parked in the MessageStore, so each takes only its 32 bytes here in memory.
+// Their bodies are parked in the MessageStore, so a message takes only its 32-byte Entry in memory.
 //
-// Pure. Thread: the shard's worker. Owner: ShardState. Errors: load answers Corrupt with the key.
+// Pure. Thread: the shard's worker. Owner: ShardState. Errors: load() returns Corrupt with the key.
 // Spec: G20, R-19.
 #pragma once
 
@@ -18,12 +18,12 @@
 namespace quorate::cluster {
 
 struct DelayedKey {
-    ClusterTime due;  // with the shard's downtime, like the expiry of a message
+    ClusterTime due;  // Includes the shard's downtime, like the expiry of a message.
     BodyId body;
     auto operator<=>(const DelayedKey&) const = default;
 };
 
-// A delayed message counts in the budgets for its tenant, or else for its user.
+// Names the budget account of a delayed message: its tenant, or else its user.
 struct DelayedHolder {
     std::string tenant;
     uint64_t user = 0;  // hash64 of the name; 0 for a tenant and for anonymous clients
@@ -41,7 +41,7 @@ class DelayedMessages {
         DelayedKey key;
         Holders::iterator holder;
         uint32_t bytes = 0;
-        ShardId target;  // of its topic
+        ShardId target;  // the shard of the message's topic
     };
     struct KeyOf {
         DelayedKey operator()(const Entry& entry) const { return entry.key; }
@@ -70,7 +70,7 @@ class DelayedMessages {
     Entries entries_;
     Holders holders_;
     uint64_t bytes_ = 0;
-    uint64_t digest_ = 0;  // the sum of the keys' hashes, so that no check walks a million of them
+    uint64_t digest_ = 0;  // Sums the keys' hashes, so that digest() need not walk all entries.
 };
 
 }  // namespace quorate::cluster

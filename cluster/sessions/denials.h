@@ -1,6 +1,7 @@
-// The members of a shared group that may not read a message. The message carries the list, so each
-// member is tried once whoever leads. It is stored as MessageView::author, which only wills need.
-// In a queue that counts attempts, their number stands before the list, where no hash is so small.
+// Lists the members of a shared group that may not read a message. The message carries the list, so
+// each member is tried once, whichever node leads. The list is stored in MessageView::author, which
+// group messages do not otherwise need. In a queue that counts delivery attempts, the count
+// precedes the list. It is recognized by its size: a 64-bit hash is practically never so small.
 //
 // Pure. Thread: any; a view. Errors: none. Spec: G9, rules "Shared groups".
 #pragma once
@@ -22,18 +23,18 @@ class Denials {
     static constexpr std::size_t kMembersMax = 1024;
 
     Denials() = default;
-    // IDs in ascending order, so that equal lists have equal bytes.
+    // `bytes` holds the member IDs in ascending order, so that equal lists have equal bytes.
     explicit Denials(std::string_view bytes) : bytes_(bytes) {}
     explicit Denials(const mqtt::MessageView& message)
         : bytes_(message.author.substr(attempts_of(message) != 0 ? kIdBytes : 0)) {}
 
-    // How often members were sent the message and did not acknowledge it.
+    // Returns how often members were sent the message and did not acknowledge it.
     [[nodiscard]] static uint32_t attempts_of(const mqtt::MessageView& message) {
         if (message.author.size() < kIdBytes) return 0;
         const uint64_t first = RecordReader(message.author).u64();
         return first <= kAttemptsMax ? static_cast<uint32_t>(first) : 0;
     }
-    // The flat message with one more of those.
+    // Returns the encoded message with its count of attempts raised by one.
     [[nodiscard]] static std::string add_attempt(const mqtt::MessageView& message) {
         return encode(message, std::min(attempts_of(message) + 1, kAttemptsMax),
                       Denials(message).bytes());
@@ -45,9 +46,9 @@ class Denials {
         member.write(out);
         return hash64(bytes);
     }
-    // The flat message with one more member in its list. A declared queue also offers a message
-    // whose list is full, or to a listed member after the rules have changed; the list then begins
-    // anew.
+    // Returns the encoded message with `member` added to its list. A declared queue also offers a
+    // message whose list is full, or offers it to a listed member after the access rules have
+    // changed. In both cases the list starts over.
     [[nodiscard]] static std::string add(const mqtt::MessageView& message,
                                          const Destination& member) {
         const uint64_t id = id_of(member);
@@ -83,7 +84,7 @@ class Denials {
     [[nodiscard]] uint64_t id_at(std::size_t offset) const {
         return RecordReader(bytes_.substr(offset)).u64();
     }
-    // Of the first ID that is not below `id`.
+    // Returns the offset of the first ID that is not below `id`.
     [[nodiscard]] std::size_t offset_of(uint64_t id) const {
         std::size_t at = 0;
         while (at + kIdBytes <= bytes_.size() && id_at(at) < id)

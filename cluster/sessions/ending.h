@@ -1,5 +1,5 @@
-// Why a message leaves a queue or an outbox. Whatever removes one asks for this, and only
-// DropCounts::drop() makes one for a message that goes nowhere.
+// Says why a message leaves a queue or an outbox. Code that removes a message requires an Ending,
+// and only DropCounts::drop() can create one for a dropped message, so every drop is counted.
 //
 // Pure. Thread: any; a value. Spec: G1.
 #pragma once
@@ -13,14 +13,14 @@ namespace quorate::cluster {
 
 class Ending {
   public:
-    // Its receiver has settled it.
+    // The receiver has acknowledged the message.
     [[nodiscard]] static constexpr Ending delivered() { return Ending(); }
-    // Its receiver has settled it with a failure code.
+    // The receiver has acknowledged the message with a failure code.
     [[nodiscard]] static constexpr Ending rejected() { return Ending(kRejected); }
-    // Another queue, an outbox or a dead letter accounts for it from now on.
+    // Another queue, an outbox or a dead letter accounts for the message from now on.
     [[nodiscard]] static constexpr Ending moved() { return Ending(); }
 
-    // These two give what a command's receipt names. It is empty for a message that has arrived.
+    // These two return the reason for a command's receipt. It is empty if the message has arrived.
     [[nodiscard]] static std::string_view reason_of(DropReason reason) {
         return LabelInfo<DropReason>::values[static_cast<std::size_t>(reason)];
     }
@@ -36,7 +36,7 @@ class Ending {
     friend class DropCounts;
     explicit constexpr Ending(uint8_t code = kArrived) : code_(code) {}
 
-    uint8_t code_;  // one of those two, or a DropReason
+    uint8_t code_;  // kRejected, kArrived or a DropReason
 };
 
 }  // namespace quorate::cluster

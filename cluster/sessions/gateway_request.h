@@ -1,7 +1,7 @@
-// What an Attach and a Detached of an MQTT-SN client say beyond MQTT. Needs
+// Defines what the Attach and Detached commands of an MQTT-SN client carry beyond MQTT. They need
 // Feature::SleepingClients.
 //
-// Pure. Thread: any; a value. Errors: a reader fails on bytes that are no request. Spec: R-11.
+// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: R-11.
 #pragma once
 
 #include <cstddef>
@@ -13,11 +13,11 @@
 namespace quorate::cluster {
 
 struct GatewayRequest {
-    // Attaches only a session that sleeps, and changes none of its settings. Excludes the others.
+    // Attaches only a sleeping session, and changes none of its settings. Excludes the other flags.
     bool wake = false;
     // The session ends when it is detached for any cause but sleep, and when its sleep runs out.
     bool transient = false;
-    // An Attach without a will deletes the stored will, which otherwise is in force again.
+    // An Attach without a will deletes the stored will. Without this flag, that will applies again.
     bool deletes_will = false;
 
     void write(RecordWriter& out) const {
@@ -32,12 +32,12 @@ struct GatewayRequest {
     }
 };
 
-// What a connection leaves for the session's next one. Needs Feature::GatewayNotes.
+// Holds what a connection leaves for the session's next connection. Needs Feature::GatewayNotes.
 struct GatewayFarewell {
     static constexpr std::size_t kNotesBytesMax = 4096;  // part of the stored format
 
     std::string notes;  // the shard does not read them
-    // Its loop keeps a DTLS association, and is told when the client attaches again.
+    // The connection's event loop keeps a DTLS association, and is notified of the next Attach.
     bool keeps_association = false;
 
     void write(RecordWriter& out) const {

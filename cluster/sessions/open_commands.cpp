@@ -11,7 +11,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kCommandRecordVersion = 1;
-constexpr uint64_t kOpenCommandBytes = 144;  // its node in the map
+constexpr uint64_t kOpenCommandBytes = 144;  // the memory of one node of `open_`
 
 void write_open(RecordWriter& out, const OpenCommands::Open& command) {
     out.u8(kCommandRecordVersion);

@@ -1,9 +1,9 @@
-// The commands to devices that this shard has accepted and that have not ended, by their bodies.
+// Tracks the commands to devices that this shard has accepted and that have not ended, by body ID.
 //
-// A command is a message in a session's queue, or in the outbox on its way to a clean session. What
-// is kept here says who is told of its end. It is in memory, because applying reads no store.
+// A command is a message in a session's queue, or in the outbox on its way to a clean session. Its
+// record here says where to report its outcome. It is in memory, because applying reads no store.
 //
-// Pure. Thread: the shard's worker. Owner: ShardState. Errors: load answers Corrupt with the key.
+// Pure. Thread: the shard's worker. Owner: ShardState. Errors: load() returns Corrupt with the key.
 // Spec: G19, R-18.
 #pragma once
 
@@ -19,10 +19,10 @@ namespace quorate::cluster {
 
 // The end of a command is reported to a receipt topic, to a waiting caller, or to both.
 struct CommandAudience {
-    // The flat message for the receipt topic, whose payload is a JSON object that lacks its
-    // outcome and its closing brace. Empty: there is no receipt.
+    // This is the encoded message for the receipt topic, or empty if there is no receipt. Its
+    // payload is a JSON object that still lacks the outcome and the closing brace.
     std::string receipt{};
-    uint64_t ticket = 0;  // the waiter's name for the command; 0: nobody waits
+    uint64_t ticket = 0;  // the waiting caller's correlation ID; 0 if nobody waits
     ConnectionRef waiter{};
 
     void write(RecordWriter& out) const;
@@ -37,7 +37,7 @@ class OpenCommands {
     };
 
     void add(BodyId body, Open command, storage::StateBatch& batch);
-    // Null: the body is not that of a command.
+    // Returns null if the body does not belong to a command.
     [[nodiscard]] const Open* find(BodyId body) const;
     [[nodiscard]] std::optional<Open> take(BodyId body, storage::StateBatch& batch);
 

@@ -1,8 +1,8 @@
-// The packet identifiers of a queue whose window counts messages.
+// Assigns the packet identifiers of a queue whose window counts messages.
 //
 // Identifiers are given in order: 1 + ((number + offset) mod 65,535). The offset starts at 0 and
-// rises only to pass an identifier that an old, unacknowledged message still holds, so a few runs
-// describe them all. An entry that is *pinned* keeps its identifier apart from the runs.
+// rises only to skip an identifier that an old, unacknowledged message still holds, so a few runs
+// describe them all. The identifier of a *pinned* entry is stored explicitly, outside the runs.
 //
 // Pure. Thread: the shard's worker. Owner: SessionQueue. Errors: read() fails on damaged bytes.
 #pragma once
@@ -23,17 +23,17 @@ class PacketIds {
 
     // Requires: the number was given an identifier, and is pinned or not yet forgotten.
     [[nodiscard]] PacketId of(MessageNumber number) const;
-    // Number and offset. Entries that are less than kCount apart have different identifiers.
+    // Returns number + offset. Positions less than kCount apart have different identifiers.
     [[nodiscard]] uint64_t position(MessageNumber number) const;
-    // Whether a pinned entry has the identifier that `number` would get.
+    // Returns whether a pinned entry has the identifier that `number` would get.
     [[nodiscard]] bool collides(MessageNumber number) const;
-    // `number` and all later ones get the next identifier. Requires: none later has one yet.
+    // Shifts the identifiers from `number` on by one. Requires: no later number has one yet.
     void skip(MessageNumber number);
 
     void pin(MessageNumber number);
     void unpin(MessageNumber number);
     [[nodiscard]] const std::map<MessageNumber, PacketId>& pinned() const { return pinned_; }
-    // Only pinned numbers below `first` are asked for from now on.
+    // Discards the runs below `first`. Afterwards, only pinned numbers below it may be looked up.
     void forget_below(MessageNumber first);
 
     void write(RecordWriter& out) const;

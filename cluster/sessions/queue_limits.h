@@ -1,6 +1,6 @@
-// What the queue of one session takes, how large it may become, and what happens when it is full.
+// Defines what a session's queue accepts, how large it may grow, and what it does when full.
 //
-// Pure. Thread: any; a value. Errors: a reader fails on bytes that are no limits. Spec: G11.
+// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G11.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace quorate::cluster {
 
-// What happens to a message for a full queue. Whatever is dropped is counted. Stored format.
+// Says what a full queue does with a message. Every drop is counted. Part of the stored format.
 enum class QueuePolicy : uint8_t {
     DropOldest,
     DropNewest,
@@ -29,18 +29,19 @@ struct QueueLimits {
     uint16_t partitions = 1;
     // A QoS 0 message that matches a subscription of QoS 1 or 2 is promoted: queued at QoS 1.
     bool queue_qos0 = false;
-    // Above 0, the session is a history: it keeps its messages in a log for so many seconds, within
-    // `bytes_max`, and queues nothing. It stays one until it ends. Needs Feature::Histories.
+    // If above 0, the session is a history: it keeps its messages in a log for that many seconds,
+    // within `bytes_max`, and queues nothing. It stays a history until it ends. Needs
+    // Feature::Histories.
     uint32_t history_age_s = 0;
-    // Above 0, the queues with this `account` may hold so much together on each node. Needs
-    // Feature::Isolation.
+    // If above 0, the queues with this `account` may together hold that many bytes on each node.
+    // Needs Feature::Isolation.
     uint64_t total_bytes = 0;
     uint64_t account = 0;
 
-    // Set in the stored policy when those three follow, which they do unless all are defaults.
-    static constexpr uint8_t kSelectionFollows = 0x80;
-    static constexpr uint8_t kHistoryFollows = 0x40;  // the age, before those three
-    static constexpr uint8_t kTotalFollows = 0x20;    // with its account, before the age
+    // These bits of the stored policy byte say which optional fields follow; defaults are omitted.
+    static constexpr uint8_t kSelectionFollows = 0x80;  // partition, partitions, queue_qos0; last
+    static constexpr uint8_t kHistoryFollows = 0x40;    // history_age_s; second
+    static constexpr uint8_t kTotalFollows = 0x20;      // total_bytes, account; first
 
     [[nodiscard]] bool has_selection() const { return partitions != 1 || queue_qos0; }
 

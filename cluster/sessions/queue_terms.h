@@ -1,6 +1,6 @@
-// What makes a shared group a declared queue, as its shard stores it.
+// Defines the settings that make a shared group a declared queue, as its shard stores them.
 //
-// Pure. Thread: any; a value. Errors: a reader fails on bytes that are no terms. Spec: G18, R-17.
+// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G18, R-17.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,8 @@ struct QueueTerms {
     uint32_t deliveries_max = 0;  // 0: no message becomes a dead letter
     // The group holds the dead letters of a queue, and no route leads to it.
     bool dead_letters = false;
-    // The cluster whose `meta` defined it. A restore begins another, which may lack the definition.
+    // Names the cluster whose `meta` defined the queue. A restore starts another cluster, whose
+    // `meta` may lack the definition; the queue must not be deleted for that.
     uint64_t cluster = 0;
 
     bool operator==(const QueueTerms&) const = default;
@@ -42,7 +43,7 @@ struct QueueTerms {
     }
 };
 
-// It follows the share name of a queue's dead letters. The name of a queue cannot contain it.
+// This suffix turns a queue's share name into that of its dead letters. No queue name contains it.
 inline constexpr std::string_view kDeadLetterSuffix = ":dead";
 
 // Turns a queue's "name/filter" into that of its dead letters.

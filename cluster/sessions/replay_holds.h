@@ -1,10 +1,10 @@
-// Live messages that arrive for durable sessions while these wait for retained messages.
+// Holds the live messages that arrive for durable sessions while these wait for retained messages.
 //
 // Live messages of a connected session are *held* outside its queue, so that the retained ones get
 // the lower numbers. Each live message that was also retained leaves a *mark*, by which the replay
 // skips that value. A mark goes when its message is dropped, and all go with the last replay.
 //
-// Thread: the shard's worker. Owner: ShardState, which bounds what is held. Errors: load answers
+// Thread: the shard's worker. Owner: ShardState, which bounds what is held. Errors: load() returns
 // Corrupt with the key. Spec: R-4; docs/ordering.md.
 #pragma once
 
@@ -22,26 +22,26 @@ namespace quorate::cluster {
 class ReplayHolds {
   public:
     struct Held {
-        ReplayId after;      // it waits for the replays up to this one
+        ReplayId after;      // The message waits for all replays up to this one.
         uint64_t topic = 0;  // hash64
-        EntryRecord entry;   // with a reference to a body
+        EntryRecord entry;   // Holds a reference to a body.
     };
     struct Mark {
         ReplayId after;        // the session's newest replay when the message came
         uint64_t payload = 0;  // hash64
-        BodyId held;           // while the message is held,
-        MessageNumber number;  // and once it is queued
+        BodyId held;           // Set while the message is held.
+        MessageNumber number;  // Set once the message is queued.
     };
     struct Hold {
         ClusterTime progress_at;
         std::map<BodyId, Held> held;  // bodies are numbered in order of arrival
         uint64_t bytes = 0;
         std::map<uint64_t, Mark> marks;            // by topic
-        std::map<MessageNumber, uint64_t> topics;  // of the marks of queued messages
+        std::map<MessageNumber, uint64_t> topics;  // the marked topic of each queued message
     };
 
     [[nodiscard]] const Hold* find(SessionId session) const;
-    // Creates the session's hold if it has none. The changes below require one.
+    // Creates the session's hold if needed. hold(), take_first() and set_mark() require one.
     void note_progress(SessionId session, ClusterTime now, storage::StateBatch& batch);
     void hold(SessionId session, Held message, storage::StateBatch& batch);
     // Requires: a message is held.
@@ -50,7 +50,7 @@ class ReplayHolds {
                   storage::StateBatch& batch);
     // Requires: no message is held.
     void erase(SessionId session, storage::StateBatch& batch);
-    // The session, which may have no hold, will never get this message of its queue.
+    // Removes the mark, if any, of a queued message that was dropped. The session needs no hold.
     void dropped(SessionId session, MessageNumber number, storage::StateBatch& batch);
 
     [[nodiscard]] bool empty() const { return holds_.empty(); }

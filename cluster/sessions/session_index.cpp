@@ -11,7 +11,8 @@ uint32_t SessionIndex::hash_of(SessionId id) {
     return static_cast<uint32_t>((id.value() * 0x9E3779B97F4A7C15U) >> 32U);
 }
 
-// The address is a seed that clients do not know. The tables are never iterated, so it never shows.
+// The object's address is a seed that clients do not know, so they cannot choose colliding IDs. It
+// differs between replicas, which is harmless because the hash tables are never iterated.
 uint32_t SessionIndex::hash_of(std::string_view client_id) const {
     return static_cast<uint32_t>(hash64(client_id, reinterpret_cast<uintptr_t>(this)));
 }

@@ -33,12 +33,12 @@ class SessionIndex {
 
     // Requires: no other session has its id or its client id.
     void add(std::unique_ptr<Session> session);
-    // Destroys it. Requires: it was added.
+    // Destroys the session. Requires: it was added.
     void erase(const Session& session);
 
   private:
     struct Slot {
-        static constexpr uint32_t kEighthsMax = 7;
+        static constexpr uint32_t kEighthsMax = 7;  // The table grows when it is 7/8 full.
         Session* session = nullptr;
         uint32_t hash = 0;
         [[nodiscard]] bool free() const { return session == nullptr; }

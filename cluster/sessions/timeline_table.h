@@ -1,6 +1,6 @@
-// The Timelines of a shard's connectors, and the token that new numbers get.
+// Holds the Timelines of a shard's connectors, and the token that new message numbers get.
 //
-// Thread: the shard's worker. Owner: ShardState. Errors: load() answers Corrupt with the key.
+// Thread: the shard's worker. Owner: ShardState. Errors: load() returns Corrupt with the key.
 // Spec: G16.
 #pragma once
 
@@ -18,23 +18,23 @@ class TimelineTable {
     void set_present(uint64_t token, storage::StateBatch& batch) {
         (void)begin({}, token, {1, 0}, batch);
     }
-    // 0: the shard has never been alone.
+    // Returns the token for new numbers, or 0 if the shard has never begun a timeline.
     [[nodiscard]] uint64_t present() const { return of({}).token_of(UINT64_MAX); }
 
     struct Numbers {
         uint64_t next = 0;
         uint64_t kept = 0;
     };
-    // As Timelines::begin(), unless the session is on that timeline.
+    // Calls Timelines::begin(), unless the session is already on the timeline of `token`.
     [[nodiscard]] bool begin(SessionId session, uint64_t token, Numbers numbers,
                              storage::StateBatch& batch);
     void erase(SessionId session, storage::StateBatch& batch);
     [[nodiscard]] const Timelines& of(SessionId session) const;
 
-    // Of the last timeline that began in a cluster.
+    // Describes the last timeline that began while the shard was part of a cluster.
     struct Restart {
-        uint64_t floor = 0;                  // outbox numbers and route serials go on above it
-        std::map<SessionId, Epoch> holders;  // that do not know of it, and have to attach again
+        uint64_t floor = 0;  // Outbox numbers and route serials continue above this.
+        std::map<SessionId, Epoch> holders;  // These connections predate it and must attach again.
     };
     void set_restart(Restart restart, storage::StateBatch& batch);
     [[nodiscard]] const Restart& restart() const { return restart_; }

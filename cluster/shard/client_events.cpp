@@ -12,7 +12,8 @@ namespace {
 constexpr uint64_t kEventWallMsMax = 7'258'118'400'000;
 
 std::string_view event_protocol(const Session& session, const ConnectionStart* start) {
-    // MQTT-SN is translated to version 5. Its state stays when an MQTT client resumes the session.
+    // MQTT-SN is translated to version 5. A late event has to guess from the gateway state, which
+    // stays when an MQTT client resumes the session.
     const bool perhaps_sn =
         session.gateway() != nullptr && session.version == mqtt::ProtocolVersion::V5;
     if (start != nullptr ? start->mqtt_sn : perhaps_sn) return "mqtt-sn";
@@ -34,7 +35,7 @@ std::string_view session_end_name(SessionEndCause cause) {
     return {};
 }
 
-// A tenant's events lie among its own topics, and name its clients as it knows them.
+// A tenant's events are published among its own topics, with client IDs as the tenant sees them.
 std::string event_topic_of(std::string_view prefix, const Session& session) {
     const auto [tenant, client_id] = session.own_name();
     const std::string topic = mqtt::event_topic(prefix, client_id);
@@ -85,7 +86,8 @@ void ClientEvents::count(const Session& session, int64_t difference) {
     if (session.attachment->listed_online) listed_ += difference;
 }
 
-// Only a time that was used is stored, so a replica that has restarted knows no other.
+// Updates `last_wall_ms_` only when an event uses the time. Only such a time is stored, so keeping
+// any other would make this replica differ from one that has restarted.
 uint64_t ClientEvents::take_time() {
     if (entry_wall_ms_) last_wall_ms_ = std::min(*entry_wall_ms_, kEventWallMsMax);
     return last_wall_ms_;

@@ -1,5 +1,5 @@
-// The one way in which a shard or its leader drops an acknowledged message: for a reason that the
-// metrics list, counted and logged.
+// Provides the only way for a shard or its leader to drop an acknowledged message, so that every
+// drop has a reason that the metrics list, and is counted and logged.
 //
 // Pure. Thread: any; a value. Errors: none. Spec: G1, M14.
 #pragma once
@@ -21,7 +21,7 @@ class DropCounts {
   public:
     static constexpr std::size_t kReasons = LabelInfo<DropReason>::values.size();
 
-    // `log` is for the QueueSupervisor.
+    // Counts the drop and adds it to `log`, which the QueueSupervisor reports.
     Ending drop(DropReason reason, LimitAction what, std::vector<LimitAction>& log) {
         const Ending dropped(static_cast<uint8_t>(reason));
         if (what.count == 0) return dropped;
@@ -41,6 +41,7 @@ class DropCounts {
     }
     [[nodiscard]] uint64_t total() const { return total_; }
 
+    // Adds what `part` has counted since its earlier copy `since`.
     void add(const DropCounts& part, const DropCounts& since) {
         for (std::size_t at = 0; at < kReasons; ++at)
             counts_[at] += part.counts_[at] - since.counts_[at];
@@ -52,7 +53,7 @@ class DropCounts {
     uint64_t total_ = 0;
 };
 
-// A drop that no limit has caused. `owner`: the client ID, group or shard that held the messages.
+// Describes a drop that no limit caused. `owner` names the client, group or shard of the messages.
 [[nodiscard]] inline LimitAction discarded(std::string_view owner, uint64_t count = 1) {
     return {LimitAction::Kind::Discarded, {}, {}, std::string(owner), static_cast<uint32_t>(count)};
 }
@@ -61,7 +62,7 @@ class DropCounts {
     return "shard-" + std::to_string(shard.value());
 }
 
-// What a leader has dropped outside the state machine.
+// Collects what a leader has dropped outside the state machine.
 struct LeaderDrops {
     DropCounts counts;
     std::vector<LimitAction> unlogged;

@@ -1,4 +1,4 @@
-// What one queue or history of a shard takes of a node's budgets.
+// Describes how much of a node's budgets one queue or history of a shard uses.
 //
 // Pure. Thread: any; values. Spec: G17.
 #pragma once
@@ -13,28 +13,28 @@
 namespace quorate::cluster {
 
 struct Holding {
-    // A will is never cut. The delayed messages of one holder count as one.
+    // A Will is never trimmed. All delayed messages of one account are reported as one Will.
     enum class Kind : uint8_t { Queue, Group, DeadLetters, History, Will };
 
     Kind kind = Kind::Queue;
     SessionId session{};
-    std::string_view group{};  // lives until the next apply()
-    uint64_t holder = 0;       // equal for those that count together; 0: it counts singly
+    std::string_view group{};  // valid until the next apply()
+    uint64_t holder = 0;       // Holdings with the same value form one account; 0 stands alone.
     uint64_t messages = 0;
-    uint64_t bytes = 0;  // as its limits count them
-    uint64_t disk = 0;   // with its share of the bodies that several queues have
-    uint64_t index = 0;
-    uint64_t account = 0;  // these two as in QueueLimits
+    uint64_t bytes = 0;    // counted in the same way as for the queue's limits
+    uint64_t disk = 0;     // Includes the queue's share of bodies that several queues have.
+    uint64_t index = 0;    // bytes of index in memory
+    uint64_t account = 0;  // See QueueLimits for this field and the next.
     uint64_t total_bytes = 0;
     uint32_t cap = 0;           // see CapQueue
-    bool of_tenant = false;     // which is its holder
-    uint64_t tenant_bytes = 0;  // the total of that tenant; see TrimRounds::add_tenant_totals
+    bool of_tenant = false;     // `holder` identifies a tenant.
+    uint64_t tenant_bytes = 0;  // that tenant's limit; see TrimRounds::add_tenant_totals
 };
 
-// Where a walk over the holdings of a shard goes on.
+// Records where a walk over the holdings of a shard continues.
 struct HoldingCursor {
     SessionId session{};
-    std::optional<std::string> group{};  // none: it is still among the sessions
+    std::optional<std::string> group{};  // Unset while the walk is still among the sessions.
     bool done = false;
 };
 

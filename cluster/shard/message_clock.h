@@ -3,7 +3,7 @@
 // Cluster time stands still while no replica runs. Each leader therefore commits the wall-clock
 // time of one moment, and the first leader after a stop compares it with its own.
 //
-// Pure. Thread: any; a value. Errors: a reader fails on bytes that are no clock. Spec: G8.
+// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G8.
 #pragma once
 
 #include <chrono>
@@ -17,12 +17,12 @@ namespace quorate::cluster {
 struct MessageClock {
     static constexpr uint64_t kValueMax = uint64_t{1} << 60U;  // sums cannot overflow
 
-    Term term;  // of the leader that set it; 0: none has
+    Term term;  // the term of the leader that set the clock; 0 if none has
     ClusterTime at;
     uint64_t wall_ms = 0;      // Unix time at `at`
     uint64_t downtime_ms = 0;  // since the shard was created
 
-    // How much more the wall clock has advanced than cluster time.
+    // Returns by how much more the wall clock has advanced than cluster time.
     [[nodiscard]] std::chrono::milliseconds gap_to(const MessageClock& later) const {
         return std::chrono::milliseconds(
             static_cast<int64_t>((later.wall_ms - wall_ms) - (later.at.value() - at.value())));

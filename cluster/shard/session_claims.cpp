@@ -17,7 +17,7 @@ std::optional<std::string> SessionClaims::claim(std::string_view command, const 
     return adopting;
 }
 
-// Pruned when it has doubled, so that a wave of reconnects takes linear time.
+// The set is pruned only when it has doubled, so that a wave of reconnects takes linear time.
 void SessionClaims::note_anonymous(std::string_view client_id, const ShardState& state) {
     if (anonymous_.size() >= prune_at_) {
         std::erase_if(anonymous_, [&state](const std::string& id) { return !state.unclaimed(id); });

@@ -10,7 +10,8 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::string_view kExpiredReason = "expired";
-// A clean session has no queue here whose limits would apply. It is part of the stored format.
+// A clean session has no queue in the shard whose limits would apply, so this bounds its open
+// commands. It is part of the stored format.
 constexpr uint32_t kCommandsOfCleanMax = 1000;
 
 // An entry for a connection that names no group is for that connection alone.
@@ -43,10 +44,11 @@ void ShardState::Impl::on(const SendCommand& body) {
         return answer(AnswerCode::Malformed);
     Session* session = bring_up_to_now(sessions_.find(body.client_id));
     if (!takes_commands(session, body)) {
+        // Record the refusal, so that a resent command is not answered as a duplicate of a success.
         producers_.note_refused(*header_);
         return answer(AnswerCode::NotFound);
     }
-    // A receipt cannot be refused later, so the outbox needs its room now.
+    // A receipt cannot be refused later, so the outbox must have room for it now.
     if ((!body.audience.receipt.empty() && outbox_.full(body.audience.receipt.size())) ||
         (!session->durable && commands_.size(session->id) >= kCommandsOfCleanMax))
         return answer(AnswerCode::LimitExceeded);
@@ -80,7 +82,8 @@ void ShardState::Impl::duplicate_command(const SendCommand& body) {
                                                                 : AnswerCode::NotFound);
 }
 
-// Every way out of a queue or the outbox leads here, in the entry that removes the command.
+// Every path that removes a command from a queue or the outbox calls this in the same Raft entry,
+// so the receipt is sent exactly once.
 void ShardState::Impl::end_command(BodyId id, std::string_view reason) {
     const std::optional<OpenCommands::Open> command = commands_.take(id, *batch_);
     if (!command || (mutated(RuleMutant::NoReceiptAtEnd) && reason == "session_ended")) return;
@@ -107,18 +110,19 @@ void ShardState::Impl::end_command(BodyId id, std::string_view reason) {
                                                           mqtt::QoS::AtLeastOnce, audience.waiter));
 }
 
-// The entry has left the outbox without an acknowledgement.
+// Handles an entry for a single connection that has left the outbox without an acknowledgement.
 void ShardState::Impl::return_direct(OutboxEntry entry, ReturnCause cause) {
     const OpenCommands::Open* const command = commands_.find(entry.body);
-    // Without a record it told a waiter of an end, and that waiter is gone.
+    // An entry without a record reported an outcome to a waiting caller, and that caller is gone.
     if (command == nullptr) return bodies_.release(entry.body);
     const Session* const session = sessions_.find(command->session);
     const ConnectionRef device = entry.member.connection;
-    // It can reach the loop before the answer to the device's own Attach has.
+    // The command can reach the event loop before the answer to the device's Attach. Send it again.
     if (cause == ReturnCause::Unsent && session != nullptr && session->attached() &&
         session->attachment->connection == device && !producers_.down(device.incarnation))
         return put_outbox(node_target(device), std::move(entry));
-    // A loop gets the expiry in whole seconds, and does not say why its queue has dropped one.
+    // An event loop does not say why its queue dropped a message, so expiry is inferred here. The
+    // loop knows the expiry only in whole seconds, hence the extra second.
     const bool expired = entry.expires_at != ClusterTime() &&
                          entry.expires_at.value() <= message_now().value() + 1000;
     std::string_view reason;
@@ -128,7 +132,7 @@ void ShardState::Impl::return_direct(OutboxEntry entry, ReturnCause cause) {
         reason = Ending::reason_of(DropReason::TooLarge);
     } else if (cause == ReturnCause::Dropped) {
         reason = Ending::reason_of(expired ? DropReason::Expired : DropReason::QueueMessages);
-    } else {  // Only these two are not counted by the loop or the leader.
+    } else {  // The event loop or the leader has counted the drops above, but not these two.
         const DropReason why =
             cause == ReturnCause::Denied ? DropReason::Denied : DropReason::SessionEnded;
         reason = drop(why, discarded(owner_name(identity_.shard))).reason();

@@ -1,4 +1,4 @@
-// Dead letters into their queue and out of it.
+// Stores the dead letters of connectors, and redrives or purges them.
 #include <algorithm>
 #include <utility>
 
@@ -10,7 +10,7 @@
 namespace quorate::cluster {
 namespace {
 
-// The numbers that a command takes, in the order in which it takes them.
+// Returns the numbers of the letters that the command takes, in the order in which it takes them.
 std::vector<uint64_t> chosen_letters(const DeadLetters::Queue& queue, const TakeDeadLetters& body,
                                      std::size_t max) {
     const bool redrives = body.fate == DeadLetterFate::Redrive;
@@ -49,6 +49,7 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     const DeadLetters::Queue* kept = dead_letters_.find(session->id);
     if (queued && kept != nullptr && kept->letter_of(body.number) != 0)
         return answer(AnswerCode::Applied);
+    // Only a rule sends a notice. It enters the outbox in the same step as the letter.
     if (!body.notice.empty()) {
         auto notice = decode(body.notice);
         if (!notice) return answer(AnswerCode::Malformed);
@@ -58,7 +59,8 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
         std::string flat;
         mqtt::encode_message(flat, *notice);
         put_output(*session, flat);
-        // The dead letter could be dropped before the holder's acknowledgement is committed.
+        // Settle the input now: the letter could be dropped before the rule's acknowledgement is
+        // committed, and the next connection would then handle the input again.
         if (queued) settle_inputs(*session, std::span(&body.number, 1));
     }
 
@@ -71,7 +73,8 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     letter.retain = view->retain;
     dead_letters_.add(session->id, letter, {body.at_ms, std::string(body.cause)}, *batch_);
 
-    // The newest always stays. A queue far above a lowered limit shrinks in steps.
+    // The newest letter always stays. Far above a lowered limit, one command drops only kStep
+    // letters, or as many more as keep the bytes from growing.
     kept = dead_letters_.find(session->id);
     const uint64_t bytes_before = kept->bytes - std::prev(kept->letters.end())->second.bytes();
     uint32_t dropped = 0;
@@ -99,7 +102,7 @@ void ShardState::Impl::count_dropped_letters(const Session& session, uint32_t le
         {LimitAction::Kind::LettersDropped, limit, session.id, session.client_id, letters});
 }
 
-// Live messages keep half of the queue, or the next one would push a redriven one out.
+// A redrive fills at most half of the queue, or a live message would push a redriven one out.
 bool ShardState::Impl::may_redrive(const Session& session,
                                    const DeadLetters::Letter& letter) const {
     const SessionQueue& queue = session.durable->queue;
@@ -152,7 +155,7 @@ void ShardState::Impl::on(const TakeDeadLetters& body) {
     answer(AnswerCode::Applied);
 }
 
-// Not earlier: the connection still has the message's packet ID in flight.
+// This must wait until the connection has ended, because it has the messages' packet IDs in flight.
 void ShardState::Impl::settle_dead_letters(Session& session) {
     const DeadLetters::Queue* kept = dead_letters_.find(session.id);
     if (kept == nullptr || mutated(RuleMutant::LetterRedelivered)) return;

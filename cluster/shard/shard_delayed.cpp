@@ -1,4 +1,4 @@
-// Messages that wait for their time, and then leave through the outbox like wills (G20, R-19).
+// Stores delayed messages, which leave through the outbox like wills when they are due (G20, R-19).
 #include <algorithm>
 #include <utility>
 
@@ -13,6 +13,7 @@ void ShardState::Impl::on(const Delay& body) {
     const auto view = decode(body.message);
     if (!view) return answer(AnswerCode::Malformed);
     Session* session = nullptr;
+    // A packet ID marks QoS 2 from a durable session. The session keeps it until PUBREL.
     if (body.packet_id.value() != 0) {
         session = attached_session(body.session, body.epoch);
         if (session == nullptr) return;
@@ -30,7 +31,7 @@ void ShardState::Impl::on(const Delay& body) {
                         body.packet_id.value());
         sessions_.mark(*session, SessionTable::kReceived);
     }
-    // The entry's time is rounded down, and the message must not be early by that much.
+    // The Raft entry's time is rounded down, so add 1 ms: the message must never be early.
     const ClusterTime due(expiry_of(body.delay_s).value() + 1);
     delayed_.add(due, body.message, shard_of_topic(view->topic, identity_.layout), body.holder,
                  *batch_);
@@ -40,7 +41,7 @@ void ShardState::Impl::on(const Delay& body) {
 void ShardState::Impl::duplicate_delay(const Delay& body) {
     bool taken = !producers_.was_refused(*header_);
     if (body.packet_id.value() != 0) {
-        // As for an OutboxPut, the packet identifier says whether it was taken.
+        // As for an OutboxPut, the stored packet identifier says whether the message was accepted.
         const Session* session = attached_session(body.session, body.epoch);
         if (session == nullptr) return;
         taken = std::ranges::binary_search(session->durable->received, body.packet_id.value());

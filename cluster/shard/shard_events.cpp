@@ -1,4 +1,4 @@
-// When connections and sessions get their events, and how those enter the outbox (G12, R-14).
+// Decides when connections and sessions get events, and puts them into the outbox (G12, R-14).
 #include <utility>
 
 #include "cluster/mutants.h"
@@ -12,7 +12,7 @@ bool ShardState::Impl::has_room_for_events() const {
            outbox_.event_bytes() < options_.events_bytes_max;
 }
 
-// One whose node is down is about to be detached: it would be announced only to end.
+// A connection whose node is down is left out: it is about to be detached anyway.
 bool ShardState::Impl::lacks_announcement(const Session& session) const {
     if (!options_.client_events || !session.attached() || !ClientEvents::has_events(session))
         return false;
@@ -67,7 +67,8 @@ void ShardState::Impl::announce_start(Session& session, const WaitingAttach& ask
     announce(session, &start);
 }
 
-// Owed, so neither the options nor the limit count. The connections bound these events.
+// An announced connection always gets its end event, whatever the options and the limit on pending
+// events say. The number of connections bounds these events.
 void ShardState::Impl::announce_end(Session& session, DisconnectCause cause) {
     const bool announced = session.attachment->announced_as != 0;
     if (announced && session.waiting && mutated(RuleMutant::NewcomerAnnouncedFirst))

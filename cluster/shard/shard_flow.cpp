@@ -14,7 +14,8 @@ namespace {
 // A queue that paces may grow to 1.25 times this, which has to fit SessionQueue::kSpanMax.
 constexpr uint32_t kQueueMessagesMax = 12'000'000;
 constexpr uint64_t kLongQueueBytes = uint64_t{256} << 10U;
-// A full group with connected members drops behind these, or each pick would find its message gone.
+// A full group with connected members spares this many of its oldest messages and drops behind
+// them. Otherwise each pick would find its message gone by the time it is applied.
 constexpr std::ptrdiff_t kGroupHeadMessages = 32;
 
 uint64_t with_headroom(uint64_t limit) {
@@ -33,7 +34,7 @@ QueueLimit limit_of(QueueBudget budget) {
     return budget == QueueBudget::Disk ? QueueLimit::DiskBudget : QueueLimit::IndexBudget;
 }
 
-// The limit that `messages` and `bytes` exceed, if any.
+// Returns the limit that `messages` and `bytes` exceed, if any.
 std::optional<QueueLimit> exceeded(const QueueLimits& limits, uint64_t messages, uint64_t bytes) {
     if (messages > limits.messages_max) return QueueLimit::Messages;
     if (bytes > limits.bytes_max) return QueueLimit::Bytes;
@@ -50,10 +51,12 @@ QueueLimits ShardState::Impl::limits_of(const Session& session) const {
     return limits;
 }
 
-// A group holds the backlog of all its members, so it may hold what they could.
+// A group holds the backlog of all its members, so its limit is the largest limit of a member times
+// the number of members.
 QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
     if (group.declared) {
-        // What a part cannot take goes to the home, so all parts together hold no more than that.
+        // Each part gets an equal share, so all parts together stay within the declared limit. What
+        // a part cannot take goes to the home.
         const uint32_t shares = group.is_part() ? identity_.layout.shards : 1;
         const QueueLimits& own = group.declared->limits;
         return {std::max(own.messages_max / shares, 1U), own.bytes_max / shares, own.policy};
@@ -115,8 +118,8 @@ QueueStatus ShardState::Impl::status_of(const Session& session) const {
     return status;
 }
 
-// A client that leaves its oldest message open while newer ones are dropped behind it makes the
-// span of numbers grow: from some point on the newest are dropped instead.
+// If a client leaves its oldest message unacknowledged while newer ones are dropped behind it, the
+// span of the queue's numbers keeps growing. At this span the newest messages are dropped instead.
 uint64_t ShardState::Impl::span_max(const QueueLimits& limits) const {
     return std::min(SessionQueue::kSpanMax,
                     uint64_t{limits.messages_max} * 4 + options_.queue_span_slack);
@@ -135,6 +138,8 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
         return false;
     };
 
+    // A connected client with `pace` loses nothing: its queue may exceed the limits by a quarter,
+    // and beyond that the client is evicted before any message is dropped (G11).
     if (paces && session.attached() && !flow.evicted && !mutated(RuleMutant::DropWithoutEviction)) {
         const bool count_fits = queue.messages() < with_headroom(limits.messages_max) &&
                                 queue.span() < span_max(limits);
@@ -146,6 +151,8 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
     if (flow.cap != 0 && queue.messages() <= flow.cap / 2) flow.cap = 0;
     if (flow.cap != 0 && queue.messages() >= flow.cap) return refuse(QueueLimit::Cap);
     if (bytes > limits.bytes_max) return refuse(QueueLimit::Bytes);
+    // After a limit was lowered the span may exceed its new bound. That must not refuse the newest
+    // message before the loop below has dropped the oldest.
     const bool limit_lowered = queue.messages() > limits.messages_max;
     if (queue.span() >= span_max(limits) && !limit_lowered) return refuse(QueueLimit::Messages);
 
@@ -163,7 +170,8 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
     return shrinking || queue.span() < span_max(limits) || refuse(QueueLimit::Messages);
 }
 
-// What a rule has committed cannot be refused any more. It has at most an outbox under way.
+// The outputs that a rule has committed cannot be refused any more, so a `reject` queue takes them
+// beyond its limits and holds the rule back instead. At most one full outbox is under way.
 bool ShardState::Impl::takes_output(const mqtt::MessageView& message, const GroupQueue& queue,
                                     SessionId session, std::string_view group) {
     const auto shard = mqtt::rule_shard_of(message);
@@ -191,8 +199,10 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
     };
     const auto limit = full();
     if (!limit) return GroupRoom::Made;
+    // The topic's owner has another queue to try, so nothing is dropped or counted.
     if (body.for_part) return GroupRoom::Refused;
     LimitAction action{LimitAction::Kind::Dropped, *limit, {}, share_filter_of(group.name)};
+    // Below Feature::Isolation every group acts as with `pace`, to match older replicas.
     const QueuePolicy policy = options_.isolation ? limits.policy : QueuePolicy::Pace;
     if (policy == QueuePolicy::DropNewest) {
         drop(DropReason::QueueMessages, std::move(action));
@@ -200,7 +210,7 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
     }
     const bool may_drop =
         policy == QueuePolicy::DropOldest || (body.drop_oldest && policy == QueuePolicy::Pace);
-    // Limits fall when a member leaves. The queue then keeps its length.
+    // The limits fall when a member leaves. The queue then keeps its length instead of shrinking.
     const uint64_t bytes_max = std::max(group.bytes, limits.bytes_max);
     uint32_t dropped = 0;
     for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped) {
@@ -259,6 +269,7 @@ void ShardState::Impl::evict(Session& session, QueueLimit limit) {
         {LimitAction::Kind::Evicted, limit, session.id, session.client_id, 1});
     actions_->let_go.push_back({session.attachment->connection, session.id, session.epoch, true});
     if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
+    // With 0 steps this only sets the purge timer, which then trims the queue in steps.
     trim_evicted(session, 0);
 }
 
@@ -282,7 +293,7 @@ void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked
     if (asked.queue_limits && asked.queue_limits->history_age_s != 0)
         attach_history(session, *asked.queue_limits);
     if (options_.flow_control) {
-        // A holder with an outdated definition must not turn a history into a queue.
+        // A connector with an outdated definition must not turn a history into a queue.
         if (!asked.wakes() && !flow.is_history()) set_queue_limits(session, asked.queue_limits);
         // The returning client needs the headroom above its limit, or it would be evicted again.
         trim_evicted(session, UINT64_MAX);
@@ -308,14 +319,15 @@ void ShardState::Impl::detach_queue(Session& session,
     } else {
         queue.detach_unknown();
     }
+    // An offline queue can be trimmed instead, so only a `reject` queue keeps its cap.
     if (options_.isolation && limits_of(session).policy != QueuePolicy::Reject)
         session.durable->flow.cap = 0;
     if (options_.flow_control) session.durable->flow.offline_since = std::max(now_, ClusterTime(1));
     sessions_.mark(session, SessionTable::kCursor);
 }
 
-// A session that went offline below Feature::FlowControl has no record of when. Its expiry tells;
-// without one it has been offline at least since the feature came into use.
+// A session that went offline below Feature::FlowControl has no record of when. The time is derived
+// from its expiry. Without one, it has been offline at least since the feature came into use.
 std::optional<ClusterTime> ShardState::Impl::offline_since(const Session& session) const {
     if (session.attached() || !session.durable) return std::nullopt;
     if (session.durable->flow.offline_since.value() != 0)
@@ -343,6 +355,8 @@ void ShardState::Impl::on(const TrimQueue& body) {
     Session* session = sessions_.find(body.session);
     if (session == nullptr || !session->durable) return answer(AnswerCode::NotFound);
     const QueuePolicy policy = limits_of(*session).policy;
+    // The client may have connected since this was proposed. Neither a `reject` queue nor that of a
+    // connected client with `pace` may lose messages (G11).
     const bool owed =
         policy == QueuePolicy::Reject ||
         (policy == QueuePolicy::Pace && session->attached() && !session->durable->flow.evicted);

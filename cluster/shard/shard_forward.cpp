@@ -1,4 +1,4 @@
-// The outputs of a rule into the outbox, and their inputs out of its queue, in one step.
+// Puts a rule's outputs into the outbox and settles their inputs, in one step.
 #include <algorithm>
 #include <utility>
 
@@ -46,7 +46,7 @@ void ShardState::Impl::settle_inputs(Session& session, std::span<const MessageNu
 
 void ShardState::Impl::put_output(const Session& session, std::string_view flat) {
     mqtt::MessageView message = *decode(flat);
-    // Pacing finds the rule by its publisher, and an author would make the message a will.
+    // Pacing finds the rule by the `publisher` field, and an author would make the message a will.
     if (message.publisher != session.publisher || !message.author.empty() || message.exempt) {
         message.publisher = session.publisher;
         message.author = {};
@@ -92,7 +92,8 @@ void ShardState::Impl::on(const HoldRule& body) {
     answer(AnswerCode::Applied);
 }
 
-// Settled inputs do not prove that it was applied: they may have expired since its refusal.
+// Answers a resent Forward. Open inputs mean that it was refused. Settled inputs do not prove that
+// it was applied, because they may have expired since a refusal, so the lane's record decides.
 void ShardState::Impl::duplicate_forward(const Forward& body) {
     const Session* session = forwarding_session(body);
     if (session == nullptr) return;

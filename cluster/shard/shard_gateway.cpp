@@ -1,4 +1,4 @@
-// What MQTT-SN adds to a session: topic IDs, sleep, and a will that outlives a connection.
+// Implements MQTT-SN sessions: topic IDs, sleep, and a will that outlives a connection.
 #include <algorithm>
 #include <utility>
 
@@ -12,7 +12,7 @@ namespace quorate::cluster {
 
 // Attaching.
 
-// A CONNECT that waits for a woken connection is newer than any wake-up of the same client.
+// A CONNECT that waits to take over a woken connection is newer than any wake-up, so it wins.
 bool ShardState::Impl::may_wake(const Session* session) {
     if (session == nullptr || session->gateway() == nullptr) return false;
     if (mutated(RuleMutant::WakeWithoutSleep)) return true;
@@ -73,7 +73,8 @@ void ShardState::Impl::store_farewell(Session& session, const GatewayFarewell& f
     sessions_.mark(session, SessionTable::kRecord);
 }
 
-// It stays stored until this connection ends, so that a repeat of the Attach tells its loop again.
+// The association stays stored until the new connection ends, so that a repeat of the Attach
+// notifies the old connection's event loop again.
 void ShardState::Impl::release_association(Session& session) {
     const GatewayState* const gateway = session.gateway();
     if (gateway == nullptr || !gateway->association) return;
@@ -102,6 +103,7 @@ bool ShardState::Impl::sleeps_after(Session& session, DetachHow how) {
     if (gateway == nullptr) return false;
     const bool interrupted = std::exchange(gateway->sleep_interrupted, false);
     const bool fires = how == DetachHow::Lost && mutated(RuleMutant::WokenWillAtNodeDown);
+    // A wake-up falls asleep again unless it ends normally, so a dead node fires no will.
     const bool woken = gateway->sleeping && how != DetachHow::Normal && !fires;
     gateway->sleeping =
         how == DetachHow::Asleep || woken || (interrupted && how == DetachHow::Refused);
@@ -113,7 +115,7 @@ void ShardState::Impl::set_sleep_timer(Session& session, ClusterTime at) {
     sessions_.mark(session, SessionTable::kRecord);
 }
 
-// Messages of shared groups stay: handed back at each sleep, they might never be delivered.
+// Messages of shared groups stay queued: if each sleep returned them, they might never arrive.
 void ShardState::Impl::fall_asleep(Session& session) {
     if (session.will && mutated(RuleMutant::WillAtSleep)) publish_will(session);
     set_sleep_timer(session, std::max(after_seconds(session.gateway()->sleep_s), ClusterTime(1)));

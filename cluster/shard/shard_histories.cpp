@@ -1,4 +1,4 @@
-// Sessions that are histories, and recorded messages that return to a queue (G13, R-16).
+// Records messages for sessions that are histories, and requeues recorded messages (G13, R-16).
 #include <algorithm>
 
 #include "cluster/shard/shard_impl.h"
@@ -17,8 +17,8 @@ bool takes_requeue(const Session* session) {
     return session != nullptr && session->durable && !session->durable->flow.is_history();
 }
 
-// The best QoS of the subscriptions that take a requeued message; 0: none does. Their
-// Subscription Identifiers are added to `ids`, unless that is null.
+// Returns the highest QoS of the subscriptions that take a requeued message, or QoS 0 if none does.
+// Their Subscription Identifiers are added to `ids`, unless that is null.
 mqtt::QoS requeue_qos(const DurableState& durable, std::string_view topic,
                       std::vector<uint32_t>* ids) {
     mqtt::QoS best = mqtt::QoS::AtMostOnce;
@@ -80,7 +80,7 @@ Status ShardState::Impl::load_histories(const storage::StateStore& store) {
     return {};
 }
 
-// Live messages keep half of the queue, or the next one would push a requeued one out.
+// A requeue fills at most half of the queue, or a live message would push a requeued one out.
 ShardState::RequeueRoom ShardState::Impl::requeue_room(const Session& session) const {
     const SessionQueue& queue = session.durable->queue;
     const QueueLimits limits = limits_of(session);
@@ -109,7 +109,7 @@ void ShardState::Impl::on(const Requeue& body) {
         if (!view) return answer(AnswerCode::Malformed);
         if (requeue_qos(*session->durable, view->topic, nullptr) == mqtt::QoS::AtMostOnce) continue;
         view->retain = false;
-        view->publisher = 0;  // its publisher is not to be paced for it
+        view->publisher = 0;  // The original publisher must not be paced for this copy.
         taken.push_back({flat, *view, expiry_of(view->message_expiry_s)});
         bytes += mqtt::counted_size(flat);
     }
@@ -137,7 +137,8 @@ const HistoryLog* ShardState::Impl::history_of(std::string_view client_id) const
     return session == nullptr ? nullptr : histories_.find(session->id);
 }
 
-// A purge can end inside a segment, whose record then has the time of a hidden message.
+// A purge can end inside a segment, whose record then has the time of a hidden message. In that
+// case the oldest time is read from the first visible message.
 HistoryStatus ShardState::Impl::history_status(const HistoryLog& log, ClusterTime now) const {
     HistoryStatus status = log.status(now);
     if (status.messages == 0 || status.first != log.head().first ||

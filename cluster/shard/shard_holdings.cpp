@@ -1,4 +1,4 @@
-// Who holds what of a node's budgets (G17).
+// Reports how much of a node's budgets each session and group of the shard uses (G17).
 
 #include <algorithm>
 
@@ -8,9 +8,9 @@
 namespace quorate::cluster {
 namespace {
 
-// A broadcast is stored once, so its receivers must not rank as if each had a copy. One body is
-// looked up for each 64th of the bytes, and of a very long queue only some entries are looked at.
-// Returns their number.
+// Adds the queue's share of its bodies to `holding`. A broadcast is stored once, so its receivers
+// must not rank as if each had a copy. The share is an estimate: one body is looked up for each
+// 64th of the bytes, and a very long queue is sampled. Returns about how many entries were visited.
 uint64_t add_body_shares(Holding& holding, const SessionQueue& queue, const MessageStore& bodies) {
     constexpr uint64_t kEntriesMax = 65'536;
     if (queue.body_bytes() == 0) return 0;
@@ -39,7 +39,7 @@ uint64_t add_body_shares(Holding& holding, const SessionQueue& queue, const Mess
 std::size_t ShardState::Impl::add_holdings(const Session& session,
                                            std::vector<Holding>& out) const {
     constexpr uint64_t kEntriesPerStep = 16;
-    constexpr uint32_t kWillBytesMin = 1024;  // smaller ones would only make the plan large
+    constexpr uint32_t kWillBytesMin = 1024;  // Smaller wills would only bloat the trim plan.
     const auto add = [&](Holding::Kind kind, uint64_t messages, uint64_t bytes) -> Holding& {
         const uint64_t holder = session.of_tenant ? mqtt::tenant_holder(session.own_name().tenant)
                                                   : terms_of(session).user;
@@ -88,7 +88,7 @@ std::size_t ShardState::holdings(HoldingCursor& cursor, std::size_t steps_max,
         if (group.messages.empty() && group.cap == 0) continue;
         const QueueLimits limits = impl_->limits_of(group);
         const uint64_t messages = group.messages.size();
-        // A part knows only some of the members.
+        // A spread group is an account of its own, because a part knows only some of the members.
         const bool of_user = group.terms.user != 0 && !group.is_spread() && !group.declared;
         out.push_back({Holding::Kind::Group,
                        {},

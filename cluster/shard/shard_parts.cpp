@@ -34,7 +34,8 @@ void ShardState::Impl::owe_part(const SharedGroup& group, const GroupMember& mem
     actions_->routes_wanted = true;
 }
 
-// Until then the shard may hold the part of an earlier group of that name, which is to be dropped.
+// Returns true once the part's member list is made. Until then that shard may still hold the part
+// of an earlier group with the same name, whose backlog is to be dropped.
 bool ShardState::Impl::has_part(const SharedGroup& group, ShardId shard) const {
     if (!group.is_spread() || group.is_part()) return false;
     if (shard == identity_.shard || mutated(RuleMutant::UnmadePartListed)) return true;
@@ -49,7 +50,8 @@ void ShardState::Impl::list_parts(SharedGroup& group) {
         ++members[part_of(member, identity_.shard, identity_.layout)];
     const std::size_t unmade =
         std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
-    // With some of the first parts, a hash would choose other members for a while (G15).
+    // From feature level 16, the first parts are listed all at once. With only some of them, a hash
+    // strategy would choose other members for a while, and break the order (G15).
     if (unmade > 0 && group.parts.empty() && options_.level16) return;
     set_parts(group, GroupParts(members));
 }
@@ -120,8 +122,9 @@ void ShardState::Impl::on(const SetPart& body) {
     answer(AnswerCode::Applied);
 }
 
-// A durable member that passes proves that its group has not ended: that takes a later serial. If
-// it has subscribed again, the home has yet to hear of it, and then sends the members again.
+// A durable member is current if its subscription still has the serial that the home named. That
+// proves that its group has not ended, which takes a later serial. If the member has subscribed
+// again, the home has yet to hear of it, and will then send the members again.
 bool ShardState::Impl::is_current(const std::string& filter, const GroupMember& member) const {
     if (!member.durable()) return !producers_.down(member.member.node);
     const OwedRoute route = subscriptions_.route({filter, member.member.session});
@@ -155,14 +158,14 @@ void ShardState::Impl::on(const ReturnBacklog& body) {
     answer(AnswerCode::Applied);
 }
 
-// A member of QoS 0 is sent a copy of the body, which only the outbox's driver can read.
+// A member of QoS 0 is never local: it is sent a copy of the body, and applying reads no bodies.
 std::optional<ShardState::Impl::LocalMember> ShardState::Impl::local_member(
     const SharedGroup& group, const Destination& member) {
     if (!group.is_spread() || member.kind != DestinationKind::Session ||
         member.shard != identity_.shard) {
         return std::nullopt;
     }
-    // It would overtake what the home picked before it was spread (G15).
+    // A direct move would overtake picks that the home put into the outbox before it spread (G15).
     if (options_.level16 && !group.is_part() &&
         outbox_.size({OutboxTargetKind::Session, identity_.shard, Incarnation()}) > 0)
         return std::nullopt;
@@ -198,8 +201,8 @@ void ShardState::Impl::queue_picked(const LocalMember& member, const GroupMessag
     note_member_room(*member.session);
 }
 
-// The home and the part fill the same window, and the home knows its room late. What does not fit
-// takes its turn in the part.
+// The home and the part fill the same window of a member, and the home learns late how much room is
+// left. A pick of the home that does not fit therefore waits in the part's queue.
 bool ShardState::Impl::wait_in_part(const Session& session, std::string_view filter,
                                     const Incoming& incoming) {
     const auto name = shared_group_of(filter);

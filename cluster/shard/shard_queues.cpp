@@ -62,7 +62,7 @@ bool ShardState::Impl::becomes_dead_letter(const SharedGroup& group, mqtt::Messa
     return true;
 }
 
-// They come from an outbox, which cannot be refused, so the oldest make room afterwards.
+// Dead letters come from an outbox and cannot be refused, so the oldest are dropped afterwards.
 void ShardState::Impl::trim_dead_letters(SharedGroup& group) {
     const QueueLimits limits = limits_of(group);
     for (uint32_t step = 0; step < TrimQueue::kStep && group.messages.size() > 1; ++step) {
@@ -71,8 +71,8 @@ void ShardState::Impl::trim_dead_letters(SharedGroup& group) {
     }
 }
 
-// A worker that dies of one message also leaves those behind it unacknowledged. That message is
-// most likely its oldest, so it returns last, and the others get their next attempt without it.
+// A consumer that crashes on one message also leaves the later ones unacknowledged. The culprit is
+// most likely its oldest, so that one returns last, and the others get their next attempt first.
 void ShardState::Impl::return_unacknowledged(std::vector<OutboxEntry> entries) {
     std::set<std::pair<std::string, Destination>> seen;
     std::vector<OutboxEntry> suspects;

@@ -1,4 +1,4 @@
-// Live messages of a durable session that waits for retained messages: R-4, docs/ordering.md.
+// Orders a durable session's live messages behind its retained ones (R-4, docs/ordering.md).
 #include <algorithm>
 
 #include "cluster/shard/shard_impl.h"
@@ -20,15 +20,15 @@ bool replays_topic(const DurableState& durable, std::string_view topic) {
            });
 }
 
-// The oldest and the newest. Requires: there is one.
+// Returns the IDs of the oldest and the newest pending replay. Requires: there is one.
 std::pair<ReplayId, ReplayId> replay_range(const DurableState& durable) {
     const auto [oldest, newest] = std::ranges::minmax_element(
         durable.replays, {}, [](const auto& replay) { return replay.second.id; });
     return {oldest->second.id, newest->second.id};
 }
 
-// The limit that leaves no room to hold `bytes` more. Pacing begins at half the queue's limits, and
-// sees only the queue.
+// Returns the limit that leaves no room to hold `bytes` more, if any. Holding stops at half the
+// queue's limits, because pacing begins there and does not see held messages.
 std::optional<QueueLimit> hold_limit(const DurableState& durable, const QueueLimits& limits,
                                      const ReplayHolds::Hold& hold, uint64_t bytes) {
     const uint64_t messages = durable.queue.messages() + hold.held.size();
@@ -50,6 +50,7 @@ void ShardState::Impl::push_during_replay(Session& session, const Incoming& inco
     const DurableState& durable = *session.durable;
     const mqtt::MessageView& message = incoming.view;
     const ReplayHolds::Hold* hold = holds_.find(session.id);
+    // Once a message is held, no later one may overtake it, whatever its topic.
     const bool behind = hold != nullptr && !hold->held.empty();
     if (!behind &&
         !((session.attached() || message.retain) && replays_topic(durable, message.topic))) {
@@ -59,7 +60,7 @@ void ShardState::Impl::push_during_replay(Session& session, const Incoming& inco
     if (hold == nullptr) holds_.note_progress(session.id, now_, *batch_);
     hold = holds_.find(session.id);
 
-    // A sleeper's QoS 0 has to be in the queue, or later live copies would overtake it.
+    // QoS 0 for a sleeping client must be queued, or later live copies would overtake it.
     const bool may_wait = session.attached() && entry.qos != mqtt::QoS::AtMostOnce;
     auto limit = hold_limit(durable, limits_of(session), *hold, entry.bytes);
     if (!limit && stalled(*hold, now_)) limit = QueueLimit::ReplayStall;
@@ -98,10 +99,11 @@ bool ShardState::Impl::gets_live(Session& session, const ReplayId& replay,
     if (found == hold->marks.end()) return false;
     const ReplayHolds::Mark& mark = found->second;
     const bool held = mark.held != BodyId();
-    // What is held from before a subscription has no copy for it.
+    // Skip the retained value if the same value arrives live. A message that was held before this
+    // subscription existed does not count if the subscription wants a copy of its own.
     if (mark.payload == hash64(message.payload) && ((held && !own_copy) || mark.after >= replay))
         return true;
-    // Older values are held, and must not follow this (G4).
+    // A live message of this topic is held and may be older, so it must be queued first (G4).
     if (held) release_held(session);
     return false;
 }
@@ -138,7 +140,8 @@ void ShardState::Impl::advance_hold(Session& session, bool progress) {
     if (progress) holds_.note_progress(session.id, now_, *batch_);
 }
 
-// A shard of topics may have no quorum, which must not stop the session's other messages.
+// Gives up a hold whose replay has stalled. The shard of some retained messages may have no quorum,
+// and that must not stop the session's other messages.
 void ShardState::Impl::check_hold(Session& session) {
     const ReplayHolds::Hold* hold = holds_.find(session.id);
     if (hold == nullptr || hold->held.empty()) return;

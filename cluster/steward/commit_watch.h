@@ -1,11 +1,12 @@
-// Decides whether a node lingers because each of its publishes causes many commits.
+// Decides whether a node lingers (waits for larger batches) because publishes cause many commits.
 //
 // An event loop lingers by the number of requests that it reads (InputLinger). A retained message
 // that a group, a rule and a sink read costs as much as six plain ones, so it is worth a wait at a
 // far lower rate. But the workers then wait too, and they serve the clients of all nodes. So no
-// node lingers for this reason while any has a client that may be waiting for each answer.
+// node lingers for this reason while any has a *fast client*, which may be waiting for each answer.
 //
-// Pure but for heard(). Thread: heard() any; tick() one. Owner: ClusterNodes. Errors: none.
+// Pure except for heard(). Thread: any for heard(), a single one for tick(). Owner: ClusterNodes.
+// Errors: none.
 #pragma once
 
 #include <atomic>
@@ -19,21 +20,21 @@ namespace quorate::cluster {
 class CommitWatch {
   public:
     using Time = std::chrono::nanoseconds;
-    // All of an item that says that its sender has such a client. Needs Feature::CommitLinger.
+    // A node sends this link item to say that it has a fast client. Needs Feature::CommitLinger.
     static constexpr std::string_view kFastClientItem = "\x0a";
     static constexpr std::chrono::milliseconds kRepeat{500};
 
     struct Sample {
         uint64_t entries = 0;    // written to this node's log so far
-        uint64_t publishes = 0;  // from its clients so far
+        uint64_t publishes = 0;  // received from this node's clients so far
         bool fast_client = false;
     };
     struct Step {
         bool lingers = false;
-        bool tell = false;  // the other nodes are to get kFastClientItem
+        bool tell = false;  // Send kFastClientItem to the other nodes.
     };
 
-    // About ten times a second. `period`: of the linger.
+    // Call this about ten times a second. `period` is the length of the linger.
     [[nodiscard]] Step tick(Time now, const Sample& sample, Time period) {
         const Time passed = now - std::exchange(ticked_at_, now);
         if (passed <= Time() || period <= Time()) return {};
@@ -52,7 +53,7 @@ class CommitWatch {
         return {busy && costly && now >= hurried_until_.load(), tell};
     }
 
-    // False: the item is of another kind.
+    // Takes an item from another node. Returns false if it is not kFastClientItem.
     [[nodiscard]] bool heard(Time now, std::string_view item) {
         if (item == kFastClientItem) note_fast_client(now);
         return item == kFastClientItem;
@@ -60,10 +61,11 @@ class CommitWatch {
 
   private:
     static constexpr double kSmoothing = 8;
-    // In one period. Below either, few commits would be shared.
+    // These are counts per linger period. Below either, lingering would merge few commits.
     static constexpr double kEntriesMin = 5;
     static constexpr double kPublishesMin = 0.15;
-    // Entries for each publish: four commits of three replicas. A plain durable one has two.
+    // Lingering needs this many entries a publish: four commits on three replicas. A plain durable
+    // publish causes two commits.
     static constexpr double kCostMin = 12;
 
     void note_fast_client(Time now) { hurried_until_.store(now + 3 * kRepeat); }

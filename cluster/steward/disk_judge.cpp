@@ -11,7 +11,7 @@ namespace {
 
 constexpr int kSlowerBy = 3;
 constexpr std::chrono::milliseconds kSlowWrite{24};  // a faster disk is never slow
-constexpr std::chrono::seconds kLongWrite{1};        // one of these is enough
+constexpr std::chrono::seconds kLongWrite{1};  // A single write this long can mark a disk as slow.
 constexpr std::chrono::seconds kStalledWrite{3};
 constexpr std::chrono::milliseconds kProbeAfter{300};
 constexpr std::chrono::milliseconds kReportLasts{1000};
@@ -56,10 +56,12 @@ void DiskJudge::judge(Time now, const storage::DiskPace& pace, bool outlier) {
     const bool was_slow = verdict_.speed != DiskSpeed::Normal;
     const auto count = static_cast<std::size_t>(std::ranges::count(outliers_, true));
     const bool hangs = outlier && pace.waiting >= kLongWrite;
+    // It takes more outliers to become slow than to stay slow, so that the verdict does not flap.
     if (hangs || count >= (was_slow ? kTicks / 2 : kTicks * 3 / 4)) {
         if (!was_slow) {
             const bool relapse = now < slow_until_ + hold_ + kSlowHoldMax;
             hold_ = std::clamp<Time>(relapse ? 2 * hold_ : Time(), kSlowHoldMin, kSlowHoldMax);
+            // If a hanging write caused the verdict, the disk is Stalled until that write ends.
             if (hangs) stalled_write_ = pace.writes;
         }
         slow_until_ = now + kSlowHoldMin;
@@ -76,7 +78,7 @@ DiskJudge::Time DiskJudge::median_of_last(std::size_t ticks) const {
     return sorted.at(ticks / 2);
 }
 
-// What a commit without this node has to wait for.
+// Returns the write time that a commit without this node has to wait for. Silent peers count as 0.
 DiskJudge::Time DiskJudge::delay_of_majority(std::span<const NodeId> peers) const {
     if (reports_.empty() || peers.empty()) return {};
     std::vector<Time> delays;

@@ -7,7 +7,7 @@
 // healthy cluster sends nothing. While any disk is in question, idle nodes measure theirs with
 // empty writes.
 //
-// Thread: any; time is an argument. Owner: ClusterNodes. Errors: none. Bounded by the nodes.
+// Thread: any; time is an argument. Owner: ClusterNodes. Errors: none. Bounded: one report a node.
 #pragma once
 
 #include <array>
@@ -25,24 +25,25 @@ namespace quorate::cluster {
 
 struct DiskVerdict {
     DiskSpeed speed = DiskSpeed::Normal;
-    std::chrono::nanoseconds own{};     // of a write, lately
-    std::chrono::nanoseconds others{};  // 0: too fast to be reported
-    bool on_probation = false;          // Normal, but slow too often lately
+    std::chrono::nanoseconds own{};     // the recent time of a write on this node
+    std::chrono::nanoseconds others{};  // the majority's time; 0 if too fast to be reported
+    bool on_probation = false;          // The disk has been slow repeatedly of late.
 };
 
 class DiskJudge {
   public:
     using Time = std::chrono::nanoseconds;
-    static constexpr uint8_t kReportItem = 9;  // the first byte; microseconds (u32) follow
+    static constexpr uint8_t kReportItem = 9;  // a report's first byte; microseconds (u32) follow
 
     struct Step {
-        std::string report;  // for all peers; empty: none
+        std::string report;  // Send this to all peers, unless it is empty.
         bool probe = false;  // an empty write is due
     };
-    // Every 100 ms. `peers`: the nodes that it hears. Below Feature::SelfRepair they do not report.
+    // Call this every 100 ms. `peers` are the nodes that this node hears from. `peers_report` is
+    // false below Feature::SelfRepair, where they send no reports.
     [[nodiscard]] Step tick(Time now, const storage::DiskPace& pace, std::span<const NodeId> peers,
                             bool peers_report);
-    // False: the item is no report.
+    // Takes an item from another node. Returns false if it is not a report.
     [[nodiscard]] bool heard(Time now, NodeId from, std::string_view item);
     [[nodiscard]] DiskVerdict verdict() const;
 
@@ -59,7 +60,7 @@ class DiskJudge {
 
     mutable std::mutex mutex_;  // guards the rest
     std::map<NodeId, Report> reports_;
-    std::array<Time, kTicks> delays_{};  // both: the newest first
+    std::array<Time, kTicks> delays_{};  // Both arrays have the newest tick first.
     std::array<bool, kTicks> outliers_{};
     uint64_t ticks_ = 0;
     uint64_t stalled_write_ = UINT64_MAX;

@@ -27,7 +27,7 @@ FoundingWait::Outcome FoundingWait::step(const MetaState& meta, const View& view
         meta.nodes(), [](const auto& each) { return each.second.stays() && !each.second.up(); });
     const bool at_rest =
         self != nullptr && !absent && !view.unsettled && progress.pending_groups == 0;
-    // Between two rounds of moves, only the next plan shows that more will follow.
+    // Between two rounds of moves all groups look settled. Only a new plan shows if more follow.
     if (at_rest && Planner().plan(meta, {}).empty()) return Outcome::Done;
 
     const bool late =

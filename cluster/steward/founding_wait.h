@@ -21,8 +21,9 @@ namespace quorate::cluster {
 
 class FoundingWait {
   public:
-    static constexpr std::chrono::seconds kAbsentMax{5};  // for a founder that does not run
-    // Without progress. A founder of release 0.4.0 or earlier transfers after up to 8 s.
+    static constexpr std::chrono::seconds kAbsentMax{5};  // bounds the wait if a founder is down
+    // Bounds a wait without progress. It must allow for a founder of release 0.4.0 or earlier,
+    // which takes up to 8 s to transfer a leadership.
     static constexpr std::chrono::seconds kStalledMax{10};
     static constexpr std::chrono::seconds kTotalMax{30};
 
@@ -30,19 +31,19 @@ class FoundingWait {
 
     struct View {
         NodeId self;
-        // This node is about to cause moves: it is unfit, or its zone is not recorded yet.
+        // This node is about to cause moves: it is unfit to lead, or its zone is not recorded yet.
         bool unsettled = false;
-        std::function<NodeId(GroupId)> leader_of;  // 0: unknown
+        std::function<NodeId(GroupId)> leader_of;  // Returns 0 if the leader is unknown.
     };
 
-    // Requires: every earlier call answered Waiting.
+    // Requires: every earlier call returned Waiting.
     [[nodiscard]] Outcome step(const MetaState& meta, const View& view,
                                std::chrono::nanoseconds now);
 
   private:
     struct Progress {
         std::size_t pending_groups = 0;
-        uint64_t target_versions = 0;  // their sum, which rises with each planned move
+        uint64_t target_versions = 0;  // the sum of the groups' versions; rises with each move
         bool operator==(const Progress&) const = default;
     };
 

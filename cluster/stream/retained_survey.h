@@ -1,16 +1,17 @@
-// A loop's survey: one question to each node, whose answers prove which shards have no retained
-// match of new filters, so that those need not be read.
+// Runs an event loop's survey: one request to each node, whose answers prove which shards have no
+// retained match of new filters, so that those shards need not be read.
 //
 //     empty ──add──> filling ──ask──> open ──over, take_result──> empty
 //
 // A shard is skipped only if its leader found no match, and a quorum of that leader's configuration
-// was in its term after the question left. No later leader had been elected when the question left,
-// so the leader knew every value written before. A value that is applied after its look is matched
-// with the filter's route and arrives live; that is why no filter joins an open survey. The
-// time-out only ends the wait: a shard without such a proof is read.
+// was in its term after the request left. No later leader had been elected when the request left,
+// so the leader knew every value written before. A value that is applied after the leader's check
+// is matched with the filter's route and arrives live. That needs the route to exist before the
+// request leaves, so no filter joins an open survey. The timeout only ends the wait: a shard
+// without such a proof is read.
 //
-// Pure. Thread: the loop's. Owner: the NodeLoopPort. Errors: answers that were not asked for, and
-// shards that do not exist, are ignored. Bounded: one question; one answer a node. Spec: R-4, G4.
+// Pure. Thread: the event loop's. Owner: the NodeLoopPort. Errors: unrequested answers and unknown
+// shards are ignored. Bounded: there is one open request, and one answer a node. Spec: R-4, G4.
 #pragma once
 
 #include <bitset>
@@ -31,39 +32,40 @@ namespace quorate::cluster {
 
 class RetainedSurvey {
   public:
-    // A slow leader is no quicker to read, and reading its shards would add to its load.
+    // Waiting is cheaper: a slow leader is no quicker to read, and the reads would add to its load.
     static constexpr std::chrono::milliseconds kWait{500};
 
     explicit RetainedSurvey(uint32_t shards) : shard_count_(shards) {}
 
-    // The filter's place in the result. Nothing: the survey is open or full.
+    // Returns the filter's index in the result, or nullopt if the survey is open or full.
     // Requires: the filter's route is made.
     [[nodiscard]] std::optional<uint32_t> add(std::string_view filter);
     [[nodiscard]] bool wants_to_ask() const { return !open_ && !places_.empty(); }
-    // The question for each of these nodes. Requires: wants_to_ask().
+    // Opens the survey and returns the request to send to each of `nodes`.
+    // Requires: wants_to_ask().
     [[nodiscard]] SurveyQuestion ask(std::set<NodeId> nodes, std::chrono::nanoseconds now);
     // Requires: the answer names only replicas of that node.
     void answered(NodeId from, const SurveyAnswer& answer);
-    // Every leader is confirmed, every node has answered, or the time is up.
+    // Returns true once every leader is confirmed, every node has answered, or the time is up.
     [[nodiscard]] bool over(std::chrono::nanoseconds now) const;
     [[nodiscard]] SurveyResult take_result();
 
   private:
     struct Shard {
-        TermWitness leader;  // of the highest term that has answered; term 0: none
+        TermWitness leader;  // the leader with the highest term that has answered; term 0 if none
         raft::Configuration configuration;
         std::bitset<SurveyQuestion::kFiltersMax> maybe;
         std::vector<TermWitness> witnesses;
         bool confirmed = false;
     };
 
-    // Null: there is no such shard, or it is confirmed already.
+    // Returns null if there is no such shard, or if it is confirmed already.
     [[nodiscard]] Shard* unconfirmed(ShardId id);
     void witness(Shard& shard, const TermWitness& witness);
 
     uint32_t shard_count_;
-    std::map<std::string, uint32_t, std::less<>> places_;  // by filter
-    std::string filters_;                                  // as in the question
+    std::map<std::string, uint32_t, std::less<>> places_;  // each filter's index in the request
+    std::string filters_;                                  // encoded as SurveyQuestion::filters
     bool open_ = false;
     uint64_t token_ = 0;
     std::chrono::nanoseconds deadline_{0};

@@ -1,4 +1,5 @@
-// A replica's word that it has taken part in no later term, which can replace a leadership round.
+// A witness is a replica's report that it has taken part in no later term than the leader's. It can
+// replace a round of heartbeats as proof of leadership.
 //
 // A leader of a later term needs the vote of somebody in each quorum. If the owner and the witness
 // are a quorum, none had been elected when the witness was read, and so none knew a subscriber of
@@ -22,8 +23,9 @@ struct TermWitness {
     bool operator==(const TermWitness&) const = default;
 };
 
-// Requires: `leader` leads now, has committed an entry of its term, and `configuration` is the
-// newest in its log, committed or not.
+// Returns whether the leader and the witnesses of its term are a quorum. Requires: `leader` leads
+// now and has committed an entry of its term, and `configuration` is the newest in its log,
+// committed or not.
 [[nodiscard]] inline bool confirm_together(std::span<const TermWitness> witnesses,
                                            const TermWitness& leader,
                                            const raft::Configuration& configuration) {

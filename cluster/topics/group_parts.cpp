@@ -27,8 +27,9 @@ PartLoad load_of(mqtt::ReasonCode code) {
                                      : static_cast<PartLoad>(found - kLoadCodes.begin());
 }
 
-// A connection has no state in any shard that a group could use, so any even choice will do. But a
-// part hears late that it has left, and one of QoS 0 could not return what it was sent meanwhile.
+// A clean session has no state in any shard that a group could use, so any even choice will do. A
+// member of QoS 0 stays at the home: a part learns late that a member has left, and QoS 0 messages
+// that it sent meanwhile could not be returned.
 ShardId part_of(const GroupMember& member, ShardId home, const ShardLayout& layout) {
     if (member.durable()) return member.member.shard;
     if (member.qos == mqtt::QoS::AtMostOnce && !mutated(RuleMutant::Qos0MemberInPart)) return home;

@@ -1,4 +1,4 @@
-// The parts of a shared group that is spread, as its route lists them.
+// Describes the parts of a shared group that is spread, as the group's route lists them.
 //
 // Pure values; a copy shares its bytes. Thread: any. Spec: R-13.
 #pragma once
@@ -14,7 +14,7 @@
 
 namespace quorate::cluster {
 
-// How well a part keeps up, best first. Part of the link format.
+// Says how well a part keeps up, best first. The values are part of the link format.
 enum class PartLoad : uint8_t {
     Ready,
     Lagging,  // its members have had no room for a while
@@ -22,12 +22,12 @@ enum class PartLoad : uint8_t {
     Closed,   // it is full, has no member or does not exist
 };
 
-// A part answers with its load as the reason code, and without a receiver if it has not taken the
-// message. Neither reaches a client.
+// A part's answer carries its load as the reason code, and names no receiver if the part has not
+// taken the message. These codes never reach a client.
 [[nodiscard]] mqtt::ReasonCode code_of(PartLoad load);
 [[nodiscard]] PartLoad load_of(mqtt::ReasonCode code);
 
-// The shard of the part that serves a member.
+// Returns the shard of the part that serves `member`.
 [[nodiscard]] ShardId part_of(const GroupMember& member, ShardId home, const ShardLayout& layout);
 
 class GroupParts {
@@ -44,9 +44,9 @@ class GroupParts {
     [[nodiscard]] bool empty() const { return bytes_.empty(); }
     [[nodiscard]] std::size_t size() const { return bytes_.size() / kPartBytes; }
     [[nodiscard]] bool has_one_member() const { return size() == 1 && at(0).members == 1; }
-    // In ascending order of shard.
+    // The parts are in ascending order of shard.
     [[nodiscard]] Part at(std::size_t index) const;
-    // The index of the part for a hash, each as likely as it has members. Requires: !empty().
+    // Returns the index of the part for `hash`, weighted by member count. Requires: !empty().
     [[nodiscard]] std::size_t index_of(uint64_t hash) const;
 
     void write(RecordWriter& out) const { out.text(bytes_.text()); }

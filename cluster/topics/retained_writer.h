@@ -1,4 +1,4 @@
-// The connection that wrote a retained message, and which of two such connections is older.
+// Identifies the connection that wrote a retained message, and decides which of two is older.
 //
 // Connections of one client ID are ordered by session and epoch. Those of different client IDs
 // have no common order in the cluster, so the times of day at which they began decide.
@@ -27,7 +27,7 @@ struct RetainedWriter {
     mqtt::WriterConnection connection;
     uint64_t written_us = 0;
 
-    // None for a message that names no writer.
+    // Returns nullopt for a message that names no writer.
     [[nodiscard]] static std::optional<RetainedWriter> of(std::string_view origin_bytes) {
         if (origin_bytes.empty()) return std::nullopt;
         const auto origin = mqtt::decode_origin(origin_bytes);

@@ -1,9 +1,9 @@
-// The topics that a route to a shard is for: some of the residues of hash64(topic), or all topics.
+// Selects the topics that a route to a shard is for: some residues of hash64(topic), or all topics.
 //
 // It spares the shards of a connector's other partitions a message that they would discard. Like
-// the route itself it may take too much, never too little: the shard matches again.
+// the route itself it may take too much, but never too little, because the shard matches again.
 //
-// Pure value. Thread: any. Errors: a reader fails on bytes that are no selector. Spec: rules R-4.
+// Pure value. Thread: any. Errors: read() fails its reader on malformed bytes. Spec: rules R-4.
 #pragma once
 
 #include <array>
@@ -41,10 +41,11 @@ class Selector {
 
   private:
     Selector(uint32_t modulus, uint64_t mask);
-    // Bit r is set if it takes the hashes with residue r. Requires: a multiple of modulus_.
+    // Returns a mask whose bit r is set if the selector takes the hashes with residue r. Requires:
+    // `modulus` is a multiple of modulus_.
     [[nodiscard]] uint64_t mask_for(uint32_t modulus) const;
 
-    // Bytes need no alignment, and there is a selector for each filter of a shard.
+    // Bytes avoid the padding of a uint64_t, which matters with one selector for each filter.
     std::array<uint8_t, 8> mask_{1};
     uint8_t modulus_ = 1;
 };

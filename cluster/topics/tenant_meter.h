@@ -1,6 +1,6 @@
 // `TenantMeter` counts what tenants store, and decides whether they may store more.
 //
-// No state machine decides anything by it, so replicas may be told or not.
+// No state machine's decision depends on it, so replicas stay equal whether or not they have one.
 //
 // Thread: the shards' workers, several at a time. Owner: the broker; it outlives the shards.
 #pragma once
@@ -20,10 +20,10 @@ class TenantMeter {
 
     // A replica on this node has gained or lost sessions of the tenant.
     virtual void sessions_changed(std::string_view tenant, int difference) = 0;
-    // False: may_retain() need not be asked.
+    // If this returns false, there is no need to call may_retain().
     [[nodiscard]] virtual bool has_tenants() const = 0;
-    // Asked by a topic's owner, which stores the message after a yes. `replaced` is the size of the
-    // message that the topic has.
+    // A topic's owner calls this, and stores the message if it returns true. `replaced` is the size
+    // of the topic's present retained message, if it has one.
     [[nodiscard]] virtual bool may_retain(std::string_view topic, uint64_t bytes,
                                           std::optional<uint64_t> replaced) = 0;
 };
