@@ -1,8 +1,8 @@
-// Admission control for one loop: rates, memory, sockets without a session and the node's lease,
-// and the lists of clients whose PUBLISH waits for one of them.
+// Admission control for one event loop. It enforces the limits on rates, memory and sockets without
+// a session, checks the node's leases, and lists the clients whose PUBLISH waits for one of these.
 //
-// Thread: the loop's. Owner: the front-end. Errors: what a limit does is counted and logged.
-// Bounded: a client is in at most one list.
+// Thread: the event loop's. Owner: the front-end. Errors: each action of a limit is counted and
+// logged. Bounded: a client is in at most one list.
 #pragma once
 
 #include <optional>
@@ -17,27 +17,27 @@ class Admission {
   public:
     explicit Admission(LoopContext& loop) : loop_(loop) {}
 
-    // Sockets without a session, and what they sent; false: one too many.
+    // Counts a socket without a session. Returns false above limits.max_unauthenticated.
     [[nodiscard]] bool enter_unauthenticated(Client& client);
     void leave_unauthenticated(Client& client);
-    // What the limits of its listener and its address say to a CONNECT.
+    // Checks a CONNECT against the connection limit of its address and the rate of its listener.
     [[nodiscard]] mqtt::ReasonCode admit(Client& client, const ClientTransport& transport);
-    // Counts a client that is about to attach among its tenant's connections. False: no room.
+    // Counts an attaching client among its tenant's connections. Returns false if they are full.
     [[nodiscard]] bool enter_tenant(Client& client);
-    // Whether `user` may have no further session.
+    // Returns true if the session limit of `user` or of the whole broker is reached.
     [[nodiscard]] bool sessions_full(std::string_view user) const;
-    // The same by the user's own limit alone.
+    // Returns true if the session limit of `user` is reached.
     [[nodiscard]] bool own_sessions_full(std::string_view user) const;
-    // A new session is refused with 0x97.
+    // Counts and logs that a new session was refused with 0x97.
     void note_session_refused(Client& client);
-    // True while this client id is taken over more often than limits.takeover_rate: then the holder
-    // stays for a while (at most 10 s: see the shard's own bound).
+    // Returns true while this client ID is taken over more often than limits.takeover_rate. The old
+    // connection then keeps the session for a while; the shard ends the wait after 10 s.
     [[nodiscard]] bool takeover_too_fast(Client& client);
-    // Counts it for its new address. False: that one has no room.
+    // Counts the client against its new address. Returns false if that address is at its limit.
     [[nodiscard]] bool on_address_changed(Client& client, const PeerAddress& before);
     void on_closed(Client& client);
 
-    // Around each piece of input; the channel has left `unconsumed` bytes of it.
+    // These two surround each piece of input, of which the channel has left `unconsumed` bytes.
     void before_input() { leased_ = false; }
     void after_input(Client& client, std::size_t unconsumed) {
         if (client.rate.counted_unauthenticated) [[unlikely]]
@@ -48,17 +48,18 @@ class Admission {
         if (!leased_) leased_ = loop_.port->may_accept();
         return leased_;
     }
-    // Such a PUBLISH is not judged: it waits, or is refused when the lease stays away (G9, G10).
+    // Handles a PUBLISH while the node lacks a lease, without authorizing it. The packet waits, and
+    // is refused once the lease has been missing for mqtt.publish_timeout (G9, G10).
     [[nodiscard]] PublishVerdict without_lease(Client& client, const InboundPublish& publish);
-    // Charges a PUBLISH to all rates. False: it waits, and a tick resumes the client.
+    // Charges a PUBLISH to all rates. Returns false if it must wait; a tick resumes the client.
     [[nodiscard]] bool take(Client& client, std::size_t bytes);
-    // After take(), of a large message. False: the client waits for memory.
+    // Admits a large message after take(). Returns false if the client must wait for memory.
     [[nodiscard]] bool take_large(Client& client, std::size_t bytes);
-    // A PUBLISH that was charged found no credit: it is refunded and waits for on_credit().
+    // Refunds a charged PUBLISH that found no credit, and makes it wait for on_credit().
     void await_credit(Client& client, std::size_t bytes);
-    // The same for a birth that has taken nothing of its rate yet.
+    // Makes a Sparkplug birth, which has not been charged yet, wait for on_credit().
     void await_certificates(Client& client);
-    // Brings the expiry of a message that may be kept down to mqtt.message_expiry_max.
+    // Caps the expiry of a message that may be queued or retained at mqtt.message_expiry_max.
     void limit_expiry(mqtt::MessageView& message) const;
 
     void on_credit() { resume_busy(busy_); }
@@ -66,17 +67,17 @@ class Admission {
         if (away_since_) watch_lease();
     }
     void watch_lease();
-    // Ten times a second.
+    // Runs ten times a second.
     void tick();
-    // Ends the clients with the largest buffers and queues until about so much is given back.
+    // Disconnects the clients with the largest buffers and queues until about `bytes` are freed.
     void shed(uint64_t bytes);
 
   private:
-    // False when the client has to wait for its rate; it is resumed by a tick.
+    // Charges the client's own rates. Returns false if it must wait; a tick resumes the client.
     [[nodiscard]] bool take_rate(Client& client, std::size_t bytes);
     void give_back(Client& client, std::size_t bytes);
     void return_rate(Client& client, std::size_t bytes);
-    // The same for the rates of its user, its tenant and its listener.
+    // Returns true if a shared rate may apply: that of a user, tenant, listener or queue rule.
     [[nodiscard]] bool shares_rates(const Client& client) const;
     [[nodiscard]] bool take_share(Client& client, std::size_t bytes);
     [[nodiscard]] static SharedBudgets::Publish share_of(Client& client, std::size_t bytes);
@@ -90,12 +91,13 @@ class Admission {
     void resume_busy(std::vector<ClientKey>& list);
 
     LoopContext& loop_;
-    std::optional<LoopTime> away_since_;           // this node lacks a lease
-    std::optional<LoopTime> large_refused_since_;  // without a pause
+    std::optional<LoopTime> away_since_;           // Set while this node lacks a lease.
+    std::optional<LoopTime> large_refused_since_;  // when the current run of refusals began
     LoopTime large_refused_at_{};
-    bool leased_ = false;               // it had both after the bytes at hand were read
-    std::vector<ClientKey> busy_;       // for credit, or a lease
-    std::vector<ClientKey> over_rate_;  // for their rate
+    // True if the node had both leases after the current input was read.
+    bool leased_ = false;
+    std::vector<ClientKey> busy_;       // clients that wait for credit or a lease
+    std::vector<ClientKey> over_rate_;  // clients that wait for their own rate
     std::vector<ClientKey> over_share_;
     std::vector<ClientKey> over_memory_;
 };

@@ -1,8 +1,8 @@
-// Who a client is: what it shows is judged by the chain, its password on the pool.
+// Authenticates clients. The AuthChain checks their credentials, and a work pool hashes passwords.
 //
-// Thread: the loop's; the pool, the auth hook and the JWKS fetch post their results to it.
-// Owner: the front-end. Errors: a refusal is counted, logged and audited. Bounded: one check,
-// exchange or waiting token per client.
+// Thread: the event loop's; the pool, the auth hook and the JWKS fetch post their results to it.
+// Owner: the front-end. Errors: a refusal is counted, logged and audited. Bounded: a client has at
+// most one password check, SCRAM exchange or waiting token.
 #pragma once
 
 #include <memory>
@@ -24,12 +24,12 @@ class Authenticator {
     Authenticator(LoopContext& loop, Admission& admission);
 
     [[nodiscard]] AuthOutcome authenticate(Client& client, const AuthenticateRequest& request);
-    // For a client that is authenticated and gave none.
+    // Generates a client ID for an authenticated client that sent none.
     [[nodiscard]] std::string make_client_id(const Client& client);
     void tick() { slowed_.tick(); }
     void end_expired(Client& client);
-    // Ends those whose credentials the present chain would not take any more, whose stored groups
-    // or tenant have changed, and who are banned.
+    // Disconnects clients whose credentials the current chain no longer accepts, whose stored
+    // groups or tenant have changed, or who are banned.
     void end_withdrawn();
     void on_closed(const Client& client) {
         password_checks_.on_closed(client.slot(), loop_.now);
@@ -40,11 +40,11 @@ class Authenticator {
   private:
     struct Exchange {
         ScramExchange scram;
-        std::string client_id;  // as it was asked for
+        std::string client_id;  // as given in CONNECT
     };
-    // What became of an attempt to authenticate. `method`: none when no method knew what was shown.
+    // Describes one attempt to log in. `method` is empty if no method recognized the credentials.
     struct Attempt {
-        std::string username;  // as the client gave it, like its id
+        std::string username;  // Both names are as the client gave them.
         std::string client_id;
         PeerAddress peer;
         uint16_t listener = 0;
@@ -52,27 +52,27 @@ class Authenticator {
         const char* why = "";
         LoopTime since{0};
         AuthFailures::Keys keys;
-        bool guess = false;  // another password could have succeeded
+        bool guess = false;  // A different password could have succeeded.
         mqtt::ReasonCode refusal = mqtt::ReasonCode::BadUserNameOrPassword;
-        std::string data;             // for a client that is let in by SCRAM
-        bool wrong_password = false;  // by the file, and the hook is asked nevertheless
+        std::string data;             // the final SCRAM message for an accepted client
+        bool wrong_password = false;  // The password check failed, and the hook is asked next.
     };
     struct WaitingToken {
         Attempt attempt;
         SecretText token;
     };
-    // Of a client that shows something now; what became of it is still open.
+    // Creates the record of a new attempt, whose outcome is still open.
     [[nodiscard]] Attempt attempt_of(Client& client, const AuthenticateRequest& request) const;
     [[nodiscard]] AuthOutcome ask_chain(Client& client, const AuthenticateRequest& request,
                                         Attempt attempt);
-    // SCRAM, in CONNECT and AUTH packets.
+    // These two run the steps of SCRAM, which arrive in CONNECT and AUTH packets.
     [[nodiscard]] AuthOutcome begin_exchange(Client& client, const AuthenticateRequest& request);
     [[nodiscard]] AuthOutcome end_exchange(Client& client, const AuthenticateRequest& request);
-    // `proof`: null for an anonymous client. It may be banned nevertheless, or connect too often.
+    // Accepts an authenticated client, unless a last check (tenant, ban, client ID, connect rate)
+    // refuses it. `proof` is null for an anonymous client.
     [[nodiscard]] AuthOutcome let_in(Client& client, const Attempt& attempt,
                                      std::unique_ptr<const Proof> proof);
-    // Asked for the name that a client gives, before its password is looked at, and for the one
-    // that it proved.
+    // Runs for the claimed user name before the password check, and again for the proven name.
     [[nodiscard]] bool on_ban_list(const Attempt& attempt, std::string_view user,
                                    std::string_view stored_id);
     // Gives an authenticated client the mount of its tenant or listener, or returns its refusal.
@@ -81,17 +81,17 @@ class Authenticator {
     [[nodiscard]] bool allows_anonymous(uint16_t listener) const {
         return listener < loop_.options.anonymous_at.size() && loop_.options.anonymous_at[listener];
     }
-    // Whether this user of this address failed too often lately.
+    // Returns true if this user has recently failed too often from this address.
     [[nodiscard]] bool banned(const Attempt& attempt);
     [[nodiscard]] AuthOutcome refuse_banned(ClientKey who, const Attempt& attempt);
     void log_refusal(const Attempt& attempt, const char* why) const;
     // Logs that `option` refuses the attempt.
     AuthOutcome over_limit(const Attempt& attempt, mqtt::ReasonCode reason, const char* option);
     [[nodiscard]] AuthOutcome turn_away(ClientKey who, const Attempt& attempt);
-    // After a check. `proof`: null if it has failed. The client may be gone.
+    // Finishes an attempt after its check. `proof` is null if that failed. The client may be gone.
     [[nodiscard]] AuthOutcome conclude(ClientKey who, const Attempt& attempt,
                                        std::unique_ptr<const Proof> proof);
-    // The outcome is that of resume(), once the address has room for it.
+    // Delays a login until its address is below the failure rate; resume() then gives the outcome.
     template <typename Resume>
     [[nodiscard]] AuthOutcome slow_down(ClientKey who, const Attempt& attempt,
                                         SlowedLogins::Awaits awaits, Resume resume);
@@ -109,12 +109,12 @@ class Authenticator {
                                        std::string_view password);
     void on_password_wrong(ClientKey who, Attempt attempt, const SecretText& password);
     void on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict);
-    // The token names a key that the issuer may have published since the last fetch.
+    // Waits for a JWKS fetch, since the token names a key that the issuer may have just published.
     [[nodiscard]] AuthOutcome await_keys(Client& client, WaitingToken waiting, std::string key_id);
     void on_keys_fetched(ClientKey who, bool answered);
-    // The answer to a client that waited for it; it may be gone.
+    // Passes the outcome to a client that waits for it. Does nothing if the client is gone.
     void settle(ClientKey who, const AuthOutcome& outcome);
-    // The certificate or key that it has shown does not count any more.
+    // Returns true if the client's certificate or pre-shared key is no longer valid.
     [[nodiscard]] bool was_withdrawn(const ClientTransport& transport) const;
 
     LoopContext& loop_;

@@ -1,7 +1,7 @@
-// Writes what happens to the connections of one loop into the node's ClientHistory. Connectors and
+// Records the events of one loop's connections in the node's ClientHistory. Connectors and
 // publishers without a session are left out.
 //
-// Thread: the loop's. Owner: the front-end. Bounded: one small entry for each connection that
+// Thread: the event loop's. Owner: the front-end. Bounded: one small entry for each connection that
 // waits for its authentication.
 #pragma once
 
@@ -17,7 +17,7 @@
 
 namespace quorate::broker {
 
-// Who has gone and why. Client ID and user are as claimed if the client was not accepted.
+// Says which client has left and why. If it was never accepted, the names are those it claimed.
 struct ConnectionEnd {
     std::string_view client_id;
     std::string_view user;
@@ -28,25 +28,25 @@ class ClientEventRecorder {
   public:
     explicit ClientEventRecorder(ClientHistory& history) : history_(history) {}
 
-    // A channel has no client ID before it is accepted, so a refusal needs the one of its CONNECT.
+    // Remembers the names in CONNECT for a refusal, since a channel has none until it is accepted.
     void not_yet_accepted(const Client& client, const AuthenticateRequest& request);
     void connected(const Client& client);
-    // Comes just before closed(), whose cause does not say how a socket ended.
+    // Must be called just before closed(), whose `cause` does not say how the socket ended.
     void socket_ended(const Client& client, EndCause cause);
-    // Valid until closed().
+    // The views in the result are valid until closed().
     [[nodiscard]] ConnectionEnd end_of(const Client& client, CloseCause cause) const;
     void closed(const Client& client, CloseCause cause);
 
   private:
     struct Claim {
-        std::optional<uint64_t> key;  // of the client ID, if there is one
-        std::string client_id;        // cut, as is the next
+        std::optional<uint64_t> key;  // the client ID's key in history_, if it gave an ID
+        std::string client_id;        // This and `user` are truncated.
         std::string user;
     };
 
     ClientHistory& history_;
     std::unordered_map<uint32_t, Claim> claims_;  // by slot
-    ClientKey ended_;                             // whose socket has ended last
+    ClientKey ended_;                             // the client whose socket ended most recently
     EndCause ended_by_ = EndCause::Server;
 };
 

@@ -1,9 +1,9 @@
-// The recent connects, refusals and disconnects of a node's clients, in memory.
+// Keeps the recent connects, refusals and disconnects of a node's clients in memory.
 //
-// Thread: any. Clients are spread over kBuckets by a seeded hash of their ID, each with its own
-// lock, so loops rarely meet. Owner: NodeStatus. Bounded: kBuckets * kEventsPerBucket events, under
-// 6 MiB, allocated as they come. Only the hash of an ID is stored. A client has kEventsPerClient at
-// most, so one that flaps replaces its own events.
+// Thread: any. A seeded hash of the client ID selects one of kBuckets, each with its own lock, so
+// loops rarely contend. Owner: NodeStatus. Bounded: kBuckets * kEventsPerBucket events, under 6
+// MiB, allocated on demand. Only the hash of an ID is stored. A client has at most kEventsPerClient
+// events, so a flapping client replaces only its own.
 #pragma once
 
 #include <array>
@@ -30,21 +30,21 @@ class ClientHistory {
     enum class Kind : uint8_t { Connect, Refused, Disconnect };
     struct Event {
         std::chrono::milliseconds at{0};  // since the Unix epoch
-        CloseCause cause{};               // unless it is a connect
+        CloseCause cause{};               // Unused for a connect.
         PeerAddress peer{};
         Kind kind = Kind::Connect;
-        std::string user{};  // see cut_text(); of a refusal, the name that was given
+        std::string user{};  // Truncated. For a refusal it is the name that the client claimed.
     };
 
     explicit ClientHistory(uint64_t seed) : seed_(seed) {}
 
     [[nodiscard]] uint64_t key_of(std::string_view client_id) const;
     void add(uint64_t key, Event event);
-    // The newest first.
+    // Returns the client's events, newest first.
     [[nodiscard]] std::vector<Event> events_of(uint64_t key) const;
 
   private:
-    // Apart from the events, so that the search for the oldest reads little memory.
+    // Tags are stored apart from the events, so that the search for the oldest reads little memory.
     struct Tag {
         uint64_t key = 0;
         uint64_t sequence = 0;
@@ -53,7 +53,7 @@ class ClientHistory {
         mutable std::mutex mutex;
         uint64_t sequence = 0;
         std::vector<Tag> tags;
-        std::vector<Event> events;  // by the position of their tags
+        std::vector<Event> events;  // events[i] belongs to tags[i].
     };
 
     const uint64_t seed_;

@@ -17,6 +17,7 @@ PublishVerdict ClusterPublisher::in_stream(Client* from, const InboundPublish& p
     const std::string_view topic = publish.message.topic;
     OrderMarks marks;
     if (from != nullptr) marks = {parts_.order.ordered(topic), publish.message.retain};
+    // Retained QoS 0 gets a ticket too, because the connection's next SUBSCRIBE waits for it.
     const bool awaited = answered || marks.retained;
     const cluster::Ticket ticket = awaited ? open(answered ? from : nullptr, publish) : 0;
     if (!loop_.port->publish_to_owner(ticket, publish.message, false)) {

@@ -1,5 +1,5 @@
-// Routes a PUBLISH in a cluster: all of them go to the owners of their topics and by nothing else.
-// What is for this loop's subscribers comes back as a copy.
+// Routes a PUBLISH in a cluster, where every message goes only to the owner of its topic. Even this
+// loop's own subscribers get it from the owner, as a forwarded copy.
 #pragma once
 
 #include "broker/frontend/publish_desk.h"
@@ -23,7 +23,7 @@ class ClusterPublisher final : public PublishDesk {
     bool may_pace_senders() const override {
         return loop_.port->has(cluster::Feature::FlowControl);
     }
-    // To the owner; the port keeps the order.
+    // Appends the message to the loop's stream to the topic's owner; the port keeps the order.
     [[nodiscard]] PublishVerdict in_stream(Client* from, const InboundPublish& publish);
 };
 

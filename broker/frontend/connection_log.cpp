@@ -21,7 +21,7 @@ ProtocolNames protocol_names(const Client& client) {
     return {"5.0", 5};
 }
 
-// What follows "Client ID" in mosquitto 2.0.
+// Returns the text that follows "Client ID" in the log line of mosquitto 2.0.
 std::string mosquitto_end(std::string_view reason, const CloseCause& cause) {
     using enum mqtt::ReasonCode;
     if (reason == "disconnect" || reason == "asleep") return "disconnected.";
@@ -79,7 +79,7 @@ void ConnectionLog::closed(const Client& client, const ConnectionEnd& end) {
     (void)take_terms(client);
     if (!wanted(client)) return;
     const std::string_view reason = end_reason_text(client);
-    // log_end() has the line of a refusal, within the rate limit, since anybody can cause one.
+    // A refusal is logged by log_end(), under the log's rate limit, since anybody can cause one.
     if (client.lifecycle.counted_connected) {
         loop_.log.as(LogTopics::kOwnWords)
             .record({"client_disconnected", "client disconnected"},

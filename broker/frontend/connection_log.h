@@ -1,7 +1,7 @@
-// The lines of `log.connections` and `log.subscriptions`, for the log and for its topics.
+// Writes the lines of `log.connections` and `log.subscriptions` to the log and to the log topics.
 //
-// Thread: the loop's. Owner: the front-end. Errors: none; see Logger::record() for what is dropped.
-// Bounded: one small entry for each connection that waits for its session.
+// Thread: the event loop's. Owner: the front-end. Errors: none; see Logger::record() for what is
+// dropped. Bounded: one small entry for each connection that waits for its session.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ class ConnectionLog {
                           std::span<const mqtt::ReasonCode> codes);
 
   private:
-    // What a channel does not keep of its CONNECT.
+    // Holds the fields of CONNECT that the log line needs and the channel does not keep.
     struct Terms {
         uint16_t keep_alive_seconds = 0;
         bool clean_start = true;

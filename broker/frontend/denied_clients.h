@@ -1,7 +1,7 @@
-// The clients that access rules have denied something at this node. It outlasts their connections,
-// so one that was disconnected for it can be found.
+// Lists the clients to which access rules have denied something on this node. An entry outlasts the
+// connection, so a client that was disconnected for a denial can still be found.
 //
-// Thread: any. Owner: NodeStatus. Bounded: the kClientsMax that were denied last, about 2 MiB.
+// Thread: any. Owner: NodeStatus. Bounded: the kClientsMax most recently denied, about 2 MiB.
 #pragma once
 
 #include <chrono>
@@ -21,8 +21,9 @@ namespace quorate::broker {
 struct Denials {
     uint64_t publishes = 0;
     uint64_t subscriptions = 0;
-    std::string topic;                // of the last one, as are the next two; see cut_text()
-    std::string rule;                 // for people
+    // The remaining fields describe the latest denial. The topic is truncated by cut_text().
+    std::string topic;
+    std::string rule;                 // human-readable
     std::chrono::milliseconds at{0};  // since the Unix epoch
 };
 
@@ -30,7 +31,7 @@ class DeniedClients {
   public:
     static constexpr std::size_t kClientsMax = 1024;
     static constexpr std::size_t kTextBytesMax = 256;
-    // After so long without a denial, a client is not listed, and its counts begin anew.
+    // After this long without a denial a client is "quiet": it is not listed, and its counts reset.
     static constexpr std::chrono::minutes kQuietAfter{5};
 
     struct Entry {
@@ -40,16 +41,16 @@ class DeniedClients {
         Denials denials;
     };
 
-    // Counts one denial, which `last` describes. True: the client had been quiet.
+    // Counts one denial, which `last` describes. Returns true if the client was quiet before it.
     bool add(std::string_view client_id, std::string_view user, const PeerAddress& peer,
              bool subscription, const Denials& last);
     [[nodiscard]] std::optional<Entry> find(std::string_view client_id) const;
-    // Those that are not quiet at `wall`.
+    // Returns the clients that are not quiet at the time `wall`.
     [[nodiscard]] std::vector<Entry> recent(std::chrono::milliseconds wall) const;
 
   private:
     mutable std::mutex mutex_;
-    std::list<Entry> entries_;  // the last denied first
+    std::list<Entry> entries_;  // most recently denied first
     std::unordered_map<std::string_view, std::list<Entry>::iterator> by_id_;
 };
 

@@ -8,7 +8,7 @@ namespace {
 
 using cluster::DisconnectCause;
 
-// Of a connection that the broker ends although the client has kept to the protocol.
+// Maps the reason code with which the broker ends a connection that has not broken the protocol.
 DisconnectCause cause_of_code(mqtt::ReasonCode reason) {
     switch (reason) {
         case mqtt::ReasonCode::AdministrativeAction:

@@ -1,6 +1,6 @@
-// Why a connection has ended, in the words of its `disconnected` event and of the connection log.
+// Determines why a connection has ended, for its `disconnected` event and for the connection log.
 //
-// Thread: the loop's. Errors: none.
+// Thread: the event loop's. Errors: none.
 #pragma once
 
 #include <string_view>
@@ -10,15 +10,15 @@
 
 namespace quorate::broker {
 
-// For Client::note_end(), before the channel hears that the socket is closed.
+// Returns the cause for Client::note_end(). Use it before the channel learns of the closed socket.
 [[nodiscard]] cluster::DisconnectCause cause_of_socket_end(EndCause cause);
 
-// When the channel ends. A DISCONNECT of the client outranks what Client::note_end() was told,
-// which outranks `cause`.
+// Returns the final cause when the channel ends. The client's own DISCONNECT takes precedence over
+// what Client::note_end() has recorded, and that takes precedence over `cause`.
 [[nodiscard]] cluster::DisconnectCause cause_of_end(const Client& client, const CloseCause& cause,
                                                     DetachHow how);
 
-// Static. Valid from ChannelHost::close() on.
+// Returns the name of the cause as a static text. Requires: ChannelHost::close() has been called.
 [[nodiscard]] std::string_view end_reason_text(const Client& client);
 
 }  // namespace quorate::broker

@@ -1,6 +1,6 @@
-// A listener that serves its clients itself on one loop, as those of UDP do.
+// An endpoint is a listener that serves its own clients on one loop, as the UDP listeners do.
 //
-// Thread: that which holds the loop's turn. Owner: the front-end.
+// Thread: whichever runs the event loop; see net/turn.h. Owner: the front-end.
 #pragma once
 
 namespace quorate::broker {
@@ -9,15 +9,15 @@ class Endpoint {
   public:
     virtual ~Endpoint() = default;
 
-    // At the end of each turn, before commands leave. It may call the front-end.
+    // Runs at the end of each loop iteration, before commands leave. It may call the front-end.
     virtual void work() = 0;
-    // Last in each turn. It must not call the front-end.
+    // Runs last in each loop iteration. It must not call the front-end.
     virtual void flush() = 0;
-    // The front-end's options have changed.
+    // Is called after the front-end's options have changed.
     virtual void reconfigure() = 0;
-    // Takes no new clients; those that it has stay.
+    // Stops accepting clients. Existing clients stay connected.
     virtual void stop_listening() = 0;
-    // The loop ends: every client's on_transport_closed() is called before it returns.
+    // Is called when the loop ends. It must call on_transport_closed() for every client.
     virtual void close_all() = 0;
 };
 

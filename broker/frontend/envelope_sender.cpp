@@ -36,7 +36,7 @@ std::string stored_receipt_topic(const Client& client, const mqtt::Envelope& env
                             : std::string(envelope.receipt_topic);
 }
 
-// See cluster::CommandAudience::receipt. The names in it are those that the caller has used.
+// Builds cluster::CommandAudience::receipt. Its payload has the names that the caller used.
 std::string receipt_of(const Client& client, const InboundPublish& publish) {
     const mqtt::Envelope& envelope = *publish.envelope;
     if (envelope.receipt_topic.empty()) return {};
@@ -54,14 +54,14 @@ std::string receipt_of(const Client& client, const InboundPublish& publish) {
     return flat;
 }
 
-// Null: there is none.
+// Returns why the command is invalid, or null if it is valid.
 const char* command_fault(const Client& client, const InboundPublish& publish,
                           const mqtt::TopicLimits& limits) {
     const mqtt::Envelope& envelope = *publish.envelope;
     if (publish.message.qos == mqtt::QoS::AtMostOnce) return "a command needs QoS 1 or 2";
     if (publish.message.retain) return "a command cannot be retained";
-    // Its packet identifier is in one shard and the command in another, so a resend would repeat
-    // it.
+    // The packet ID would be stored in the sender's shard and the command in the target's, so a
+    // resend could repeat the command.
     if (publish.message.qos == mqtt::QoS::ExactlyOnce && client.session.durable)
         return "a durable session can send commands only with QoS 1";
     if (envelope.receipt_topic.empty()) return nullptr;
@@ -147,7 +147,8 @@ std::optional<PublishVerdict> EnvelopeSender::authorize_command(Client& client,
 PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publish) {
     const bool command = is_command(publish);
     const TenantAccount* const tenant = client.tenant_account();
-    // A repeat of QoS 2 may have been accepted before, which only its shard knows.
+    // A resent QoS 2 message may already have been accepted, which only its shard knows. So a
+    // message with DUP is not refused here.
     if (!command && tenant != nullptr && !tenant->takes_delayed() && !publish.dup)
         return refuse(client, publish, {Fate::Full, "the tenant is at its quota of queued bytes"});
     const uint64_t token = front_end_.sessions().take_token();
@@ -166,8 +167,8 @@ PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publis
     return {answered ? PublishVerdict::Kind::Pending : PublishVerdict::Kind::Done, {}};
 }
 
-// All that one publisher delays on one topic waits in one shard, which keeps its order. A caller of
-// the publish API may have another client ID with each request.
+// All delayed messages of one publisher and topic wait in one shard, which keeps their order. A
+// caller of the publish API may change its client ID with each request, so the topic decides.
 bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish, uint64_t token) {
     mqtt::MessageView message = publish.message;
     const ShardId shard = client.policy().has_session
@@ -175,7 +176,7 @@ bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish,
                               : cluster::shard_of_topic(message.topic, loop_.port->layout());
     const std::string author = front_end_.sessions().author_of_delayed(client, message);
     message.author = author;
-    message.stamp = 0;  // Its wait is no latency of the broker.
+    message.stamp = 0;  // The delay must not count as latency of the broker.
     std::string flat;
     mqtt::encode_message(flat, message);
     cluster::Delay body{flat, delay_from_now(*publish.envelope).value_or(0)};
@@ -251,7 +252,8 @@ bool EnvelopeSender::take_answer(uint64_t token, const cluster::Answer& answer) 
     }
     open.accepted = true;
     open.deadline = loop_.now + std::chrono::seconds(open.wait_s);
-    // Acknowledgements leave in order, so the other calls on the connection would wait too.
+    // A caller without a session is acknowledged before the command ends. Acknowledgements leave in
+    // order, so the other calls on its connection would otherwise wait too.
     if (!client->policy().has_session) acknowledge(*client, Open(open), mqtt::ReasonCode::Success);
     return true;
 }
@@ -272,7 +274,8 @@ void EnvelopeSender::finish(const Open& open, const EnvelopeResult& result) {
             acknowledge(*client, open, result.code());
         return;
     }
-    // As with any QoS 2 of a durable session, its client has to send the same again.
+    // A refusal would free the packet ID although the shard may have stored the message. As with
+    // any QoS 2 of a durable session, the connection ends instead, so that the client resends it.
     if (result.kind == Fate::Unknown && open.qos == mqtt::QoS::ExactlyOnce &&
         client->session.durable) {
         client->channel().disconnect(result.code(), "no quorum confirmed a QoS 2 PUBLISH in time");

@@ -1,8 +1,8 @@
-// Publishes that go to one shard instead of to a topic's owner: delayed messages, and commands to
-// one device. It sends each as a numbered command and tells the publisher what became of it.
+// Sends the publishes that go to one shard instead of to a topic's owner: delayed messages, and
+// commands to one device. Each is a numbered command, whose result the publisher receives.
 //
-// Thread: the loop's. Owner: the front-end. Errors: a refusal is a reason code and a text. Bounded:
-// by the lanes, and by the Receive Maximum or the requests of each caller. Spec: G19, G20.
+// Thread: the event loop's. Owner: the front-end. Errors: a refusal is a reason code and a text.
+// Bounded: by the lanes, and by the Receive Maximum or the requests of each caller. Spec: G19, G20.
 #pragma once
 
 #include <cstdint>
@@ -19,27 +19,27 @@ class EnvelopeSender {
   public:
     EnvelopeSender(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
 
-    // Nothing: it is well formed, and the cluster can take it.
+    // Returns nothing if the publish is well formed and the cluster supports it, else the refusal.
     [[nodiscard]] std::optional<PublishVerdict> check(Client& client,
                                                       const InboundPublish& publish);
-    // Nothing: the client may send this command. Busy: the auth hook is being asked.
+    // Returns nothing if the client may send the command, and Busy while the auth hook is asked.
     [[nodiscard]] std::optional<PublishVerdict> authorize_command(Client& client,
                                                                   const InboundPublish& publish);
-    // Requires: it has passed every check.
+    // Requires: the publish has passed every check.
     [[nodiscard]] PublishVerdict send(Client& client, const InboundPublish& publish);
 
-    // Whether send() has just taken this PUBLISH, so that Client::on_envelope() follows.
+    // Returns true if send() has just taken this PUBLISH, so that Client::on_envelope() follows.
     [[nodiscard]] bool awaits(const Client& client, uint32_t ticket) const {
         const auto last = open_.find(last_token_);
         return last != open_.end() && last->second.client == client.key() &&
                last->second.ticket == ticket && last->second.qos != mqtt::QoS::AtMostOnce;
     }
-    // False: the token is another desk's.
+    // Returns false if the token belongs to another handler.
     [[nodiscard]] bool on_answer(uint64_t token, const cluster::Answer& answer) {
         return !open_.empty() && take_answer(token, answer);
     }
     void on_command_end(const mqtt::CommandEnd& end);
-    // Ten times a second: ends the waits that have taken too long.
+    // Ends the waits that have timed out. Runs ten times a second.
     void tick();
 
   private:
@@ -49,7 +49,7 @@ class EnvelopeSender {
         PacketId packet_id;
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
         bool command = false;
-        bool accepted = false;  // and its caller waits for its end
+        bool accepted = false;  // The shard has the command, and the caller waits for its end.
         uint32_t wait_s = 0;
         LoopTime since{0};
         LoopTime deadline{0};

@@ -15,7 +15,8 @@ constexpr std::string_view kSubscriptionNoticePrefix = "$events/subscription/";
 constexpr std::string_view kRefusedNoticeTopic = "$events/refused";
 constexpr std::size_t kClaimBytesMax = 256 - 3;  // cut_text() adds "..."
 
-// Of the whole node. Strangers cause refusals, so these have a small rate of their own.
+// These rates apply to the whole node. Unauthenticated peers can cause refusals, so those have a
+// small rate of their own.
 struct NoticeRate {
     uint64_t key = 0;
     uint32_t per_second = 0;
@@ -32,7 +33,7 @@ bool within_notice_rate(LoopContext& loop, NoticeRate rate, ClientEventLabel eve
     return true;
 }
 
-// So that a connector's ${client_id} and ${user} name the client that the notice is about.
+// Builds an origin in which a connector's ${client_id} and ${user} name the notice's client.
 mqtt::Origin notice_origin(std::string_view client_id, std::string_view user) {
     const auto now = std::chrono::duration_cast<std::chrono::microseconds>(SystemClock().wall());
     return {static_cast<uint64_t>(now.count()), client_id, user};
@@ -47,7 +48,7 @@ std::string encoded_notice_origin(const mqtt::Origin& origin) {
 }  // namespace
 
 bool EventNotices::wanted(const Client& client) const {
-    // Connectors and the publish API have no history either.
+    // Connectors and the publish API, which have no history, cause no notices either.
     return loop_.options.events.notices && client.policy().has_history &&
            loop_.port->has(cluster::Feature::ClientEvents);
 }
@@ -67,7 +68,7 @@ void EventNotices::note_subscription(const Client& client, const SubscribeEntry&
     const auto label = subscribed ? ClientEventLabel::Subscribed : ClientEventLabel::Unsubscribed;
     if (!wanted(client) || !within_notice_rate(loop_, kSubscriptionNoticeRate, label)) return;
     const mqtt::Origin origin = notice_origin(client.client_id(), client.principal().username);
-    // A tenant's notices lie among its own topics, and use its own names.
+    // A tenant's notices go to its own topics, and use the names that the tenant knows.
     static const mqtt::Mount kUnmounted;
     const mqtt::Mount& names = client.tenant() != nullptr ? *client.tenant() : kUnmounted;
     const std::string_view client_id = names.own_client_id(origin.client_id);
@@ -86,7 +87,7 @@ void EventNotices::note_subscription(const Client& client, const SubscribeEntry&
 
 void EventNotices::refused(const Client& client, std::string_view client_id, std::string_view user,
                            const CloseCause& cause) {
-    // Other ends before CONNACK refuse nobody: the peer has left, or has not spoken MQTT.
+    // Any other end before CONNACK is not a refusal: the peer has left, or has not spoken MQTT.
     const bool claimed = !client_id.empty() || !user.empty();
     const bool told = cause.kind == CloseKind::ConnectRefused ||
                       (cause.kind == CloseKind::ServerDisconnect && claimed);

@@ -1,8 +1,8 @@
 // Publishes the notices of `events.notices`: subscriptions and refused connects. No shard commits
 // these facts, so they leave this loop at QoS 0, and are lost where any QoS 0 message would be.
 //
-// Thread: the loop's. Owner: the front-end. Errors: none; what exceeds a rate is counted. Bounded:
-// by the node's rates, and by what one turn can cause.
+// Thread: the event loop's. Owner: the front-end. Errors: none; notices above a rate are dropped
+// and counted. Bounded: by the node's rates, and by what one loop iteration can cause.
 #pragma once
 
 #include <string>
@@ -19,14 +19,15 @@ class EventNotices {
   public:
     explicit EventNotices(LoopContext& loop) : loop_(loop) {}
 
-    // `code`: of the entry in SUBACK or UNSUBACK. A failure causes no notice.
+    // `code` is the entry's reason code in SUBACK or UNSUBACK. A failure causes no notice.
     void subscribed(const Client& client, const SubscribeEntry& entry, mqtt::ReasonCode code);
     void unsubscribed(const Client& client, const SubscribeEntry& entry, mqtt::ReasonCode code);
-    // A connection ends before it was accepted. `client_id` and `user`: as it has claimed them.
+    // Reports a connection that ends before it was accepted, under the names that it claimed.
     void refused(const Client& client, std::string_view client_id, std::string_view user,
                  const CloseCause& cause);
 
-    // Notices wait for it, since they arise inside the events of channels and of the publish desk.
+    // Publishes the queued notices. They wait until the end of the iteration because they arise
+    // inside the callbacks of channels and of PublishDesk.
     void end_turn(PublishDesk& publishes) {
         if (!waiting_.empty()) publish(publishes);
     }

@@ -2,8 +2,8 @@
 // that MQTT lacks replicated with the session: topic IDs, sleep, and a will that outlives a
 // connection. Its sessions are always durable, so its CONNECT has a Session Expiry above 0.
 //
-// Requires Feature::SleepingClients. Thread: the loop's. The front-end calls it from inside its
-// own events, so these functions must not call the front-end.
+// Requires Feature::SleepingClients. Thread: the event loop's. The front-end calls it from inside
+// its own events, so these functions must not call the front-end.
 #pragma once
 
 #include <cstddef>
@@ -29,60 +29,61 @@ struct RegisteredTopic {
     std::string name;
 };
 
-// What the session holds when it is attached.
+// Describes what the session holds when it is attached.
 struct GatewaySession {
     std::vector<RegisteredTopic> topics;  // by ID
     std::optional<GatewayWill> will;
-    uint32_t sleep_s = 0;  // of a session that was woken: as given to sleep_seconds()
-    bool slept = false;    // until this CONNECT or wake-up
-    std::string notes{};   // as last given by GatewayTransport::notes(); empty: none
+    uint32_t sleep_s = 0;  // the last result of sleep_seconds(), if the session was woken
+    bool slept = false;    // The session slept until this CONNECT or wake-up.
+    std::string notes{};   // the last result of GatewayTransport::notes(); may be empty
 };
 
 enum class GatewayAttach : uint8_t {
-    // CONNECT. Its will, if it has one, replaces the stored will, which otherwise is in force
-    // again, even after a DISCONNECT or after it was published. Clean Start deletes all, and does
-    // not publish the will of a sleeper.
+    // The client sent CONNECT. A will in it replaces the stored will. Without one, the stored will
+    // is in force again, even after a DISCONNECT or after it was published. Clean Start deletes
+    // everything, and does not publish the will of a sleeping client.
     Connect,
-    // PINGREQ with a client ID; the CONNECT has no will and no Clean Start. It attaches a session
-    // that sleeps, or that another connection has woken (a takeover), and changes none of its
-    // settings. Any other session stays untouched, and CONNACK is a failure. However this
-    // connection or its node ends, the session sleeps again, and its will is not published.
+    // The client sent PINGREQ with a client ID, which becomes a CONNECT without will or Clean
+    // Start. It attaches a session that sleeps, or that another connection has woken (a takeover),
+    // and changes none of its settings. Any other session stays untouched, and CONNACK is a
+    // failure. However this connection or its node ends, the session sleeps again, and its will is
+    // not published.
     Wake,
 };
 
 enum class StoreResult : uint8_t {
     Stored,
-    Refused,  // by a limit, the ACL or a content rule; nothing has changed
-    Unknown,  // the connection has to end: the command may or may not apply
+    Refused,  // A limit, the ACL or a content rule has refused it; nothing has changed.
+    Unknown,  // The command may or may not apply, so the connection has to end.
 };
 
 class GatewayTransport : public ClientTransport {
   public:
     GatewayTransport* gateway() final { return this; }
 
-    // Asked when the CONNECT is attached.
+    // Is called when the session is attached.
     [[nodiscard]] virtual GatewayAttach attach_mode() const = 0;
-    // CleanSession: the session ends when it is detached for any cause but sleep, and when its
-    // sleep runs out. Asked with GatewayAttach::Connect.
+    // Returns true for CleanSession: the session ends when it is detached for any cause but sleep,
+    // and when its sleep runs out. It is called only with GatewayAttach::Connect.
     [[nodiscard]] virtual bool transient() const = 0;
-    // Asked when the session is detached after a normal DISCONNECT. A value: the session sleeps.
-    // Every message for it is queued, also at QoS 0, and is delivered later at the QoS that it
-    // would have had. Unless it is attached within that time, which includes the tolerance, its
-    // will is published and its expiry begins. None: it disconnects, also if it was woken.
-    // close_after_flush() follows when that is committed.
+    // Is called when the session is detached after a normal DISCONNECT. With a value, the session
+    // sleeps: every message for it is queued, also at QoS 0, and is delivered later at the QoS that
+    // it would have had. Unless it is attached within that time, which includes the tolerance, its
+    // will is published and its expiry begins. Without a value it disconnects, even if it was
+    // woken. close_after_flush() follows when that is committed.
     [[nodiscard]] virtual std::optional<uint32_t> sleep_seconds() const = 0;
 
-    // Asked when the session is detached, and stored with Feature::GatewayNotes. At most
-    // kNotesBytesMax. Empty, or if the node dies: those of an earlier connection stay.
+    // Returns up to kNotesBytesMax bytes to store when the session is detached; that needs
+    // Feature::GatewayNotes. If they are empty, or the node dies, the previous notes stay.
     [[nodiscard]] virtual std::string notes() const { return {}; }
     static constexpr std::size_t kNotesBytesMax = 4096;
 
-    // Before a successful CONNACK is written.
+    // Is called before a successful CONNACK is written.
     virtual void on_session(GatewaySession session) = 0;
-    // Answers MqttSnHandler, in the order of the requests, and never from inside one.
+    // Delivers the result of a request to MqttSnHandler: in request order, never from inside one.
     virtual void on_stored(uint64_t token, StoreResult result) = 0;
-    // Once per woken connection: all that was queued when it was attached has been written and,
-    // above QoS 0, completed. It may come directly after the CONNACK.
+    // Is called once per woken connection, when all that was queued at its attachment has been
+    // written and, above QoS 0, completed. The call may come directly after the CONNACK.
     virtual void on_caught_up() = 0;
 };
 

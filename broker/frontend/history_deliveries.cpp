@@ -1,4 +1,4 @@
-// The pages of subscriptions to histories, and their messages (G9, G13).
+// Fetches the pages for subscriptions to histories, and delivers their messages (G9, G13).
 #include <algorithm>
 
 #include "broker/frontend/history_replayer.h"
@@ -7,11 +7,11 @@
 namespace quorate::broker {
 namespace {
 
-// A link between two nodes can lose a query without notice.
+// A query is repeated after this time, because a link between nodes can lose it without notice.
 constexpr LoopTime kHistoryAnswerTime{5'000};
 constexpr LoopTime kHistoryRetryPause{200};
 constexpr LoopTime kHistoryPatience{60'000};
-// While pages are above their budget, a client that has no room keeps one for so long.
+// While pages exceed their budget, a client that cannot take messages keeps its page this long.
 constexpr LoopTime kHistoryPageKept{1'000};
 constexpr uint64_t kHistoryPageBytesMin = uint64_t{16} << 10U;
 constexpr std::size_t kHistoryMessagesPerTurn = 128;
@@ -121,7 +121,7 @@ void HistoryReplayer::tick() {
             disconnect(*client, mqtt::ReasonCode::ServerUnavailable,
                        "the history's shard has not answered for a minute");
         } else {
-            on_room(*client);  // no event announces a lease
+            on_room(*client);  // Polls, because no event announces that a lease is back.
         }
     }
 }
@@ -131,7 +131,8 @@ void HistoryReplayer::on_room(const Client& client) {
     const auto has_work = [](const Subscription& each) { return each.started && each.token == 0; };
     if (reader.ready || std::ranges::none_of(reader.subscriptions, has_work)) return;
     reader.ready = true;
-    if (ready_.empty()) loop_.wakeup();  // an output drains after the end of the turn
+    // An output can drain after the iteration has ended, so the loop must not go to sleep.
+    if (ready_.empty()) loop_.wakeup();
     ready_.push_back(client.key());
 }
 
@@ -154,7 +155,7 @@ void HistoryReplayer::serve_ready() {
             left -= passed;
             if (passed > 0 && next == 0) next = i + 1;
         }
-        // Or the first one would take every free place of the window.
+        // Without the rotation, the first subscription would take every free place in the window.
         std::rotate(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(next), all.end());
         if (left == 0) on_room(*client);
     }
@@ -190,7 +191,7 @@ std::size_t HistoryReplayer::serve(Client& client, Subscription& subscription,
 void HistoryReplayer::send(Client& client, Subscription& subscription,
                            const HistoryCursor::Item& item) {
     mqtt::MessageView message = item.message;
-    message.stamp = 0;  // its delay is no latency of the broker
+    message.stamp = 0;  // Its time in the history must not count as latency of the broker.
     std::string properties;
     if (client.channel().version() == mqtt::ProtocolVersion::V5) {
         subscription.position.number = item.number;
@@ -206,12 +207,12 @@ void HistoryReplayer::send(Client& client, Subscription& subscription,
     }
     Offer offer;
     offer.message = &message;
-    offer.cleared = true;  // by its original topic
+    offer.cleared = true;  // serve() has checked access, by the topic without the prefix.
 
     offer.qos = subscription.entry.qos;
     if (subscription.subscription_id != 0)
         offer.subscription_ids = {&subscription.subscription_id, 1};
-    // Dropped only for the client's Maximum Packet Size, which the channel counts and logs.
+    // Only the client's Maximum Packet Size can drop the message; the channel counts and logs that.
     (void)client.channel().offer(loop_.now, offer);
 }
 

@@ -1,4 +1,4 @@
-// Which subscriptions to histories exist. history_deliveries.cpp has their pages and messages.
+// Creates and removes subscriptions to histories. history_deliveries.cpp delivers their messages.
 #include "broker/frontend/history_replayer.h"
 
 #include <algorithm>
@@ -59,7 +59,7 @@ mqtt::ReasonCode HistoryReplayer::check(const Client& client, const SubscribeEnt
     }
     if (client.session.durable)
         return refused(mqtt::ReasonCode::ImplementationSpecificError, "the session is durable");
-    if (directory_->cluster.empty())  // positions contain it
+    if (directory_->cluster.empty())  // Positions contain the cluster's ID.
         return refused(mqtt::ReasonCode::ImplementationSpecificError, "the node is still starting");
     if (filter->start == HistoryFilter::Start::Position &&
         filter->after.shard != shard_of(history->client_id, loop_.port->layout().shards)) {
@@ -106,7 +106,7 @@ std::optional<mqtt::ReasonCode> HistoryReplayer::subscribe(Client& client,
                                                            const SubscribeEntry& entry,
                                                            uint32_t subscription_id,
                                                            Waiter waiter) {
-    // Again, since the request may have waited for the auth hook.
+    // Repeats the check of screen(), since the request may have waited for the auth hook.
     HistoryFilter parsed;
     if (const auto code = check(client, entry, parsed); mqtt::is_failure(code)) return code;
     Subscription* subscription = find(client, entry.filter);
@@ -234,7 +234,8 @@ void HistoryReplayer::reconfigure() {
     if (directory_ != nullptr) end_ordinary_subscriptions();
 }
 
-// A client that subscribed before the history was created would wait for its messages for ever.
+// A client that subscribed before the history was created has an ordinary subscription, and would
+// wait for the history's messages for ever.
 void HistoryReplayer::end_ordinary_subscriptions() {
     for (const auto& client : loop_.clients) {
         if (client == nullptr) continue;

@@ -1,13 +1,14 @@
-// Subscriptions of this loop's clients to `$history/NAME/START/FILTER`.
+// Serves the subscriptions of this loop's clients to `$history/NAME/START/FILTER`.
 //
 // They have no route, so no publish reaches them: every message comes from a page of the history's
-// log. A message is offered only when the channel writes it at once, and the next page is asked for
+// log. A message is offered only when the channel writes it at once, and the next page is requested
 // only when the last is used up and the client has room. So no queue limit drops a message, and a
-// slow reader holds one page and paces nobody. Clients are served at the end of a turn, in turns.
+// slow reader holds one page and slows no publisher. Clients are served round-robin at the end of
+// each loop iteration.
 //
-// Thread: the loop's. Owner: the front-end. Errors: reason codes of SUBACK; afterwards the client
-// is disconnected. Bounded: subscriptions per client and per node; pages to about a quarter of
-// limits.queue_memory_bytes. Spec: G9, G13; docs/history.md.
+// Thread: the event loop's. Owner: the front-end. Errors: SUBACK reports them; a later one ends the
+// connection. Bounded: subscriptions are limited per client and per node, and pages to about a
+// quarter of limits.queue_memory_bytes. Spec: G9, G13; docs/history.md.
 #pragma once
 
 #include <algorithm>
@@ -36,7 +37,7 @@ class HistoryReplayer {
         uint64_t request = 0;
         std::size_t entry = 0;
     };
-    // Called once for each waiter, from a task of the loop. Success: it is granted.
+    // Is called once for each waiter, from a task of the loop. Success grants the subscription.
     using Answer = std::function<void(Waiter, mqtt::ReasonCode)>;
 
     HistoryReplayer(LoopContext& loop, AccessDesk& access, Answer answer)
@@ -45,40 +46,42 @@ class HistoryReplayer {
     [[nodiscard]] static mqtt::QoS granted_qos(const SubscribeEntry& entry) {
         return std::min(entry.qos, mqtt::QoS::AtLeastOnce);
     }
-    // Whether the filter names an existing history. Any other is an ordinary one.
+    // Returns true if the filter names an existing history. Any other filter is an ordinary one.
     [[nodiscard]] bool claims(const Client& client, std::string_view filter) const {
         return directory_ != nullptr && !client.policy().trusted &&
                directory_->by_name.contains(history_name_of(filter));
     }
-    // Of such a filter: its refusal, or Success with what the ACL has to allow in `topics`.
+    // Checks a filter for which claims() is true. Returns the refusal, or Success with the
+    // subscription that the ACL has to allow in `topics`.
     [[nodiscard]] mqtt::ReasonCode screen(const Client& client, const SubscribeEntry& entry,
                                           SubscribeEntry& topics) const;
-    // Requires: the ACL allows it. Success grants it; none: the code follows through Answer. A
-    // subscription that exists keeps its place [MQTT-3.8.4-4].
+    // Returns the reason code, or nothing if the code follows through Answer. An existing
+    // subscription keeps its position [MQTT-3.8.4-4]. Requires: the ACL allows the subscription.
     [[nodiscard]] std::optional<mqtt::ReasonCode> subscribe(Client& client,
                                                             const SubscribeEntry& entry,
                                                             uint32_t subscription_id,
                                                             Waiter waiter);
-    // SUBACK has granted it, so its messages may follow.
+    // Starts the delivery of messages, after SUBACK has granted the subscription.
     void start(Client& client, std::string_view filter);
-    // SUBACK has refused it for taking too long. One that has started stays.
+    // Removes a subscription that SUBACK has refused for a timeout, unless it has already started.
     void abandon(Client& client, std::string_view filter);
-    // False: the client does not have it.
+    // Returns false if the client has no such subscription.
     bool unsubscribe(Client& client, std::string_view filter);
     void drop(Client& client);
-    // After a change of access rules: whether they allow all the client's subscriptions.
+    // Returns true if the changed access rules still allow all of the client's subscriptions.
     [[nodiscard]] bool still_allowed(const Client& client);
-    // For inspection: with their whole filters and the granted QoS.
+    // Lists the client's subscriptions for inspection, with whole filters and the granted QoS.
     [[nodiscard]] std::vector<SubscribeEntry> entries_of(const Client& client) const;
 
     void on_page(uint64_t token, cluster::HistoryPage& page);
     void on_moved(ShardId shard);
-    // After anything that may have made room. Requires: ReplayState::reads_history.
+    // Schedules a client that may have room for more messages. Requires:
+    // ReplayState::reads_history.
     void on_room(const Client& client);
-    // After the options have changed.
+    // Must be called after the options have changed.
     void reconfigure();
     void tick();
-    // Before the port's flush.
+    // Must be called before the port is flushed.
     void end_turn() {
         if (!ready_.empty()) serve_ready();
     }
@@ -87,22 +90,22 @@ class HistoryReplayer {
     struct Subscription {
         SubscribeEntry entry;
         std::string topics;
-        HistoryPosition position;  // of the last message that was offered
+        HistoryPosition position;  // the position of the last message that was offered
         HistoryCursor cursor;
         std::string prefix{};  // see HistoryFilter
         uint32_t subscription_id = 0;
         std::vector<Waiter> waiters{};
         bool started = false;
-        // Of the query under way, and kept when that is repeated. 0: there is none.
+        // Identifies the pending query, also when that is repeated. It is 0 if there is none.
         uint64_t token = 0;
-        LoopTime asked_at{0};  // first
+        LoopTime asked_at{0};  // when the query was first sent
         LoopTime repeat_at{0};
-        uint64_t counted_bytes = 0;  // in QueueMemory::history_pages
+        uint64_t counted_bytes = 0;  // its share of QueueMemory::history_pages
         uint64_t account = 0;        // see QueueMatch
     };
     struct Reader {
         std::vector<Subscription> subscriptions;  // never empty; the first is served first
-        bool ready = false;                       // in ready_
+        bool ready = false;                       // The client is in ready_.
     };
 
     [[nodiscard]] mqtt::ReasonCode check(const Client& client, const SubscribeEntry& entry,
@@ -111,12 +114,12 @@ class HistoryReplayer {
     [[nodiscard]] bool take_place(Client& client);
     [[nodiscard]] const HistoryDirectory::Entry* history_of(std::string_view filter) const;
     [[nodiscard]] Subscription* find(const Client& client, std::string_view filter);
-    // Its waiters get `code`.
+    // Removes the subscription, and answers its waiters with `code`.
     void remove(Client& client, Subscription& subscription, mqtt::ReasonCode code);
     void answer_waiters(Subscription& subscription, mqtt::ReasonCode code);
-    // Ends the client's subscriptions, and its connection at the end of the turn.
+    // Ends the client's subscriptions at once, and its connection at the end of the iteration.
     void disconnect(Client& client, mqtt::ReasonCode reason, const char* text);
-    // False: it has lost a history or the right to it, and is disconnected.
+    // Disconnects the client and returns false if one of its histories is gone or closed to it.
     bool review(Client& client);
     void end_ordinary_subscriptions();
     [[nodiscard]] std::vector<Client*> clients() const;
@@ -124,7 +127,7 @@ class HistoryReplayer {
     void ask(const Client& client, Subscription& subscription);
     void refuse_or_end(Client& client, Subscription& subscription, HistoryCursor::Outcome outcome);
     void serve_ready();
-    // Looks at up to `messages_max` messages, and returns how many.
+    // Sends or skips up to `messages_max` messages, and returns their number.
     std::size_t serve(Client& client, Subscription& subscription, std::size_t messages_max);
     void send(Client& client, Subscription& subscription, const HistoryCursor::Item& item);
     void count_page(Subscription& subscription);

@@ -10,7 +10,7 @@
 namespace quorate::broker {
 namespace {
 
-// A PUBLISH, a SUBSCRIBE, and the first message of the queues in memory and in the shard.
+// A client can wait for a PUBLISH, a SUBSCRIBE, and the heads of its queues in memory and shard.
 constexpr std::size_t kOpenPerClient = 4;
 constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
 
@@ -27,7 +27,7 @@ bool has_wildcard_level(std::string_view name) {
     return false;
 }
 
-// Null: it has shown no valid certificate.
+// Returns null if the client has presented no valid certificate.
 const TlsPeer* certificate_shown(const Client& client) {
     const TlsPeer* const peer = client.transport()->tls();
     return peer != nullptr && peer->verified ? peer : nullptr;
@@ -40,8 +40,8 @@ bool HookAcl::judges_filters() const {
 }
 
 // go-auth's format needs a user name. Endpoints put names into topic filters, and rely on the
-// broker to keep wildcards out. A user name is the operator's choice, and may be an e-mail address
-// with a +.
+// broker to keep wildcards out. A user name is chosen by the operator and may be an e-mail address
+// with a +, so only a wildcard that fills a whole level counts there.
 bool HookAcl::may_be_asked_about(const Client& client) {
     const Proof* const proof = client.auth.proof.get();
     if (client.transport() == nullptr || (proof == nullptr && !judges_filters())) return false;
@@ -56,7 +56,7 @@ bool HookAcl::may_be_asked_about(const Client& client) {
 }
 
 void HookAcl::set_key(const Client& client, HookAct act, std::string_view topic, AccessKinds kind) {
-    // No part can hold a NUL.
+    // NUL separates the parts, since no name or topic can contain one.
     key_.assign(1, static_cast<char>(act));
     if (client.auth.proof != nullptr) key_.append(client.auth.proof->username);
     key_.append(1, '\0').append(client.client_id()).append(1, '\0').append(topic);
@@ -70,11 +70,13 @@ void HookAcl::set_key(const Client& client, HookAct act, std::string_view topic,
 bool HookAcl::fails(const Client& client, std::string_view topic) {
     if (!may_be_asked_about(client)) return false;
     set_key(client, HookAct::Receive, topic, 0);
-    // It may wait for the check of its subscription, or of the original of a dead letter.
+    // The delivery may be waiting under another key: for the check of its subscription, or of the
+    // original topic of a dead letter.
     if (!open_.contains(key_) && awaited_by_ == client.key() && !client.channel().retained_waits())
         key_ = awaited_;
     const auto found = open_.find(key_);
-    // One failure may be chance, but a client does not wait for that with each further topic.
+    // One failure may be chance, so it takes two. But a client that already has parked messages
+    // does not wait for a second failure with each further topic.
     if (found == open_.end() || found->second.failures < (has_parked(client) ? 1U : 2U))
         return false;
     if (!std::exchange(found->second.parked, true)) ++parked_;
@@ -90,14 +92,14 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     if (!may_be_asked_about(client)) return Clearance::Denied;
     const AuthHook& hook = *loop_.options.hook;
     set_key(client, act, topic, kind);
-    // Checks that keep failing must not use up the room of the others.
+    // Parked checks keep failing, and must not use up the room of the others.
     const bool has_room = open_.size() - parked_ < kUnderWayMax;
     if (const auto found = by_key_.find(key_); found != by_key_.end()) {
         const Answer& answer = *found->second;
         const LoopTime age = loop_.now - answer.at;
         const LoopTime life = hook.options().acl_remember;
-        // Another thread begins a generation. What was known a moment ago, for Need::Now, must not
-        // be unknown to the verdict that follows.
+        // Another thread can begin a new generation at any time. Need::None ignores that, so an
+        // answer that Need::Now has just found is still known to the verdict that follows.
         if (age < life && (need == Need::None || answer.generation == hook.generation())) {
             answers_.splice(answers_.begin(), answers_, found->second);
             if (need != Need::None && age > life - life / 4 && has_room)
@@ -109,8 +111,8 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     if (need != Need::Now) return Clearance::Unknown;
     awaited_ = key_;
     awaited_by_ = client.key();
-    // A queue that drops its oldest message leaves a question behind for each. Beyond the bound,
-    // the empty key stands for all that were not asked; see tick().
+    // A queue that drops its oldest messages leaves an open check behind for each. Beyond the
+    // bound, the empty key stands for all checks not opened, and tick() resumes every client.
     if (open_.size() - parked_ >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
         !open_.contains(key_) && act == HookAct::Receive) {
         if (open_.try_emplace("").second) retries_.emplace_back(loop_.now + kRetryAfter, "");
@@ -150,7 +152,7 @@ HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view
 
 void HookAcl::send_next() {
     AuthHook& hook = *loop_.options.hook;
-    // Checks that are made ahead take only half of this.
+    // Checks that are made ahead of need take at most half of this limit.
     for (; under_way_ < 2 * kUnderWayMax; line_.pop_front()) {
         if (line_.empty()) {
             if (repeats_.empty() || under_way_ >= kUnderWayMax / 2) return;
@@ -175,7 +177,7 @@ void HookAcl::send_next() {
 
 void HookAcl::on_failure(const std::string& key) {
     loop_.metrics.add<Metric::AuthHookAcl>(HookAclResult::Unavailable);
-    // Also without waiters: until then it is not asked again for each message.
+    // Even without waiters the check stays open until then, or each message would repeat it.
     retries_.emplace_back(loop_.now + kRetryAfter, key);
     send_next();
     Open& check = open_.at(key);
@@ -185,7 +187,8 @@ void HookAcl::on_failure(const std::string& key) {
                         "the auth hook keeps failing the ACL check of a topic; its messages wait"},
                        {{"client", check.question.client_id}, {"topic", check.question.topic}});
     }
-    // To park the topic, and later to see whether the rules decide it by now.
+    // Subscribers are resumed after the first two failures, so that they can park the topic, and
+    // after every tenth, in case the access rules have come to decide it.
     if (check.question.act != HookAct::Receive || (failures > 2 && failures % 10 != 0)) return;
     for (const Waiter& waiter : std::vector(check.waiters)) {
         if (Client* client = loop_.find(waiter.client)) resume_(*client);
@@ -229,7 +232,7 @@ void HookAcl::tick() {
     AuthHook* const hook = loop_.options.hook;
     if (hook == nullptr) return;
     hook->tick();
-    // An endpoint that is down is not asked once a second for each of many thousand clients.
+    // Limits the retries, so an endpoint that is down is not asked each second for every client.
     std::size_t room = hook->failing() ? kUnderWayMax : retries_.size();
     for (; room > 0 && !retries_.empty() && retries_.front().first <= loop_.now; --room) {
         std::string key = std::move(retries_.front().second);
@@ -255,8 +258,8 @@ void HookAcl::tick() {
     if (loop_.now - looked_at_ >= kRetryAfter) end_late();
 }
 
-// A delivery waits for as long as flow control lets it (G11). So does a client whose session in
-// memory holds messages, which its end would lose.
+// Disconnects clients that have waited too long. A delivery may wait for as long as flow control
+// lets it (G11). So may a client whose session in memory holds messages, which its end would lose.
 void HookAcl::end_late() {
     looked_at_ = loop_.now;
     for (auto& entry : open_) {
@@ -264,7 +267,7 @@ void HookAcl::end_late() {
         std::erase_if(entry.second.waiters, [&](const Waiter& waiter) {
             const Client* const client = loop_.find(waiter.client);
             if (client == nullptr || client->lifecycle.closed) return true;
-            // A check that only waits for its turn is not late while others are answered.
+            // A check that is only queued is not late while the hook answers others.
             const LoopTime since =
                 entry.second.failures > 0 ? waiter.since : std::max(waiter.since, answered_at_);
             if (delivery || loop_.now - since < loop_.options.publish_timeout) return false;

@@ -1,19 +1,19 @@
-// The ACL answers of the auth hook on one loop, by user, client ID, action and topic, and the
-// clients that wait for one.
+// Caches the auth hook's ACL answers on one event loop, by user, client ID, action and topic, and
+// tracks the clients that wait for an answer.
 //
 //   ask() ──► cached ──► Allowed, Denied
 //        └──► Unknown ──► in line ──► under way ──► answer: cached, its clients are resumed
 //                            ▲            └───────► none: again after kRetryAfter
 //
-// An answer counts for auth.hook.acl_remember and never longer. One that is in use is asked for
-// again before that, so a busy client does not pause. A client that has waited for
-// mqtt.publish_timeout, without progress, is disconnected: nothing is allowed or denied for want of
-// an answer.
+// An answer is valid for auth.hook.acl_remember and never longer. An answer in use is refreshed
+// before it expires, so a busy client does not pause. A client that has waited for
+// mqtt.publish_timeout without progress is disconnected (end_late() has the exceptions): nothing is
+// allowed or denied for lack of an answer.
 //
-// Thread: the loop's; the hook posts its answers to it. Owner: AccessDesk. Errors: counted, and
-// logged by the hook. Bounded: answers by auth.hook.acl_cache_bytes, the least recently used go;
-// kUnderWayMax checks without a waiting client; the others by the number of waiting packets.
-// Spec: G9.
+// Thread: the event loop's; the hook posts its answers to it. Owner: AccessDesk. Errors: they are
+// counted here and logged by the hook. Bounded: the cache is an LRU of auth.hook.acl_cache_bytes.
+// Checks without a waiting client are limited to kUnderWayMax, and the others by the number of
+// waiting packets. Spec: G9.
 #pragma once
 
 #include <cstddef>
@@ -37,24 +37,24 @@ class HookAcl {
     static constexpr std::size_t kUnderWayMax = 32;
     static constexpr LoopTime kRetryAfter{1'000};
 
-    // What follows if there is no answer in the cache.
+    // Says what ask() does if the cache has no answer.
     enum class Need : uint8_t {
-        None,
-        Soon,  // the hook is asked if it has room
-        Now,   // it is asked, and the client is resumed
+        None,  // The hook is not asked.
+        Soon,  // The hook is asked if few checks are open.
+        Now,   // The hook is asked, and its answer resumes the client.
     };
 
     HookAcl(LoopContext& loop, std::function<void(Client&)> resume)
         : loop_(loop), resume_(std::move(resume)) {}
 
-    // Requires: FrontEndOptions::hook. `kind`: of a PUBLISH or a subscription.
+    // `kind` describes the PUBLISH or the subscription. Requires: FrontEndOptions::hook is set.
     [[nodiscard]] Clearance ask(const Client& client, HookAct act, std::string_view topic,
                                 Need need, AccessKinds kind = 0);
-    // The endpoint is asked about subscriptions, and not about their messages, as by EMQX.
+    // Returns true if the endpoint authorizes subscriptions instead of their messages, as in EMQX.
     [[nodiscard]] bool judges_filters() const;
-    // Whether the check of a delivery has failed so often that its topic is to be parked.
+    // Returns true if the check of a delivery has failed so often that its topic is to be parked.
     [[nodiscard]] bool fails(const Client& client, std::string_view topic);
-    // Ten times a second.
+    // Runs ten times a second.
     void tick();
 
   private:
@@ -78,7 +78,7 @@ class HookAcl {
     [[nodiscard]] bool may_be_asked_about(const Client& client);
     void set_key(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
     void on_failure(const std::string& key);
-    // Of key_.
+    // Returns the open check for key_, and starts it if there is none.
     Open& open(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
     void close(const std::string& key);
     void send_next();
@@ -89,21 +89,21 @@ class HookAcl {
 
     LoopContext& loop_;
     const std::function<void(Client&)> resume_;
-    std::string key_;      // of the question at hand
-    std::string awaited_;  // of the last one that a client had to wait for
+    std::string key_;      // the key of the current check
+    std::string awaited_;  // the key of the last check that a client had to wait for
     ClientKey awaited_by_{};
-    std::list<Answer> answers_;  // the last that was used is first
+    std::list<Answer> answers_;  // most recently used first
     std::unordered_map<std::string_view, std::list<Answer>::iterator> by_key_;
     std::size_t bytes_ = 0;
-    // Each is in line_, in repeats_, in retries_ or under way.
+    // Each open check is in line_, in repeats_, in retries_, or in flight.
     std::unordered_map<std::string, Open> open_;
     std::deque<std::string> line_;
     std::deque<std::string> repeats_;  // retries that are due; they yield to line_
     std::deque<std::pair<LoopTime, std::string>> retries_;  // by the time they are due
     std::size_t under_way_ = 0;
-    std::size_t parked_ = 0;  // of open_; ParkedMessages bounds them
+    std::size_t parked_ = 0;  // parked checks in open_; ParkedMessages bounds them
     LoopTime answered_at_{0};
-    LoopTime looked_at_{0};  // by end_late()
+    LoopTime looked_at_{0};  // when end_late() last ran
 };
 
 }  // namespace quorate::broker

@@ -1,4 +1,4 @@
-// What the access rules leave to the auth hook (G9).
+// The part of AccessDesk that asks the auth hook about what the access rules leave open (G9).
 #include "broker/frontend/access_desk.h"
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/session_desk.h"
@@ -8,7 +8,7 @@
 namespace quorate::broker {
 namespace {
 
-// Sets a question in the VerdictCache apart from that for the same kinds.
+// Marks the VerdictCache entries for "is this left to the hook?", apart from those for "allowed?".
 constexpr AccessKinds kLeftToHook = 0x8000;
 
 Principal as_if_hook_allows(const Client& client) {
@@ -43,7 +43,8 @@ Clearance AccessDesk::by_rules(const Client& client, AccessKinds kinds, std::str
     const auto left_open = [&] {
         return rules(client).decide(as_if_hook_allows(client), topic, kinds).allowed;
     };
-    // Without a session it may speak for many addresses, which rules may tell apart.
+    // A client without a session may speak for many addresses, which rules may tell apart, so its
+    // verdicts are not cached.
     const uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
     const bool open = client.policy().has_session
                           ? cache_.ask(name, kinds | kLeftToHook, topic, left_open)
@@ -83,8 +84,8 @@ void AccessDesk::on_unsubscribed(Client& client, const SubscribeEntry& entry) {
     if (HookedFilters* const all = client.hooked_filters()) all->erase(filter_as_sent(entry));
 }
 
-// A resumed subscription is asked about with its first message. A message that no subscription
-// matches, such as one that is left in a queue, counts as a subscription to its topic.
+// The hook is asked about a resumed subscription at its first message. A message that matches no
+// subscription, such as one that is left in a queue, counts as a subscription to its topic.
 Clearance AccessDesk::clear_by_filters(const Client& client, std::string_view topic,
                                        HookAcl::Need need) {
     HookedFilters none;
@@ -118,8 +119,8 @@ bool AccessDesk::awaits_subscription(const Client& client, const SubscribeEntry&
            ask_hook(client, entry, HookAcl::Need::Now) == Clearance::Unknown;
 }
 
-// Without an answer it is a subscription that is looked at again. That stays, since each of its
-// messages is checked.
+// An answer is missing only when an existing subscription is re-authorized. That subscription
+// stays, since each of its messages is checked.
 void AccessDesk::add_hook(const Client& client, const SubscribeEntry& entry, const AccessRules& acl,
                           AccessVerdict& verdict) {
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
@@ -141,7 +142,7 @@ Clearance AccessDesk::clear_topic(const Client& client, std::string_view topic, 
 
 Clearance AccessDesk::clear(const Client& client, const mqtt::MessageView& message, bool next) {
     const std::string_view topic = message.topic;
-    // A reload has taken the hook from its listener, and this message may not have been checked.
+    // A reload may have removed the hook from the listener while this message waited unchecked.
     if (!asks_hook(client) || is_foreign_letter(client, message))
         return may_receive(client, message) ? Clearance::Allowed : Clearance::Denied;
     Clearance clearance = clear_topic(client, topic, next);
@@ -152,7 +153,8 @@ Clearance AccessDesk::clear(const Client& client, const mqtt::MessageView& messa
     if (const std::string_view original = original_topic(message);
         clearance == Clearance::Allowed && !original.empty() && client.tenant() == nullptr)
         [[unlikely]] {
-        // If it is the endpoint that allows the dead letter, its no to the original is a deny.
+        // If only the hook allows the dead letter, its original topic must be allowed too. If a
+        // rule allows it, only a rule that denies the original stops it.
         if (!ask(client, kAllSubscribe, topic)) {
             clearance = clear_topic(client, original, next);
         } else if (denies_original(client, message)) {

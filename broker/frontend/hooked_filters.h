@@ -1,7 +1,7 @@
-// The subscriptions of a client whose auth hook judges filters and not messages, as EMQX's does. A
-// message is allowed by the answer about a subscription that matches it.
+// Holds the subscriptions of a client whose auth hook authorizes filters instead of messages, as
+// EMQX's does. A message is allowed if the hook has allowed a subscription that matches it.
 //
-// Thread: the loop's. Owner: the client. Bounded: by its limits on subscriptions.
+// Thread: the event loop's. Owner: the Client. Bounded: by the client's limits on subscriptions.
 #pragma once
 
 #include <cstdint>
@@ -14,13 +14,13 @@
 namespace quorate::broker {
 
 struct HookedFilter {
-    std::string topics;  // without $share/NAME/ or the prefix of a history
+    std::string topics;  // the filter without $share/NAME/ or the prefix of a history
     AccessKinds kind = 0;
-    // The AuthHook::generation() of its yes, which holds for the connection.
+    // The AuthHook::generation() in which the hook allowed it. Only a new generation voids that.
     std::optional<uint64_t> allowed_in{};
 };
 
-// By the filter as the client has sent it.
+// The key is the filter as the client sent it.
 using HookedFilters = std::map<std::string, HookedFilter, std::less<>>;
 
 }  // namespace quorate::broker

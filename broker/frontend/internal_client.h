@@ -1,7 +1,7 @@
 // A client inside the process, such as a connector's session. It is trusted: no authentication,
 // ACL, ban or rate applies to it. Its messages are handed over as values instead of bytes.
 //
-// Thread: the loop's. Owner: the front-end. Its callbacks must not call the front-end.
+// Thread: the event loop's. Owner: the front-end. Its callbacks must not call the front-end.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +24,8 @@ enum class FenceResult : uint8_t { Current, Superseded, Unknown };
 class TurnTask {
   public:
     virtual ~TurnTask() = default;
-    // At the end of each turn, where it may call the front-end. False: it has called
-    // on_transport_closed() and is destroyed.
+    // Runs at the end of each loop iteration, and may call the front-end. Returns false if it has
+    // called on_transport_closed(); the task is then destroyed.
     [[nodiscard]] virtual bool work(Client& client) = 0;
 };
 
@@ -34,12 +34,12 @@ class InternalClient : public ClientTransport, public TurnTask {
     InternalClient* internal() final { return this; }
     [[nodiscard]] virtual const std::string& user() const = 0;
     [[nodiscard]] virtual cluster::QueueLimits queue_limits() const = 0;
-    // Whether content rules apply to the PUBLISH that is being read. If not, it is a dead letter.
+    // Returns true if content rules apply to the current PUBLISH, and false for a dead letter.
     [[nodiscard]] virtual bool obeys_content_rules() const = 0;
 
     virtual void on_attached(ShardId shard, const cluster::AttachResult& result) = 0;
     virtual void on_message(const DirectMessage& message) = 0;
-    // The part of `bytes` that its shard may send now. If none, FrontEnd::on_drained() follows.
+    // Returns how many of `bytes` the shard may send now. After 0, FrontEnd::on_drained() follows.
     [[nodiscard]] virtual uint64_t grant(uint64_t bytes) { return bytes; }
     // Answers SessionDesk::fence().
     virtual void on_fenced(uint64_t token, FenceResult result) = 0;

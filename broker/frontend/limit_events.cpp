@@ -12,7 +12,7 @@
 namespace quorate::broker {
 namespace {
 
-// By the text of the decoder or the channel; a reason code stands for several limits.
+// A limit is found by the decoder's or channel's text, since a reason code stands for several.
 struct ClosingLimit {
     std::string_view cause;
     LogMessage message;
@@ -96,7 +96,7 @@ constexpr auto kPublishRates = std::to_array<std::pair<LimitLabel, std::string_v
     {LimitLabel::TenantPublishRate, "publish_rate of the tenant"},
 });
 
-// False, and nothing is logged, when no option decided the end.
+// Returns false and logs nothing if no option caused the end.
 bool log_closing_limit(LoopContext& loop, Client& client, const CloseCause& cause) {
     for (const ClosingLimit& limit : kClosingLimits) {
         if (limit.cause != cause.text) continue;
@@ -113,8 +113,8 @@ bool log_closing_limit(LoopContext& loop, Client& client, const CloseCause& caus
     return false;
 }
 
-// One event for each thing that an operator would do about it. A reason code can stand for several
-// of them, so the start of the cause's text is looked at first.
+// There is one event for each thing that an operator would do about the end. A reason code can
+// stand for several of them, so the start of the cause's text is checked first.
 LogMessage end_message(const CloseCause& cause) {
     using enum mqtt::ReasonCode;
     const std::string_view text = cause.text;
@@ -159,7 +159,7 @@ LogMessage end_message(const CloseCause& cause) {
     }
 }
 
-// Ends that need nobody's attention.
+// Returns true for ends that need no operator's attention.
 bool is_routine(const CloseCause& cause) {
     using enum mqtt::ReasonCode;
     return cause.kind == CloseKind::ClientDisconnect ||
@@ -174,7 +174,7 @@ bool is_routine(const CloseCause& cause) {
 void log_end(LoopContext& loop, Client& client, const ConnectionEnd& end) {
     const CloseCause& cause = end.cause;
     const bool by_server = cause.kind == CloseKind::ServerDisconnect;
-    // A limit has a line of its own, once per episode.
+    // A limit logs its own line, once per episode, so the end that it causes is logged quietly.
     const bool by_limit =
         log_closing_limit(loop, client, cause) ||
         (by_server && !std::string_view(cause.text).starts_with("the broker is too busy") &&
@@ -182,7 +182,7 @@ void log_end(LoopContext& loop, Client& client, const ConnectionEnd& end) {
           cause.reason == mqtt::ReasonCode::MessageRateTooHigh));
     const bool routine = is_routine(cause);
     const bool each = loop.options.log_connections && client.policy().has_history;
-    if (each && routine && client.lifecycle.counted_connected) return;  // see ConnectionLog
+    if (each && routine && client.lifecycle.counted_connected) return;  // ConnectionLog logs it.
     const bool wanted = each && cause.kind == CloseKind::ConnectRefused;
     const bool quiet = routine || by_limit;
     if (quiet && !wanted && !loop.log.debug_enabled()) return;
@@ -255,7 +255,7 @@ void log_storage_refusal(LoopContext& loop, Client& client, bool retained) {
     if (loop.status.disk_full()) {
         log_limit_on(loop, client, {"publish_storage_full", "publish refused: the disk is full"},
                      "storage.disk_high_water");
-    } else if (!retained) {  // the topic's owner logs that: retained_not_stored
+    } else if (!retained) {  // For a retained one, the owner logs retained_not_stored.
         log_limit_on(loop, client,
                      {"publish_storage_full",
                       "publish refused: a disk, a subscriber's queue or the backlog for another "

@@ -11,15 +11,15 @@
 namespace quorate::broker {
 namespace {
 
-constexpr std::size_t kFiltersMatched = 64;  // more replays count as matching every topic
-// Others' backlogs do not cost a short replay its order.
+constexpr std::size_t kFiltersMatched = 64;  // With more replays, every topic counts as matching.
+// A hold may keep this much under memory pressure, so a short replay keeps its order.
 constexpr uint64_t kBytesUnderPressure = 64U << 10U;
 constexpr uint64_t kMarkBytes = 48;
-// What a shard has announced may have expired, or been lost with a link.
+// Announced copies are awaited only this long: they may have expired, or been lost with a link.
 constexpr LoopTime kAnnouncedWait{2'000};
-constexpr std::size_t kMarksMax = 100'000;  // of an abandoned hold
+constexpr std::size_t kMarksMax = 100'000;  // the limit for an abandoned hold
 
-// Whether a message that is offered reaches the client for as long as it stays connected.
+// Returns true if an offered message is sure to reach the client while that stays connected.
 bool is_certain(const Client& client, mqtt::QoS qos) {
     return qos != mqtt::QoS::AtMostOnce &&
            client.channel().queue_limits().policy == QueueFull::Pace;
@@ -76,7 +76,7 @@ void LiveHolds::drop(Client& client) {
     --count_;
 }
 
-// Half of each limit, because flow control begins there and sees only the channel's queue.
+// A hold gets half of each limit: flow control begins there, and sees only the channel's queue.
 std::string_view LiveHolds::exceeded(const Client& client, const Hold& of,
                                      const Offer& offer) const {
     const Channel& channel = client.channel();
@@ -108,6 +108,8 @@ bool LiveHolds::hold(Client& client, const Offer& offer, bool retained) {
     if (const auto option = of.abandoned ? "" : exceeded(client, of, offer); !option.empty())
         abandon(client, of, option);
     if (!client.replay.holds) return false;
+    // An abandoned hold lets the message pass, but marks its value so that the replay skips it.
+    // That is safe only if the live message cannot be dropped.
     if (of.abandoned) {
         if (retained && is_certain(client, offer.qos) && of.marks.size() < kMarksMax)
             set_mark(of, message);
@@ -135,14 +137,15 @@ void LiveHolds::offer_retained(Client& client, const Offer& offer) {
     bool wanted = access_.may_deliver(client, *offer.message);
     if (Hold* of = find(client); of != nullptr && !of->marks.empty()) {
         const auto mark = of->marks.find(hash64(offer.message->topic));
-        // What is held from before a subscription has no copy for its identifier.
+        // A message that was held before a subscription began has no copy for its identifier.
         const bool copies =
             loop_.options.subscriptions.copy_per_identifier && !offer.subscription_ids.empty();
         if (mark != of->marks.end() && mark->second.payload == hash64(offer.message->payload) &&
             !(copies && mark->second.index < of->replays.rbegin()->second.first)) {
+            // The client gets this value live. Skip it, unless that message predates every replay.
             wanted = wanted && mark->second.index < of->replays.begin()->second.first;
         } else if (mark != of->marks.end()) {
-            release(client, *of, mark->second.index + 1);  // the older value goes first (G4)
+            release(client, *of, mark->second.index + 1);  // The older value goes first (G4).
         }
     }
     const bool queued = wanted && client.channel().offer(loop_.now, offer) == OfferResult::Queued;
@@ -157,7 +160,7 @@ void LiveHolds::offer_retained(Client& client, const Offer& offer) {
 
 void LiveHolds::on_page(const Client& client, const cluster::ReplayOutput& output) {
     Hold* of = find(client);
-    // Empty pages are no progress: thousands of filters would hold live messages for minutes.
+    // Empty pages are not progress, or thousands of filters would hold live messages for minutes.
     if (of == nullptr || output == cluster::ReplayOutput()) return;
     of->progress_at = loop_.now;
     of->last_queued = std::max(of->last_queued, output.last_queued);
@@ -168,7 +171,7 @@ void LiveHolds::before_queued(Client& client, std::string_view topic) {
     Hold* of = find(client);
     if (of == nullptr) return;
     if (client.channel().next_number() <= of->last_queued) of->progress_at = loop_.now;
-    // It may be a newer value of the topic (G4).
+    // The queued message may be a newer value of the topic, so the held value goes first (G4).
     const auto mark = of->marks.find(hash64(topic));
     if (mark != of->marks.end()) release(client, *of, mark->second.index + 1);
 }
@@ -178,6 +181,8 @@ void LiveHolds::advance(Client& client) {
     if (of == nullptr) return;
     const Channel& channel = client.channel();
     if (channel.queued_messages() == 0 || channel.dequeued() >= of->in_channel) of->in_channel = 0;
+    // A replay is over only when its messages have been written. They may still be in the channel's
+    // queue, on their way from the shard, or in the durable session's queue.
     if (of->ended.empty() || of->in_channel != 0 || of->copies_due > 0 ||
         channel.next_number() <= of->last_queued) {
         return;
@@ -197,6 +202,7 @@ bool LiveHolds::release(Client& client, Hold& of, uint64_t below) {
     for (; of.popped < std::min(below, of.pushed); ++of.popped) {
         of.queue->front(entry);
         const auto mark = of.marks.find(hash64(entry.message.topic));
+        // An abandoned hold keeps the mark, so that the replay still skips this value.
         if (mark != of.marks.end() && mark->second.index == of.popped &&
             !(of.abandoned && is_certain(client, entry.message.qos))) {
             of.marks.erase(mark);
@@ -237,12 +243,14 @@ void LiveHolds::abandon(Client& client, Hold& of, std::string_view option) {
 }
 
 void LiveHolds::sweep() {
-    if (count_ == 0 || !loop_.port->may_accept()) return;
+    // Nothing is delivered without a lease.
+    if (count_ == 0 || !loop_.port->may_accept()) return;
     for (std::size_t slot = 0; count_ > 0 && slot < holds_.size(); ++slot) {
         if (holds_[slot] == nullptr) continue;
         Hold& of = *holds_[slot];
         Client& client = *loop_.find(of.client);
-        // The budget is kept by evicting from channels, so others would pay for what waits here.
+        // The memory budget is enforced by evicting from channels, so other clients would lose
+        // messages for what this hold keeps.
         if (loop_.channels.queue_pressure && of.queue && of.queue->bytes() > kBytesUnderPressure) {
             abandon(client, of, "limits.queue_memory_bytes");
             continue;
@@ -255,7 +263,8 @@ void LiveHolds::sweep() {
         if (reader_is_slow) of.progress_at = loop_.now;
         if (client.session.durable && client.replay.waits && channel.output_backlog() > 0 &&
             (loop_.now - of.began) / std::chrono::seconds(1) % 3 == 2) {
-            // The shard would take this for a stall. Any Unsubscribe counts as progress there.
+            // The shard cannot see the slow socket, and would take the replay for stalled. It
+            // counts any Unsubscribe as progress, so an empty one is sent every third second.
             (void)loop_.port->command(
                 client.session.shard, 0,
                 cluster::Unsubscribe{client.session.id, client.session.epoch, {}});

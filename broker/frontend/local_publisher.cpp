@@ -9,7 +9,7 @@
 namespace quorate::broker {
 namespace {
 
-// This loop counts as a destination, and an owner in place of the shards and groups.
+// This loop counts as one destination. So does an owner, in place of the shards and groups.
 mqtt::Sighting route_sighting(const mqtt::MessageView& message, const RoutePlan& plan,
                               bool to_owner) {
     const std::size_t replicated =
@@ -27,7 +27,7 @@ void note_cut_off(LoopContext& loop, Client& from) {
                  "steps of one match (not configurable)");
 }
 
-// `loops` has a bit for each. They share a large payload.
+// `loops` has one bit for each receiving loop. The loops share one copy of a large payload.
 void pass_to_loops(LoopContext& from, uint64_t loops, cluster::Ticket ticket,
                    const mqtt::MessageView& message) {
     const SharedBytes payload = message.payload.size() >= PayloadPool::kBytesMin
@@ -72,7 +72,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     if (plan.cut_off || plan.local_cut_off) {
         note_cut_off(loop_, from);
-        // Success would be a promise to subscribers that were not looked for.
+        // Success would claim delivery to subscribers that the match did not reach.
         if (answered) return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
     }
     // Sent straight to a shard, it would overtake the connection's messages at the sequencer.
@@ -83,7 +83,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
         return {PublishVerdict::Kind::Busy, {}};
     const cluster::Ticket ticket = answered && to_others ? open(&from, publish) : 0;
     uint32_t awaited = 0;
-    // What can be refused comes first: a refused publish has gone nowhere.
+    // The steps that can refuse come first, so that a refused publish has gone nowhere.
     if (to_owner) {
         const WorkerId via = parts_.order.sequencer_for(from, message.topic);
         if (!loop_.port->publish_in_order(via, ticket, message, true)) {
@@ -101,7 +101,8 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
                 close(ticket);
                 return {PublishVerdict::Kind::Busy, {}};
             } else {
-                // Some groups have it: the client's resend would repeat it there, a refusal not.
+                // Earlier groups already have the message. A retry after Busy would repeat it
+                // there, so it is refused instead.
                 find(ticket)->code = mqtt::ReasonCode::QuotaExceeded;
             }
             first = false;
@@ -150,7 +151,7 @@ PublishVerdict LocalPublisher::by_owner(Client* from, const InboundPublish& publ
     Waiting& waiting = *find(ticket);
     if (from != nullptr) count_in_order(waiting, *from, {true, message.retain}, message.topic);
     waiting.awaited = 1;
-    // Other messages of a connection keep their place by its own count.
+    // Other messages need not hold their topic: ConnectionOrder::in_turn keeps their order.
     if (message.retain || from == nullptr) {
         waiting.held = true;
         waiting.topic = message.topic;

@@ -1,5 +1,5 @@
-// Routes a PUBLISH on a standalone node: to this loop's own subscribers at once, to other loops,
-// shards and groups by the port.
+// Routes a PUBLISH on a standalone node. This loop's own subscribers get it at once; other loops,
+// shards and shared groups get it through the port.
 #pragma once
 
 #include <string>
@@ -14,7 +14,9 @@ class LocalPublisher final : public PublishDesk {
     using PublishDesk::PublishDesk;
 
     PublishVerdict publish(Client& from, const InboundPublish& publish) override;
-    // One wait returns a busy connection to the direct path once its retained messages are through.
+    // A message that follows others through the sequencer takes that path too, so a busy connection
+    // would never leave it. Once its retained messages are done, the connection therefore waits for
+    // the rest, and returns to the direct path.
     bool may_follow(const Client& from, const mqtt::MessageView& message) const override {
         return message.retain || from.order.retained > 0 || holds(message.topic);
     }
@@ -23,7 +25,7 @@ class LocalPublisher final : public PublishDesk {
     }
 
   private:
-    // A retained message of the topic is under way from this loop.
+    // Returns true while the topic is in held_.
     [[nodiscard]] bool holds(std::string_view topic) const {
         return !held_.empty() && held_.contains(std::string(topic));
     }
@@ -31,12 +33,14 @@ class LocalPublisher final : public PublishDesk {
     [[nodiscard]] const RoutePlan& plan_for(std::string_view topic);
     [[nodiscard]] PublishVerdict route(Client& from, const InboundPublish& publish,
                                        const RoutePlan& plan);
-    // To the owner, and by nothing else until that has it: of a retained topic.
+    // Sends a message only to the worker that distributes it. This is the path of retained
+    // messages, of those that must follow them, and of the broker's own messages.
     [[nodiscard]] PublishVerdict by_owner(Client* from, const InboundPublish& publish);
 
-    // Topics with publishes at their owner that later ones of this loop must not overtake.
+    // Counts, for each topic, this loop's publishes that are still at their owner. Later publishes
+    // of this loop must not overtake them.
     std::unordered_map<std::string, uint32_t> held_;
-    uint32_t planned_ = 0;  // publishes; one in 64 is timed
+    uint32_t planned_ = 0;  // Counts publishes; one in 64 is timed.
 };
 
 }  // namespace quorate::broker

@@ -27,7 +27,7 @@ void LogTopics::follow(Logger* logger, std::string_view node) {
     logger_ = logger;
     node_ = node;
     on_.store(logger != nullptr, std::memory_order_relaxed);
-    (void)take();  // what was left would come late
+    (void)take();  // Discards leftover lines, which would be published late.
     if (logger != nullptr) logger->set_tap(this);
 }
 
@@ -70,7 +70,7 @@ void LogTopics::on_line(const LogLine& line) {
         std::ranges::any_of(line.fields, names_log_topic))
         return;
     std::string text = format_line(line, LogFormat::Text);
-    text.erase(0, text.find(": ") + 2);  // time, level and component
+    text.erase(0, text.find(": ") + 2);  // Removes time, level and component.
     if (!node_.empty()) text += " logged_by=" + node_;
     add(line.level == LogLevel::Error ? "E" : (line.level == LogLevel::Warn ? "W" : "I"), text);
 }

@@ -1,10 +1,10 @@
-// The node's log as messages below `$SYS/broker/log/`, with mosquitto's topics (`log.topics`).
+// Turns the node's log into messages on mosquitto's topics below `$SYS/broker/log/` (`log.topics`).
 //
-// Lines wait here until one loop publishes them at its tick, so whoever logs never publishes. Debug
-// lines and lines about these topics are left out: their delivery would cause further ones.
+// Lines wait here until one loop publishes them at its tick, so a thread that logs never publishes.
+// Debug lines and lines about these topics are left out: their delivery would cause further ones.
 //
-// Thread: follow() the broker's; the rest any. Owner: the node's status. Errors: none. Bounded:
-// kBytesMax between two calls of take(); more lines are dropped and counted.
+// Thread: the broker's for follow(), any for the rest. Owner: NodeStatus. Errors: none. Bounded:
+// kBytesMax between two calls of take(); further lines are dropped and counted.
 #pragma once
 
 #include <atomic>
@@ -22,7 +22,7 @@ namespace quorate::broker {
 class LogTopics final : public LogTap {
   public:
     static constexpr std::size_t kBytesMax = std::size_t{256} << 10U;
-    // The component whose lines are not copied, because it calls add() with mosquitto's words.
+    // This component's client events are not copied, because it calls add() with mosquitto's words.
     static constexpr LogText kOwnWords{"clients"};
 
     struct Line {
@@ -39,13 +39,13 @@ class LogTopics final : public LogTap {
     LogTopics(const LogTopics&) = delete;
     LogTopics& operator=(const LogTopics&) = delete;
 
-    // Null turns it off. `node`: ends each copied line, unless it is empty.
+    // Copies the lines of `logger`, or stops if that is null. A non-empty `node` ends each line.
     void follow(Logger* logger, std::string_view node);
     [[nodiscard]] bool on() const { return on_.load(std::memory_order_relaxed); }
 
-    // A name that a client chose, cut, and with escapes for control characters.
+    // Truncates a name that a client chose, and escapes its control characters.
     [[nodiscard]] static std::string name(std::string_view text);
-    // `below`: the rest of the topic.
+    // Queues a line for the topic `$SYS/broker/log/` followed by `below`.
     void add(std::string_view below, std::string_view text);
     void on_line(const LogLine& line) override;
     [[nodiscard]] Batch take();
@@ -56,7 +56,7 @@ class LogTopics final : public LogTap {
     std::atomic<bool> on_{false};
     std::mutex mutex_;
     Batch waiting_;          // guarded by mutex_
-    std::size_t bytes_ = 0;  // of waiting_
+    std::size_t bytes_ = 0;  // the size of waiting_; guarded by mutex_
 };
 
 }  // namespace quorate::broker

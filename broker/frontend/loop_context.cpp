@@ -6,7 +6,7 @@
 namespace quorate::broker {
 namespace {
 
-// Tasks of the broker's thread that wait for this loop: a handful at any time.
+// Limits the tasks that wait for this loop. The broker's thread has only a handful at any time.
 constexpr std::size_t kTasksMax = 1024;
 
 }  // namespace

@@ -1,10 +1,10 @@
-// The metrics that each connection's latest births declared, so that a message for a connector can
-// carry the names of its aliases. Births and data share a connection, so the birth that is kept
-// here is the one that was current when the message was read. A connection that has sent none may
-// borrow a certificate.
+// Keeps the metrics that each connection's latest Sparkplug births declared, so that a message for
+// a connector can carry the names of its aliases. Births and data share a connection, so the birth
+// that is kept here is the one that was current when the message was read. A connection that has
+// sent no birth may borrow one from a certificate, the retained copy of an earlier birth.
 //
-// Thread: the loop's. Owner: the SparkplugHandler. Bounded: a birth beyond the limits is not kept,
-// and its aliases stay unresolved.
+// Thread: the event loop's. Owner: the SparkplugHandler. Bounded: a birth beyond the limits is not
+// kept, and its aliases stay unresolved.
 #pragma once
 
 #include <algorithm>
@@ -27,13 +27,13 @@ class BirthCache {
     static constexpr std::size_t kConnectionBytesMax = std::size_t{32} << 20U;
     static constexpr std::size_t kBytesMax = std::size_t{128} << 20U;
 
-    // Lowers both limits.
+    // Lowers the total limit to `bytes`. One connection may use at most half of the total.
     void set_share(uint64_t bytes) { bytes_max_ = std::min<uint64_t>(bytes, kBytesMax); }
 
     // The state of a birth that comes from a certificate.
     struct Loan {
-        uint64_t query = 0;  // that is reading it; 0: none
-        bool awaited = false;
+        uint64_t query = 0;    // the token of the query that reads the certificate; 0: none
+        bool awaited = false;  // A message waits for that query.
         LoopTime renew_at{0};
     };
 
@@ -41,16 +41,16 @@ class BirthCache {
     void forget(ClientKey who, const sparkplug::Topic& topic);
     void forget(ClientKey who);
     void clear();
-    // False: there is no room. A birth that cannot be decoded is ignored.
+    // Returns false if there is no room. A birth that cannot be decoded is ignored.
     [[nodiscard]] bool add(ClientKey who, const sparkplug::Topic& topic, std::string_view birth);
-    // The same for a certificate, which replaces only the birth of that very source. One that is
-    // empty or cannot be decoded names no metrics.
+    // Works like add() for a certificate, but replaces only the birth of exactly that source. A
+    // certificate that is empty or cannot be decoded names no metrics.
     [[nodiscard]] bool lend(ClientKey who, const sparkplug::Topic& topic,
                             std::string_view certificate, const Loan& loan);
     [[nodiscard]] bool has(ClientKey who, const sparkplug::Topic& topic) const;
-    // Null: there is no birth, or it is the connection's own. Valid until the next change.
+    // Returns null if no birth is known or it is not borrowed. Any change invalidates the pointer.
     [[nodiscard]] Loan* loan(ClientKey who, const sparkplug::Topic& topic);
-    // See BirthMetrics::excerpt(). Empty: no birth is known.
+    // See BirthMetrics::excerpt(). The result is empty without a birth, or if it is too large.
     [[nodiscard]] std::string excerpt(ClientKey who, const sparkplug::Topic& topic,
                                       std::string_view payload) const;
     [[nodiscard]] bool empty() const { return connections_.empty(); }

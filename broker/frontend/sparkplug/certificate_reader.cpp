@@ -36,7 +36,7 @@ bool CertificateReader::awaits(const Client& client, const sparkplug::Topic& top
            begin(client, topic, nullptr);
 }
 
-// True: the message waits for the answer.
+// Starts a query for the certificate. Returns true if the message has to wait for the answer.
 bool CertificateReader::begin(const Client& client, const sparkplug::Topic& topic,
                               BirthCache::Loan* loan) {
     Query query{client.key(), birth_topic_of(topic), {}, loop_.now + kCertificatePatience};
@@ -55,13 +55,14 @@ bool CertificateReader::begin(const Client& client, const sparkplug::Topic& topi
         return false;
     }
     queries_.emplace(asked.query, std::move(query));
-    loop_.wakeup();  // the message may be one that work() has just let go on
+    // This iteration's work() may be over, if it resumed this message. The next sends the query.
+    loop_.wakeup();
     return awaited;
 }
 
 void CertificateReader::on_page(const cluster::RetainedPage& page) {
     const auto found = queries_.find(page.token);
-    if (found == queries_.end() || page.full) return;  // a failed read is asked for again
+    if (found == queries_.end() || page.full) return;  // work() repeats a failed read.
     silent_until_.erase(found->second.shard);
     std::string_view certificate;
     if (!page.messages.empty()) {
@@ -74,16 +75,17 @@ void CertificateReader::on_page(const cluster::RetainedPage& page) {
 
 void CertificateReader::finish(uint64_t token, const Query& query,
                                const std::string_view* certificate) {
-    // Also if the loan is gone: a reload may have emptied the cache while a message waited.
+    // Set even if the loan is gone: a reload may have emptied the cache while a message waited.
     released_ = true;
     const auto topic = parse_stored_sparkplug(loop_.options.tenants.get(), query.birth_topic);
     BirthCache::Loan* loan = topic ? births_.loan(query.who, *topic) : nullptr;
     if (!topic || loan == nullptr || loan->query != token) return;
+    // An awaited read may have overtaken the latest certificate, so it is repeated soon.
     const bool settled = certificate != nullptr && !loan->awaited;
     const BirthCache::Loan next{0, false, loop_.now + (settled ? kLaterRenewals : kFirstRenewal)};
     *loan = next;
     if (certificate == nullptr || births_.lend(query.who, *topic, *certificate, next)) return;
-    // Without room the empty loan stays, or each message would wait for the certificate again.
+    // If the certificate does not fit, an empty loan stays, or each message would wait again.
     (void)births_.lend(query.who, *topic, {}, next);
 }
 

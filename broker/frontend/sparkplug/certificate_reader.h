@@ -1,9 +1,9 @@
-// Lends a connection the certificate of a birth that came on an earlier one, as after each
-// reconnect of a bridge. The first message that needs it waits for it. It is read again in the
-// background, because the first reading may have overtaken the certificate of the latest birth.
+// Lends a connection the certificate of a birth that came on an earlier connection, as after each
+// reconnect of a bridge. The first message that needs the certificate waits for it. It is read
+// again in the background, because the first read may have overtaken a newer certificate.
 //
-// Thread: the loop's. Owner: the SparkplugHandler. Errors: without an answer in time, the message
-// goes on without a birth. Bounded: a query for each connection that waits, and a few more.
+// Thread: the event loop's. Owner: the SparkplugHandler. Errors: after a timeout, the message goes
+// on without a birth. Bounded: one query per waiting connection, plus kUnawaitedQueriesMax.
 #pragma once
 
 #include <cstdint>
@@ -23,11 +23,11 @@ class CertificateReader {
 
     CertificateReader(LoopContext& loop, BirthCache& births) : loop_(loop), births_(births) {}
 
-    // For an NDATA or DDATA. True: it has to wait until work() returns true.
+    // Returns true if this NDATA or DDATA has to wait until work() returns true.
     [[nodiscard]] bool awaits(const Client& client, const sparkplug::Topic& topic,
                               std::string_view payload);
     void on_page(const cluster::RetainedPage& page);
-    // Sends queries, and gives up on old ones. True: a message that waited may go on.
+    // Sends queries, and gives up on old ones. Returns true if a waiting message may go on.
     [[nodiscard]] bool work();
     [[nodiscard]] bool idle() const { return queries_.empty() && !released_; }
 
@@ -49,7 +49,7 @@ class CertificateReader {
     LoopContext& loop_;
     BirthCache& births_;
     std::map<uint64_t, Query> queries_;  // by token
-    // Nothing waits for a shard that has left a query unanswered, until then or its next answer.
+    // No message waits for a shard that left a query unanswered, until this time or its next reply.
     std::map<ShardId, LoopTime> silent_until_;
     uint64_t next_token_ = kFirstToken;
     bool released_ = false;

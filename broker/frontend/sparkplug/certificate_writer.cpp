@@ -26,7 +26,7 @@ void CertificateWriter::add(const Client& from, const mqtt::WriterConnection& co
         loop_.metrics.add<Metric::SparkplugEvents>(SparkplugEvent::CertificateRefused);
         return;
     }
-    // At QoS 0 only the retained store can refuse it, and no subscriber's queue.
+    // The message stays at QoS 0, so only the retained store can refuse it, and no queue can.
     message.retain = true;
     // It counts among the user's retained messages, but not as a message of the connection.
     const uint64_t own = mqtt::publisher_of(message.topic, {});
@@ -43,7 +43,7 @@ void CertificateWriter::add(const Client& from, const mqtt::WriterConnection& co
     enqueue(std::move(write));
 }
 
-// The old certificate would give the new aliases wrong names.
+// Turns the write into a deletion, since the old certificate would give new aliases wrong names.
 void CertificateWriter::refuse(Write& write, const char* option) {
     loop_.metrics.add<Metric::SparkplugEvents>(SparkplugEvent::CertificateRefused);
     loop_.log_limit({{"sparkplug_certificate_refused",
@@ -108,7 +108,8 @@ void CertificateWriter::settle(Write write, mqtt::ReasonCode code) {
         if (deletion) return;
         refuse(write, "a limit on retained messages, or storage.disk_high_water");
     }
-    // Below that level nothing would keep it from replacing a newer connection's certificate.
+    // Below that feature level a write does not name its connection. A retry after the connection
+    // has ended could then replace the certificate of a newer one.
     const bool safe =
         loop_.port->has(cluster::Feature::BirthCertificates) || loop_.find(write.from) != nullptr;
     if (latest && safe) enqueue(std::move(write));

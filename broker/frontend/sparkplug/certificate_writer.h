@@ -4,12 +4,12 @@
 //               ▲         ├───► refused: a deletion takes its place
 //               └─────────┘ no answer in time
 //
-// A certificate is no message of the birth's connection. It takes no place in that connection's
-// order, and it is written even if the connection ends. One that finds no credit waits here, so a
-// birth is never tried again for the sake of its certificate.
+// A certificate is not a message of the birth's connection. It has no place in that connection's
+// order, and it is written even if the connection ends. A certificate that finds no credit waits
+// here, so a birth is never retried for the sake of its certificate.
 //
-// Thread: the loop's. Owner: the SparkplugHandler. Bounded: the caller holds births back while
-// full().
+// Thread: the event loop's. Owner: the SparkplugHandler. Bounded: the caller holds births back
+// while full().
 #pragma once
 
 #include <cstddef>
@@ -32,7 +32,7 @@ class CertificateWriter {
 
     void add(const Client& from, const mqtt::WriterConnection& connection,
              const mqtt::MessageView& birth);
-    // Takes the answers, and sends what there is credit for.
+    // Handles the answers to sent writes, and sends waiting ones while there is credit.
     void work(PublishDesk& publishes);
 
     [[nodiscard]] bool idle() const { return bytes_ == 0; }
@@ -41,7 +41,7 @@ class CertificateWriter {
   private:
     struct Write {
         uint64_t token = 0;
-        mqtt::Message message;  // without a payload it deletes
+        mqtt::Message message;  // An empty payload deletes the certificate.
         ClientKey from;
         std::string client_id;
         std::string user;
@@ -58,7 +58,8 @@ class CertificateWriter {
     LoopContext& loop_;
     std::deque<Write> waiting_;
     std::unordered_map<uint64_t, Write> sent_;  // by token
-    // By topic, while it is unanswered. An earlier write must not be followed up behind it.
+    // Maps a topic to the token of its latest unanswered write. Only that write may be retried or
+    // turned into a deletion, since an earlier one would overwrite it.
     std::unordered_map<std::string, uint64_t> latest_;
     uint64_t next_token_ = 1;
     std::size_t bytes_ = 0;

@@ -17,7 +17,7 @@ namespace quorate::broker {
 class DeathTimes {
   public:
     void enable(bool on) { enabled_.store(on, std::memory_order_relaxed); }
-    // As cluster::WillRewriter.
+    // Implements cluster::WillRewriter: returns the new payload, or nothing to keep the old one.
     [[nodiscard]] std::optional<std::string> replace(const mqtt::MessageView& will,
                                                      std::chrono::microseconds wall);
     [[nodiscard]] uint64_t take_replaced() {

@@ -7,7 +7,7 @@
 namespace quorate::broker {
 namespace {
 
-// Clock::wall() has only milliseconds, in which two connections can begin.
+// Clock::wall() has only milliseconds, and two connections can begin within one.
 std::chrono::microseconds precise_time_of_day() {
     return std::chrono::duration_cast<std::chrono::microseconds>(
         std::chrono::system_clock::now().time_since_epoch());
@@ -17,7 +17,7 @@ std::chrono::microseconds precise_time_of_day() {
 
 void SparkplugHandler::reconfigure() {
     active_ = loop_.options.sparkplug_aware || loop_.options.sparkplug_decoded;
-    // Births that are missed meanwhile would leave wrong names here.
+    // Births are missed while the handler is inactive, so the cached names could become wrong.
     if (!active_) births_.clear();
     births_.set_share(loop_.options.birth_cache_bytes);
     loop_.status.death_times.enable(loop_.options.sparkplug_death_time);
@@ -33,9 +33,10 @@ bool SparkplugHandler::before_publish(const Client& client, std::string_view top
     using enum sparkplug::MessageType;
     const auto parsed = parse_stored_sparkplug(loop_.options.tenants.get(), topic);
     if (!parsed) return true;
-    // Also if the message is then denied: the edge node has given up its earlier aliases.
+    // Even if the message is then denied, the edge node has given up its earlier aliases.
     if (parsed->birth() || parsed->type == NDeath || parsed->type == DDeath)
         births_.forget(client.key(), *parsed);
+    // The birth counts as not kept until after_publish() has cached it.
     if (parsed->birth() && client.policy().has_session) {
         const auto [unkept, first] = unkept_.try_emplace(client.key(), topic);
         if (!first && unkept->second != topic) unkept->second.clear();
@@ -97,7 +98,7 @@ std::string SparkplugHandler::birth_of(const Client& client,
 
 mqtt::WriterConnection SparkplugHandler::connection_of(const Client& client) const {
     std::chrono::microseconds began = precise_time_of_day();
-    // These pass on the births of others, so the age of their own connection says nothing.
+    // A relay passes on the births of others, so the age of its own connection says nothing.
     const bool relays = client.policy().relays || client.channel().bridge();
     if (!relays) {
         const bool noted =
@@ -113,7 +114,7 @@ void SparkplugHandler::write_certificates(PublishDesk& publishes) {
     certificates_.work(publishes);
     if (!was_full || certificates_.full()) return;
     admission_.on_credit();
-    certificates_.work(publishes);  // for the births that this has let in
+    certificates_.work(publishes);  // Sends the certificates of the births just resumed.
 }
 
 }  // namespace quorate::broker

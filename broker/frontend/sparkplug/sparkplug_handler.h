@@ -1,7 +1,7 @@
-// What a loop does with Sparkplug messages besides forwarding them: it retains births as
+// Does what a loop does with Sparkplug messages besides forwarding them: it retains births as
 // certificates (sparkplug.aware), and remembers their metrics for connectors that decode.
 //
-// Thread: the loop's. Owner: the front-end, which calls it for a PUBLISH only while active().
+// Thread: the event loop's. Owner: the front-end, which calls it for a PUBLISH only while active().
 // Spec: Sparkplug 3.0, chapter 10; docs/sparkplug.md.
 #pragma once
 
@@ -22,21 +22,23 @@ class SparkplugHandler {
     SparkplugHandler(LoopContext& loop, Admission& admission)
         : loop_(loop), admission_(admission) {}
 
-    // After LoopContext::options has changed.
+    // Must be called after LoopContext::options has changed.
     void reconfigure();
     [[nodiscard]] bool active() const { return active_; }
 
-    // With its CONNACK.
+    // Notes when the client got its CONNACK.
     void connected(const Client& client);
-    // Before any check of a PUBLISH. False: it has to wait, until Admission::on_credit().
+    // Runs before a PUBLISH is authorized. Returns false if it must wait for
+    // Admission::on_credit().
     [[nodiscard]] bool before_publish(const Client& client, std::string_view topic);
-    // After the access rules. True: it has to wait for a certificate, until the same.
+    // Runs after the access rules. Returns true if the PUBLISH must wait for a certificate;
+    // Admission::on_credit() then resumes it.
     [[nodiscard]] bool awaits_birth(const Client& client, const mqtt::MessageView& message);
-    // False: the page answers somebody else's query.
+    // Returns false if the page answers another handler's query.
     [[nodiscard]] bool take_page(const cluster::RetainedPage& page);
-    // Once for a PUBLISH that has been passed on.
+    // Runs once for each PUBLISH that has been passed on.
     void after_publish(const Client& client, const mqtt::MessageView& message);
-    // For mqtt::Origin::birth. Empty: the message needs none, or none is known.
+    // Returns the value for mqtt::Origin::birth; empty if the message needs none or none is known.
     [[nodiscard]] std::string birth_of(const Client& client,
                                        const mqtt::MessageView& message) const;
 
@@ -60,10 +62,10 @@ class SparkplugHandler {
     BirthCache births_;
     CertificateWriter certificates_{loop_};
     CertificateReader reader_{loop_, births_};
-    // Connections with a birth that was denied or not kept, so that certificates may be older than
-    // their data. The value is its topic, or empty if there are several.
+    // Lists the connections with a birth that was denied or not cached, whose data may thus be
+    // newer than the certificates. The value is the birth's topic, or empty if there are several.
     std::map<ClientKey, std::string> unkept_;
-    // Times of day, by slot; 0: it connected while sparkplug.aware was off.
+    // Holds each slot's connect time, or 0 if the client connected while sparkplug.aware was off.
     std::vector<std::chrono::microseconds> connected_at_;
     bool active_ = false;
 };

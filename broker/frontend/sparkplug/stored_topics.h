@@ -1,7 +1,7 @@
-// Sparkplug topics as the broker stores them. Inside a tenant they follow its prefix, and the
-// certificates lie among its `$` topics.
+// Handles Sparkplug topics as the broker stores them. A tenant's topics begin with its prefix, and
+// its certificates are among its own `$` topics.
 //
-// Thread: any; pure functions. `tenants` is null if none exists.
+// Thread: any; the functions are pure. `tenants` is null if no tenant exists.
 #pragma once
 
 #include <optional>
