@@ -15,22 +15,22 @@ namespace {
 
 constexpr std::chrono::milliseconds kBudgetLookEvery{25};
 constexpr std::size_t kBudgetStepsPerTurn = 1024;
-// Unanswered by one shard. A command that is sent twice drops once.
+// Limits the unanswered commands per shard. A trim that is sent twice drops its messages only once.
 constexpr uint64_t kTrimCommandsMax = 1024;
-constexpr uint64_t kTrimStepsMax = 64;  // of one queue in a round
-// Caps are lifted when this part of both budgets has been free for so long.
+constexpr uint64_t kTrimStepsMax = 64;  // TrimQueue commands per queue and round
+// Caps are lifted when 1/kRoomParts of both budgets has been free for kLiftAfter.
 constexpr uint64_t kRoomParts = 10;
 constexpr std::chrono::milliseconds kLiftAfter{3'000};
-// A worker that has had no turn for so long has fallen behind, whatever it had proved.
+// After such a gap between a worker's iterations, its replicas no longer count as current.
 constexpr std::chrono::milliseconds kStalledAfter{2'000};
 
-// Its state follows its log.
+// Returns whether the replica applies its log, so that a probe can succeed.
 bool applies(const ShardRunner& shard) {
     return shard.loaded() && shard.replica() != nullptr &&
            shard.replica()->health() == GroupHealth::Sound;
 }
 
-// Entries or a snapshot may be on their way to it.
+// Returns whether entries or a snapshot may be on their way to the replica.
 bool receives(const ShardRunner& shard) {
     const Group* replica = shard.replica();
     return replica != nullptr && replica->health() == GroupHealth::Sound &&
@@ -66,6 +66,7 @@ BudgetEnforcer::Wake BudgetEnforcer::enforce(std::chrono::milliseconds now) {
     const bool of_totals = walk.phase == Phase::Cut && rounds.round().budget == QueueBudget::Total;
     if (walk.phase != Phase::Idle && !rounds.finish(now)) return Wake::ThisWorker;
     if (of_totals) capped_by_total_ = std::move(walk.capped);
+    // Only a round for totals lifts these caps, and a queue that shrinks may not start one.
     if (!capped_by_total_.empty()) rounds.recount();
     walk_.reset();
     return rounds.step() != step_ ? Wake::AllWorkers : Wake::Nobody;
@@ -83,7 +84,7 @@ BudgetEnforcer::Wake BudgetEnforcer::look_for_work() {
     const bool room = budgets_.used(QueueBudget::Disk) <= limits.disk - limits.disk / kRoomParts &&
                       budgets_.used(QueueBudget::Index) <= limits.index - limits.index / kRoomParts;
     if (!room || !relaxed_since_) relaxed_since_ = now_;
-    // Once for each recovery. If another node is still above its budget, it caps the queue again.
+    // Caps are lifted once per recovery. A node that is still above its budget sets them again.
     if (now_ - *relaxed_since_ >= kLiftAfter && std::exchange(may_have_caps_, false)) {
         walk_ = Walk{Phase::Idle};
         return Wake::ThisWorker;
@@ -112,7 +113,7 @@ void BudgetEnforcer::begin_walk(Phase phase) {
     if (phase != Phase::Cut) return;
     const Basis basis = budgets_.rounds().round().basis;
     if (basis == Basis::Proven) walk_->capped = capped_by_total_;
-    // One phase early, so that every worker watches before any probe leaves.
+    // Watching starts one phase early, so that all workers watch before any probe is sent.
     for (ShardRunner* shard : shards_) {
         if (basis == Basis::Trial && applies(*shard)) shard->probe().watch(shard->state().usage());
     }
@@ -151,7 +152,8 @@ bool BudgetEnforcer::covers(const Walk& walk, ShardRunner& shard) const {
     if (walk.phase == Phase::Idle) return shard.loaded();
     const TrimRounds::Round& round = budgets_.rounds().round();
     if (round.basis != Basis::Proven) return shard.loaded();
-    // No floor is kept for each user, so the states of a total have to be close in time.
+    // ReplicaProbe keeps no floor per account, so a total adds up the replicas' present states.
+    // These must be close in time, so only leaders and replicas with a prompt probe count.
     return applies(shard) && shard.probe().proven() &&
            (round.budget != QueueBudget::Total || shard.probe().prompt() || shard.leading());
 }
@@ -190,7 +192,7 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
         const uint64_t cost = round.cost(each);
         const uint64_t due = cost - std::min(cost, verdicts[at].allowed);
         const auto key = [&] { return CapKey{shard.group_id(), each.session, each.group}; };
-        // The sums of a proven round may lack shards, and so do not show that there is room.
+        // A proven round may leave out shards, so its sums cannot show that a cap may be lifted.
         if (of_totals && round.basis != Basis::Proven && capped_by_total_.contains(key())) {
             if (verdicts[at].has_room) send(shard, CapQueue{each.session, each.group, 0});
             if (!verdicts[at].has_room) walk.capped.insert(key());
@@ -220,6 +222,7 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
             steps += (each.messages - keep) / 64;
             const uint64_t cuts = walk.cuts;
             const bool capped = cut(shard, each, keep, round.budget);
+            // A trial does not send its CapQueue, so that cap must not be recorded as set.
             const bool withheld = round.basis == Basis::Trial && walk.cuts != cuts;
             if (capped && of_totals && !withheld) walk.capped.insert(key());
         }
@@ -263,9 +266,11 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
     }
     const auto status = state.queue_status(session);
     const bool never_trimmed = !status || status->limits.policy == QueuePolicy::Reject;
-    // A group can come under a total because a member leaves, which must not trim it.
+    // A shared group (it has no `status`) can become subject to a total merely because a member
+    // leaves. That must not cost it messages, so it is capped at its present size.
     if (!status && budget == QueueBudget::Total) keep = holding.messages;
-    // What may have been sent cannot be dropped, and the window of a connector can hold gigabytes.
+    // Messages that may have been sent cannot be dropped, and a connector's window can hold
+    // gigabytes. So a queue with a drop policy is capped too if its window is larger than `keep`.
     const bool capped =
         never_trimmed || (status->limits.policy != QueuePolicy::Pace &&
                           status->receive_maximum > keep && state.limits().isolation);
@@ -277,6 +282,7 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
         send_cut(shard, Evict{session, status->epoch, budget});
     const uint64_t excess = std::min(holding.messages - keep, kTrimStepsMax * TrimQueue::kStep);
     const MessageNumber before = state.trim_point(session, holding.messages - excess);
+    // One TrimQueue drops at most kStep messages, so the same command is sent several times.
     for (uint64_t done = 0; done < excess; done += TrimQueue::kStep)
         send_cut(shard, TrimQueue{session, status->epoch, before, budget});
     return capped;

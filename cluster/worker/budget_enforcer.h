@@ -1,12 +1,12 @@
 // Brings the queues and histories of one worker's replicas back within the node's budgets (G11).
 //
-// It changes nothing itself: it proposes TrimHistory, TrimQueue, Evict and CapQueue to each shard's
-// leader, wherever that is, so the node with the smallest budget decides and all replicas stay
-// equal. It counts and cuts only replicas that have just proved to be current; see ReplicaProbe.
-// Below Feature::FlowControl it only logs what it would do.
+// It changes no state itself. It proposes *cuts* (TrimHistory, TrimQueue, Evict and CapQueue) to
+// each shard's leader, wherever that is, so the node with the smallest budget decides and all
+// replicas stay equal. It counts and cuts only replicas that have just proved to be current; see
+// ReplicaProbe. Below Feature::FlowControl it only logs what it would do.
 //
-// Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: a turn looks at 1,024 sessions,
-// and a shard has about as many commands unanswered.
+// Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: one iteration visits 1,024
+// sessions, and a shard has about as many commands unanswered.
 #pragma once
 
 #include <chrono>
@@ -30,16 +30,16 @@ class BudgetEnforcer {
     BudgetEnforcer(WorkerServices& services, QueueBudgets& budgets, const Log& log)
         : services_(services), budgets_(budgets), log_(log) {}
 
-    // The runner outlives this object's use.
+    // Requires: the runner stays alive while this object is used.
     void add_shard(ShardRunner& shard) { shards_.push_back(&shard); }
-    // False: enforce() would do nothing. Cheap.
+    // Returns false if enforce() would do nothing. The check is cheap.
     [[nodiscard]] bool has_work() const {
         const TrimRounds& rounds = budgets_.rounds();
         return may_have_caps_ || walk_ || rounds.step() != step_ || rounds.has_work();
     }
-    // Who needs another turn.
+    // Says which workers need another iteration for the work to continue.
     enum class Wake : uint8_t { Nobody, ThisWorker, AllWorkers };
-    // Before WorkerRouter::end_turn().
+    // Does the next piece of work. Call it before WorkerRouter::end_turn().
     [[nodiscard]] Wake enforce(std::chrono::milliseconds now);
 
   private:
@@ -47,30 +47,30 @@ class BudgetEnforcer {
     using Basis = TrimRounds::Basis;
     using CapKey = std::tuple<GroupId, SessionId, std::string>;
 
-    // Over the holdings of all shards. In the phase Idle it lifts caps.
+    // One pass over the holdings of this worker's shards. A walk in the phase Idle lifts caps.
     struct Walk {
         Phase phase = Phase::Idle;
         std::size_t shard = 0;
         HoldingCursor cursor{};
-        uint64_t used = UINT64_MAX;  // by that shard: the least that was seen
-        uint64_t surplus = 0;        // freed beyond the plan, since messages are dropped whole
+        uint64_t used = UINT64_MAX;  // the lowest use that was seen while that shard was walked
+        uint64_t surplus = 0;        // bytes freed beyond the plan, as messages are dropped whole
         uint64_t cuts = 0;           // commands that were sent, or withheld in a trial
-        std::set<CapKey> capped{};   // the next capped_by_total_
+        std::set<CapKey> capped{};   // becomes capped_by_total_ after a round for totals
     };
 
     [[nodiscard]] Wake look_for_work();
     void begin_walk(Phase phase);
     void send_probes();
-    // False: some are still awaited.
+    // Returns false while a probe is still awaited.
     [[nodiscard]] bool probes_settled();
-    // Whether the walk looks at this replica.
+    // Returns whether the walk visits this replica.
     [[nodiscard]] bool covers(const Walk& walk, ShardRunner& shard) const;
-    // Returns the steps that it has taken.
+    // Both return the number of steps that they have taken.
     std::size_t advance(Walk& walk, ShardRunner& shard, std::size_t steps_max);
     std::size_t cut_all(Walk& walk, const ShardRunner& shard, std::span<const Holding> holdings);
-    // True: the queue is capped.
+    // Reduces a holding to `keep` messages, as its policy allows. Returns true if it is capped.
     bool cut(const ShardRunner& shard, const Holding& holding, uint64_t keep, QueueBudget budget);
-    // A command that drops, evicts or caps; a trial withholds it. Requires: a walk.
+    // Sends a cut, or only notes it if the round is a trial. Requires: a walk is under way.
     void send_cut(const ShardRunner& shard, const CommandBody& body);
     void send(const ShardRunner& shard, const CommandBody& body);
 
@@ -79,13 +79,15 @@ class BudgetEnforcer {
     LimitLog log_;
     std::vector<ShardRunner*> shards_;
     std::optional<Walk> walk_;
-    uint64_t step_ = 0;  // of TrimRounds, the last that it has begun
-    // Only who has set such a cap lifts it, since nodes differ in their sums.
+    uint64_t step_ = 0;  // the last TrimRounds::step() that this worker has begun
+    // The queues that this worker has capped because of a total. Only the node that has set such a
+    // cap lifts it, because nodes differ in their sums.
     std::set<CapKey> capped_by_total_;
     std::chrono::milliseconds now_{0};
     std::chrono::milliseconds next_look_{0};
-    std::optional<std::chrono::milliseconds> relaxed_since_;  // the budgets have room again
-    bool may_have_caps_ = true;  // also from before this start, whose budgets may be larger
+    std::optional<std::chrono::milliseconds> relaxed_since_;  // since when budgets have room
+    // Starts as true, because caps may remain from an earlier run with smaller budgets.
+    bool may_have_caps_ = true;
 };
 
 }  // namespace quorate::cluster

@@ -1,8 +1,8 @@
-// The rounds in which a quorum confirms that a shard is still led here, and the reads and
-// answers that wait for them; and the witnesses that make a round needless.
+// Runs the rounds in which a quorum confirms that a shard is still led here, and holds the
+// reads and answers that wait for them. It also checks witnesses, which can replace a round.
 //
-// Thread: the worker's. Owner: WorkerNodes. Errors: what a deposed leader held is dropped, and is
-// asked for again.
+// Thread: the worker's. Owner: WorkerNodes. Errors: what a deposed leader held is dropped, and the
+// requester asks again.
 #pragma once
 
 #include <functional>
@@ -20,21 +20,22 @@ class LeadershipRounds {
     LeadershipRounds(LeaderMode& mode, const RunnerTable& runners, RetainedReplayer& replayer)
         : mode_(mode), runners_(runners), replayer_(replayer) {}
 
-    // As GroupRunnerBase::confirm.
+    // Begins a round; see GroupRunnerBase::confirm. Returns false if it could not begin one.
     [[nodiscard]] bool confirm(ShardId shard, std::function<void(bool)> done);
     void answer_confirmed(ShardId shard, const LeaderMode::Unconfirmed& what);
     void read_retained(const RetainedQuery& query);
 
-    // Whether the witness, which `from` sent, confirms that its shard is led here.
+    // Returns whether the witness that `from` has sent confirms that its shard is led here.
     [[nodiscard]] bool confirmed_by(const PortRef& from, const WitnessReport& report) const;
-    // Whether a witness of that node could.
+    // Returns whether a witness from that node could confirm it.
     [[nodiscard]] bool could_confirm(NodeId node, ShardId shard) const;
-    // In between, witnessed() is true of the shards that the parcel's own witnesses confirm.
+    // Between these two, witnessed() is true for the shards that the parcel's witnesses confirm.
     void begin_parcel(const WorkerParcel& parcel);
     void end_parcel() { witnessed_.clear(); }
     [[nodiscard]] bool witnessed(ShardId shard) const;
 
-    // Both once a turn. confirm_answers() returns true when a round has begun since its last call.
+    // Call both once per iteration. confirm_answers() returns true if a round has begun since its
+    // last call.
     void read_retained_held();
     [[nodiscard]] bool confirm_answers();
 
@@ -42,11 +43,11 @@ class LeadershipRounds {
     LeaderMode& mode_;
     const RunnerTable& runners_;
     RetainedReplayer& replayer_;
-    std::vector<RetainedQuery> retained_held_;  // bounded by the pages its askers wait for
-    // No round has begun for them.
+    std::vector<RetainedQuery> retained_held_;  // bounded by the pages that loops wait for
+    // These answers wait for a round that has not begun yet.
     std::map<ShardId, std::vector<LeaderMode::Unconfirmed>> unconfirmed_;
     bool round_begun_ = false;
-    PortRef sender_;                  // of the parcel that is being read
+    PortRef sender_;                  // the sender of the parcel that is being read
     std::vector<ShardId> witnessed_;  // sorted
 };
 

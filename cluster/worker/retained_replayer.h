@@ -1,8 +1,8 @@
 // Reads pages of retained messages, for loops and into the queues of durable sessions.
 //
 // Thread: the worker's. Owner: the WorkerMode. Errors: a page with a damaged record is not
-// answered, and one whose read has failed is answered as `full`. Both are asked for again. Spec:
-// G4.
+// answered, and one whose read has failed is answered as `full`. The loop asks for both again.
+// Spec: G4.
 #pragma once
 
 #include <cstdint>
@@ -16,17 +16,18 @@
 
 namespace quorate::cluster {
 
-// The defaults are those of a standalone node.
+// What the replayer needs from its worker. The defaults are those of a standalone node.
 class ReplayHost {
   public:
     virtual ~ReplayHost() = default;
     // Calls RetainedReplayer::scan_retained once the shard's leader may read.
     virtual void read_retained(const RetainedQuery& query) = 0;
-    // Of a page of that shard. Behind what a later owner has sent nothing older may follow.
+    // Returns the fence for a page of that shard. It keeps a deposed owner's page from arriving
+    // after what a later owner has sent.
     [[nodiscard]] virtual std::optional<SourceFence> page_fence(ShardId /*shard*/) const {
         return std::nullopt;
     }
-    // What has waited behind a page, for sessions of the shard.
+    // Both send what has waited behind a page to the shard of the sessions.
     virtual void send_live(ShardId shard, Term owner, const mqtt::MessageView& message) = 0;
     virtual void send_probe(ShardId /*shard*/, uint64_t /*token*/) {}
 };
@@ -34,15 +35,15 @@ class ReplayHost {
 class RetainedReplayer {
   public:
     // A page on its way into the queue of a durable session. QoS 0 for sessions of that shard waits
-    // until it is there: needing no commit it would overtake an older value of its topic (G4).
+    // until the page is there: it needs no commit, and would overtake an older value (G4).
     struct ReplayUnderWay {
         struct Live {
-            uint64_t token = 0;   // of the owner; 0: nobody waits
-            SharedBytes message;  // empty: a probe, see OwnerHost::probe
-            Term owner;           // when it was matched
+            uint64_t token = 0;   // the Owner's token, or 0 if nobody waits
+            SharedBytes message;  // empty for a probe; see OwnerHost::probe
+            Term owner;           // the owner's term when the message was matched
         };
         PortRef from;
-        RetainedCursor at;  // where it begins
+        RetainedCursor at;  // where the page begins
         RetainedPage page;
         ShardId to;
         std::vector<Live> behind;
@@ -59,16 +60,16 @@ class RetainedReplayer {
     void receive(const RetainedQuery& query);
     // The page is read in after_flush(), so it follows the live messages that wrote its values.
     void scan_retained(const RetainedQuery& query) { scans_.push_back({query}); }
-    // True when it has added to the parcels.
+    // Reads the pages that are due. Returns true if it may have added to the parcels.
     [[nodiscard]] bool after_flush();
     void on_replayed(uint64_t id, const Answer& answer);
-    // Its command was never sent.
+    // Call it if the page's Replay command was withdrawn before it was sent.
     void on_withdrawn(uint64_t id);
 
-    // The newest that has messages for sessions of the shard, or null.
+    // Returns the newest page under way that has messages for sessions of the shard, or null.
     [[nodiscard]] ReplayUnderWay* replay_to(ShardId shard);
-    // Keeps the message until the page is applied; then a token other than 0 is answered by
-    // Owner::on_taken. False: it was dropped.
+    // Keeps the message until the page is applied, and then answers a token other than 0 by
+    // Owner::on_taken. Returns false if the message was dropped because too much waits.
     bool wait_for(ReplayUnderWay& replay, uint64_t token, Term owner,
                   const mqtt::MessageView& message);
     [[nodiscard]] bool holds_qos0() const { return behind_replays_ > 0; }
@@ -80,17 +81,17 @@ class RetainedReplayer {
   private:
     struct Scan {
         RetainedQuery query;
-        std::string topic{};  // if not empty, it waits until this value has been distributed
+        std::string topic{};  // if set, the scan waits until this topic's value is distributed
         uint64_t payload = 0;
     };
 
     void read_page(const RetainedQuery& query);
     void read_ahead(const RetainedQuery& query);
-    // Ends the page before a value whose live message has not left. False: that is its first, and
-    // the query waits.
+    // Ends the page before a value whose live message has not left. Returns false if that is the
+    // page's first value; the query then waits in scans_.
     [[nodiscard]] bool cut_page(const RetainedQuery& query, RetainedPage& page);
     void make_room(RetainedQuery query);
-    // Answers with an empty page that goes on where the query began.
+    // Answers with an empty page that continues where the query began.
     void send_back(const RetainedQuery& query, bool full);
     void ask_later(const RetainedQuery& query) { send_back(query, true); }
     void replay(const RetainedQuery& query, RetainedPage&& page, std::vector<ShardId> ahead = {});
@@ -101,10 +102,10 @@ class RetainedReplayer {
     Owner& owner_;
     uint64_t next_replay_ = 0;
     std::vector<Scan> scans_;                     // bounded by the pages that loops wait for
-    std::map<uint64_t, ReplayUnderWay> replays_;  // bounded by the pages its askers wait for
-    uint64_t behind_replays_ = 0;                 // bytes
-    uint64_t paced_bytes_ = 0;                    // of replays_
-    uint64_t batched_bytes_ = 0;                  // the same of pages of batches
+    std::map<uint64_t, ReplayUnderWay> replays_;  // bounded likewise
+    uint64_t behind_replays_ = 0;                 // bytes of the messages that wait for pages
+    uint64_t paced_bytes_ = 0;                    // bytes of the paced pages in replays_
+    uint64_t batched_bytes_ = 0;                  // bytes of the batched pages in replays_
 };
 
 }  // namespace quorate::cluster

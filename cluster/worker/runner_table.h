@@ -12,7 +12,7 @@
 namespace quorate::cluster {
 
 struct RunnerTable {
-    // Null unless GroupRunnerBase::accepts_work.
+    // Returns the group's runner, or null if it is not here or does not accept work.
     [[nodiscard]] GroupRunnerBase* leading(GroupId group) const {
         const auto found = all.find(group);
         ASSERT(!complete || found != all.end(), "a parcel reached the wrong worker");
@@ -28,7 +28,7 @@ struct RunnerTable {
     }
 
     std::map<GroupId, GroupRunnerBase*> all;
-    bool complete = false;  // every parcel is from this process, so its group must be here
+    bool complete = false;  // set if all parcels are local, so their groups must be here
 };
 
 }  // namespace quorate::cluster

@@ -31,8 +31,8 @@ void StandaloneWorker::send_live(ShardId shard, Term owner, const mqtt::MessageV
     outbound_.pass_live(group_of(shard), live_ticket({shard, owner}), message);
 }
 
-// A loop sends what follows a retained publish by itself once that is answered: so it is not before
-// it has left.
+// Once a retained publish is answered, its loop distributes the publisher's next messages itself.
+// So a message that waits behind a page of retained messages is answered only when it has left.
 bool StandaloneWorker::to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) {
     // The sequencer's retained messages have waited for older pages already.
     auto* replay = sequencer_.distributing() ? nullptr : replayer_.replay_to(shard);

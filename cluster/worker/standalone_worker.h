@@ -1,5 +1,5 @@
-// The WorkerMode of a standalone node: loops match publishes themselves and bring only what must be
-// committed or sequenced. Nothing is lost on the way, and no leader changes.
+// The WorkerMode of a standalone node. Loops match publishes themselves, and send a worker only
+// what must be committed or sequenced. Nothing is lost on the way, and no leader changes.
 #pragma once
 
 #include "cluster/worker/publish/sequencer.h"

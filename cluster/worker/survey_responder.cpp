@@ -11,7 +11,8 @@
 namespace quorate::cluster {
 namespace {
 
-// Topics that a look at one index may visit. It gets fewer when a question needs many looks.
+// These bound the topics that one search, for one filter in one shard's index, may visit. The
+// searches of a request share kQuestionSteps.
 constexpr std::size_t kLookStepsMin = 2;
 constexpr std::size_t kLookStepsMax = 256;
 constexpr std::size_t kQuestionSteps = 65'536;
@@ -41,8 +42,8 @@ void SurveyResponder::pass(SurveyVisit visit) {
 }
 
 void SurveyResponder::add_findings(SurveyVisit& visit) const {
-    // Without them the table may lack the filters' routes, and so would a write that is applied
-    // after the look.
+    // Without both leases the route table may lack the filters' routes, so a retained write that is
+    // applied after this search could miss the subscriber.
     if (!others_.leases.valid()) return;
     std::vector<std::pair<const ShardRunner*, const raft::Configuration*>> led;
     for (const auto& [group, runner] : runners_.all) {

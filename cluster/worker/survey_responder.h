@@ -1,10 +1,10 @@
 // A worker's part in its node's answer to a survey of retained messages; see retained_survey.h.
 //
-// The question begins at the worker of shard 0 and visits each worker once. The last one adds the
+// The request begins at the worker of shard 0 and visits each worker once. The last one adds the
 // terms of the node's followers and answers, so a node sends one answer and keeps no state.
 //
-// Thread: the worker's. Owner: WorkerNodes. Errors: none; the asker reads a shard that the answer
-// leaves out. Bounded: steps in the indexes for one question. Spec.
+// Thread: the worker's. Owner: WorkerNodes. Errors: none; the loop reads any shard that the answer
+// leaves out. Bounded: a request gets a limited number of steps in the indexes. Spec.
 #pragma once
 
 #include "cluster/exchange/exchange.h"

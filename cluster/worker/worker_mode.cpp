@@ -14,7 +14,8 @@ bool lacks_space(const ShardRunner& runner) {
            (runner.replica() != nullptr && majority_lacks_space(*runner.replica()));
 }
 
-// At QoS 0 nobody can be told of a refusal, so a value that is about as large may be replaced.
+// At QoS 0 the publisher cannot be told of a refusal. So even on a full disk it may replace a
+// retained value with one of about the same size, or a smaller one.
 bool replaces_in_place(const ShardRunner& runner, const mqtt::MessageView& message) {
     constexpr std::size_t kSlotBytes = 64;
     if (message.qos != mqtt::QoS::AtMostOnce || runner.disk_stopped()) return false;
@@ -62,7 +63,7 @@ bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
     if (context.retained == nullptr || message.exempt) return true;
     const ShardRunner* runner =
         runners_.leading_shard(shard_of_topic(message.topic, context.layout));
-    if (runner == nullptr) return false;  // another node took it for a topic of another shard
+    if (runner == nullptr) return false;  // another node mapped the topic to another shard
     if (!accepted && lacks_space(*runner) && !replaces_in_place(*runner, message)) {
         services_.note_disk_refusal();
         return false;
@@ -72,7 +73,7 @@ bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
     const uint32_t user = mqtt::charged_user(message);
     const bool user_full = context.users != nullptr && user != 0 &&
                            context.users->retained(user) >= context.retained_user_max;
-    // Full: only replacing is allowed.
+    // At a limit, a value may only replace an existing one.
     if ((full || user_full) && !runner->has_retained(message.topic)) return false;
     return context.tenants == nullptr || !context.tenants->has_tenants() ||
            within_quota(*context.tenants, *runner, message);
@@ -83,7 +84,7 @@ bool WorkerMode::disk_full(ShardId shard) {
     return runner != nullptr && lacks_space(*runner);
 }
 
-// Parcels within a node do not get lost, so its own loops have nothing to filter.
+// Parcels within a node are never lost or resent, so its own loops need no source to drop repeats.
 void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
                          const OutboxSource* /*source*/) {
     if (ticket == 0 && !outbound_.admit(loop, message.payload.size())) return;
@@ -92,10 +93,11 @@ void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& me
 
 void WorkerMode::enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) {
     const GroupId group = group_of(shard);
+    // While paced commands wait, this one goes through the pacer too, which keeps their order.
     if (services_.lanes().waiting(group).commands > 0) [[unlikely]]
         return enqueue_paced(shard, token, body, of, {SharedBytes(as_bytes(body.message)), 0});
     CommandParcel& out = outbound_.leader(group).commands;
-    // Not by WorkerLanes::submit: making a CommandBody would copy the Enqueue.
+    // This bypasses WorkerLanes::submit, because making a CommandBody would copy the Enqueue.
     LaneClient& lane = services_.lanes().lane(group, LaneClass::Publish);
     const bool sent = lane.submit(lane_token(LaneUser::Owner, token), owner_fence(of), body, out);
     ASSERT(sent, "a worker's lane has no bound of its own");
@@ -109,7 +111,8 @@ void WorkerMode::enqueue_paced(ShardId shard, uint64_t token, const Enqueue& bod
     const GroupId group = group_of(shard);
     const uint64_t named = lane_token(LaneUser::Owner, token);
     WorkerLanes& lanes = services_.lanes();
-    // With the fence of now: a message that was matched in this term is not sent in a later one.
+    // The fence is taken here and not when the command leaves, so that a message which was matched
+    // in this term is not sent under a later one.
     auto send = [&lanes, group, named, fence = owner_fence(of), flat = fan_out.flat,
                  source = body.source] {
         lanes.submit(group, LaneClass::Publish, named, fence, Enqueue{flat.text(), source, {}});

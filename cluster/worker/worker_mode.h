@@ -1,5 +1,5 @@
-// How one worker distributes publishes: StandaloneWorker, or WorkerNodes in a cluster. The
-// WorkerRouter chooses at construction. This class has what both do alike.
+// The base class for how one worker distributes publishes. The WorkerRouter chooses a subclass at
+// construction: StandaloneWorker, or WorkerNodes in a cluster. This class has what both share.
 //
 // Thread: the worker's. Owner: the WorkerRouter. Errors: none. Spec.
 #pragma once
@@ -20,30 +20,32 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
   public:
     WorkerMode(WorkerServices& services, const RunnerTable& runners, Policy given);
 
-    // The steps of WorkerRouter::receive, in their order.
+    // WorkerRouter::receive calls these steps, in this order.
     virtual void before_parcel() {}
     virtual void receive_owned(const WorkerParcel& parcel) = 0;
-    // Of what nobody answers: false when a later owner is known, by what it has sent or announced.
+    // Fences messages that get no answer. Returns false if a later owner is known, from what
+    // that owner has sent or announced.
     [[nodiscard]] virtual bool hear(const SourceFence& /*owner*/) { return true; }
     virtual void receive_hand_over(const HandOver& entry) = 0;
-    // WorkerParcel::taken, and before it the sections that only a cluster has.
+    // Handles WorkerParcel::taken, and before it the sections that only a cluster has.
     virtual void receive(const WorkerParcel& parcel) = 0;
     virtual void route_answered(uint32_t /*token*/, bool /*made*/) {}
 
-    // The steps of WorkerRouter::end_turn, in their order.
+    // WorkerRouter::end_turn calls these, in this order. look() reacts to new leaders and peers.
     virtual void look() {}
-    // True when the groups need another turn.
+    // Returns true if the groups need another iteration.
     [[nodiscard]] virtual bool end_turn() = 0;
-    // After the turn's parcels were posted. True when it has added to the parcels.
+    // Runs after the iteration's parcels were posted. Returns true if it has added to the parcels.
     [[nodiscard]] virtual bool after_flush() = 0;
 
     void follow(GroupId group) override;
     void give(const Unconfirmed& what) final;
-    // See CopyDesk::refused, pass_to_leader.
+    // Returns the sum of CopyDesk::refused and of the refusals after pass_to_leader().
     [[nodiscard]] virtual uint64_t refused() const { return 0; }
     [[nodiscard]] Owner& owner() { return owner_; }
     [[nodiscard]] RetainedReplayer& replayer() { return replayer_; }
-    // Before traffic begins; without it, reads of histories get no answer. Both outlive their use.
+    // Call it before traffic begins, or reads of histories get no answer. Both arguments must stay
+    // alive while this object is used.
     void serve_histories(Worker& worker, HistoryExecutor& executor) {
         histories_.emplace(services_, runners_, worker, executor);
     }
@@ -53,17 +55,17 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     void retain(ShardId shard, uint64_t token, const Retain& body) override;
     static constexpr uint64_t kWaitingBytesMax = uint64_t{256} << 20U;
 
-    // Of commands in the name of the owner of that shard's topics.
+    // Returns the fence for commands that are sent as the owner of that shard's topics.
     [[nodiscard]] virtual std::optional<SourceFence> owner_fence(ShardId /*of*/) const {
         return std::nullopt;
     }
-    // The owner has sent something that the leader of `shard` will answer.
+    // Called when the owner has sent something that the leader of `shard` will answer.
     virtual void sent_to_leader(ShardId /*shard*/) {}
     void pass_to_loops(uint64_t loops, const Series& series) override {
         outbound_.pass_to_loops(loops, series);
     }
     void report(const mqtt::Sighting& sighting) final { services_.report(sighting); }
-    // A traced message of another node goes on to these loops.
+    // Reports that a traced message from another node goes on to these loops, one bit for each.
     void report_copy(const mqtt::MessageView& message, uint64_t loops);
 
     WorkerServices& services_;

@@ -1,7 +1,7 @@
-// What a node may store while its disk is nearly full. Deleted messages give their space back only
-// when they are compacted, so the ceiling is lowered in steps with time between them.
+// Computes how much a node may store while its disk is nearly full. Deleted messages free their
+// space only when they are compacted, so the ceiling is lowered in steps with time between them.
 //
-// Pure. Thread: one at a time. Owner: TrimRounds. Errors: none. Spec: G13.
+// Pure. Thread: any, one at a time. Owner: TrimRounds. Errors: none. Spec: G13.
 #pragma once
 
 #include <algorithm>
@@ -19,11 +19,11 @@ class DiskCeiling {
         uint64_t unit = 0;               // see DiskPlan::unit
     };
 
-    // The disk holds more than the cluster's state: a backlog of entries, or a snapshot beside what
-    // it replaces. That is given the time of a step to go away.
+    // Suspends the ceiling for one step. Call it when the disk may hold data that will go away by
+    // itself: a backlog of log entries, or a snapshot beside the state that it replaces.
     void start_over() { starts_over_ = true; }
 
-    // UINT64_MAX: there is none.
+    // Returns the number of bytes that the node may store, or UINT64_MAX if there is no ceiling.
     [[nodiscard]] uint64_t update(const Reading& disk, uint64_t stored,
                                   std::chrono::milliseconds now) {
         const uint64_t margin = std::clamp(kMarginUnits * disk.unit, kMarginMin, kMarginMax);
@@ -32,8 +32,7 @@ class DiskCeiling {
             if (disk.headroom < margin) step_ = Step{UINT64_MAX, disk.headroom, now};
         }
         if (disk.headroom >= margin) {
-            // It is kept for the time of a step, or each dip during a compaction would be a new
-            // one.
+            // The step is kept for a while, or each dip during a compaction would start a new one.
             if (step_ && now - step_->at >= kUrgentStepAfter) step_.reset();
             return UINT64_MAX;
         }
@@ -47,11 +46,11 @@ class DiskCeiling {
     }
 
   private:
-    // It applies so far before the disk is full.
+    // The ceiling applies while the headroom is below a margin of this many DiskPlan units.
     static constexpr uint64_t kMarginUnits = 8;
     static constexpr uint64_t kMarginMin = uint64_t{1} << 20U;
     static constexpr uint64_t kMarginMax = uint64_t{256} << 20U;
-    // Between two steps: while the disk goes on filling, and otherwise.
+    // Steps follow each other after the first time while the disk keeps filling, else the second.
     static constexpr std::chrono::milliseconds kUrgentStepAfter{3'000};
     static constexpr std::chrono::milliseconds kCalmStepAfter{15'000};
 

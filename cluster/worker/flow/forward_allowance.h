@@ -1,4 +1,4 @@
-// Which outputs of rules a leader still takes while the disk is full.
+// Decides whether a leader still takes the outputs of SQL rules while the disk is full.
 //
 // A rule's backlog may be what fills the disk, and only a Forward removes it. Whether its outputs
 // will stay in queues is not known beforehand. So rules go on while the node stores no more than it
@@ -14,7 +14,7 @@ namespace quorate::cluster {
 
 class ForwardAllowance {
   public:
-    // For messages that were accepted before the disk became full, and arrive later.
+    // Leaves room for messages that were accepted before the disk became full, and arrive later.
     static constexpr uint64_t kSlackBytes = uint64_t{256} << 10U;
 
     [[nodiscard]] bool admits(uint64_t stored_bytes) {
@@ -22,7 +22,7 @@ class ForwardAllowance {
         return stored_bytes <= *stored_bytes_max_;
     }
     [[nodiscard]] bool in_use() const { return stored_bytes_max_.has_value(); }
-    // The disk has room again.
+    // Call it when the disk has room again.
     void reset() { stored_bytes_max_.reset(); }
 
   private:

@@ -1,7 +1,7 @@
-// Deliberate mistakes of this folder, one at a time: a check counts only when it catches them.
+// Deliberate bugs in flow control, for mutation testing: the tests must catch each of them.
 //
-// In the product `mutated` is constant false. In a build with QUORATE_MUTANTS,
-// a test sets `flow_mutant`. Thread: one; the test's.
+// In the product `mutated` is always false. In a build with QUORATE_MUTANTS, a test sets
+// `flow_mutant`. Thread: only the test's.
 #pragma once
 
 #include <cstdint>

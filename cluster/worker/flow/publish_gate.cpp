@@ -6,9 +6,10 @@
 namespace quorate::cluster {
 namespace {
 
-// One acknowledgement in so many lets no publish pass, so that a backlog shrinks.
+// One acknowledgement in this many earns no token, so that a backlog shrinks.
 constexpr uint64_t kDrainParts = 16;
-// This part of what waits passes in a period at least: far sooner than mqtt.publish_timeout.
+// At least 1/kWaitingParts of the waiting commands pass in each period, which keeps their wait far
+// below mqtt.publish_timeout.
 constexpr uint64_t kWaitingParts = 32;
 
 }  // namespace

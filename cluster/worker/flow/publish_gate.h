@@ -1,9 +1,9 @@
-// Drain before fill: lets acknowledgements into a shard's log ahead of publishes (G11).
+// Lets acknowledgements into a shard's log ahead of publishes, so that queues can drain (G11).
 //
 // A subscriber is sent one window for each committed Ack. If that Ack shares the log with thousands
 // of publishes, the queue grows although the subscriber is idle. While such a subscriber waits for
 // the broker, commands of publish lanes wait here in order and pass about as fast as messages are
-// acknowledged. A minimum passes in every period, so nobody can stop a shard by it.
+// acknowledged. A minimum passes in every period, so no subscriber can stop a shard this way.
 //
 // Pure. Thread: the shard's worker. Owner: the shard's runner. Bounded by the lanes.
 #pragma once
@@ -23,19 +23,20 @@ class PublishGate {
     static constexpr std::chrono::milliseconds kClosedFor{250};
     static constexpr uint64_t kPeriodMinimum = 1024;
 
-    // A subscriber with a backlog has acknowledged most of its window of so many messages.
+    // Closes the gate for kClosedFor. Call it when a subscriber with a backlog has acknowledged
+    // most of its window, which has `window` messages.
     void subscriber_waits(std::chrono::milliseconds now, uint64_t window);
     void acknowledged(uint64_t messages);
 
-    // Nothing waits and nothing has to.
+    // Returns true if no command waits and a new one would not have to.
     [[nodiscard]] bool open() const { return !closed_until_ && waiting_.empty(); }
     [[nodiscard]] bool empty() const { return waiting_.empty(); }
-    // True: the command may be proposed now. False: it is kept.
+    // Returns true if the command may be proposed at once. Otherwise the gate keeps it for next().
     [[nodiscard]] bool admit(std::string_view command);
-    // The next command that may be proposed. Call it until there is none, at least once a period
-    // while commands wait.
+    // Returns the next command that may be proposed. Call it until it returns nothing, at least
+    // once a period while commands wait.
     [[nodiscard]] std::optional<std::string> next(std::chrono::milliseconds now);
-    // Opens the gate and hands over all that waits.
+    // Opens the gate and returns all waiting commands.
     [[nodiscard]] std::deque<std::string> take_all();
 
   private:
@@ -46,7 +47,7 @@ class PublishGate {
     std::chrono::milliseconds period_began_{0};
     uint64_t tokens_ = 0;
     uint64_t tokens_max_ = kPeriodMinimum;
-    uint64_t earned_ = 0;  // tokens, by acknowledgements in this period
+    uint64_t earned_ = 0;  // tokens that acknowledgements have earned in this period
 };
 
 }  // namespace quorate::cluster

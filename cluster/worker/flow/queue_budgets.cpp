@@ -5,7 +5,7 @@
 namespace quorate::cluster {
 
 void QueueBudgets::change(const QueueUsage& before, const QueueUsage& now) {
-    // Unsigned differences wrap there and back.
+    // A decrease wraps around as an unsigned difference, and the addition wraps it back.
     disk_.fetch_add(now.disk - before.disk, kRelaxed);
     history_spare_.fetch_add(now.history_spare - before.history_spare, kRelaxed);
     if (now.metered != before.metered) metered_.fetch_add(1, kRelaxed);

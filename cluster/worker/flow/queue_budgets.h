@@ -1,4 +1,4 @@
-// What the queues of all replicas on this node use, against the node's budgets (G11).
+// Sums what the queues of all replicas on this node use, and compares it with the budgets (G11).
 //
 // Thread: any. Owner: the Cluster; it outlives the shards. Errors: none.
 #pragma once
@@ -17,11 +17,11 @@ namespace quorate::cluster {
 struct QueueBudgetLimits {
     uint64_t disk = UINT64_MAX;
     uint64_t index = UINT64_MAX;
-    uint64_t cache = uint64_t{64} << 20U;  // of the tail caches
-    uint64_t group_memory = UINT64_MAX;    // of shared groups' messages that are not committed
-    uint64_t qos0 = UINT64_MAX;            // of KeptQos0, and again of PromotionBudget
-    uint64_t delayed = UINT64_MAX;         // messages
-    uint32_t delayed_rate = 10'000;        // at which those that are due leave, per second
+    uint64_t cache = uint64_t{64} << 20U;  // bytes of the tail caches
+    uint64_t group_memory = UINT64_MAX;    // bytes of shared groups' uncommitted messages
+    uint64_t qos0 = UINT64_MAX;            // bytes for KeptQos0, and as many for PromotionBudget
+    uint64_t delayed = UINT64_MAX;         // number of delayed messages
+    uint32_t delayed_rate = 10'000;        // delayed messages that may leave per second
 };
 
 class QueueBudgets {
@@ -29,17 +29,18 @@ class QueueBudgets {
     QueueBudgets(const QueueBudgetLimits& limits, std::size_t workers)
         : limits_(limits), rounds_(*this, workers) {}
 
-    // One shard used `before` and uses `now`.
+    // Records that the use of one shard has changed from `before` to `now`.
     void change(const QueueUsage& before, const QueueUsage& now);
 
     [[nodiscard]] const QueueBudgetLimits& limits() const { return limits_; }
     [[nodiscard]] uint64_t used(QueueBudget budget) const;
+    // Returns a counter that changes whenever a queue that is subject to a total grows.
     [[nodiscard]] uint64_t metered() const { return metered_.load(kRelaxed); }
     [[nodiscard]] uint64_t history_spare() const { return history_spare_.load(kRelaxed); }
     [[nodiscard]] std::optional<QueueBudget> exceeded() const;
-    // The budget of which connected queues use half or more: they pace then.
+    // Returns a budget that connected sessions use half or more of. Their growing queues then pace.
     [[nodiscard]] std::optional<QueueBudget> pressure() const;
-    // The same for spread groups, whose parts are each small against a budget.
+    // Does the same for spread groups, whose parts are each small compared with a budget.
     [[nodiscard]] std::optional<QueueBudget> spread_pressure() const;
     [[nodiscard]] bool caches_full() const { return cache_.load(kRelaxed) > limits_.cache; }
     void change_group_memory(uint64_t before, uint64_t now) {
@@ -49,7 +50,8 @@ class QueueBudgets {
         return group_memory_.load(kRelaxed) > limits_.group_memory;
     }
 
-    // No delayed message is ever trimmed, so together they get only half of each budget.
+    // Returns whether another delayed message fits. None is ever trimmed, so together they get only
+    // half of each budget.
     [[nodiscard]] bool takes_delayed(uint64_t bytes) const;
     // Charges delayed messages that leave now to the node's rate, and returns how long their shard
     // has to wait before it releases more. A shard with few therefore never waits behind many.

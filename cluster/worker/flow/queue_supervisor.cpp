@@ -9,15 +9,15 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::milliseconds kGroupWatchFor{60'000};
-// A paced publisher's next PUBLISH comes one hold later, and some time for the network.
+// A paced publisher's next PUBLISH comes one hold later, plus this allowance for the network.
 constexpr std::chrono::milliseconds kPublisherHoldSlack{1'000};
 
 std::chrono::milliseconds millis_of(ClusterTime time) {
     return std::chrono::milliseconds(static_cast<int64_t>(time.value()));
 }
 
-// A rule cannot slow its own publishers. So it waits only while its queue is far from any limit,
-// and then lets the slow subscriber be evicted (G17).
+// An SQL rule cannot slow its own publishers. So it is held only while its own queue is far from
+// any limit. After that it runs freely, and the slow subscriber is evicted instead (G17).
 uint16_t rule_hold_max(const QueueStatus& rule, const QueueBudgets* budgets) {
     const QueueBudgetLimits node = budgets != nullptr ? budgets->limits() : QueueBudgetLimits();
     const bool has_room =
@@ -124,6 +124,8 @@ void QueueSupervisor::applied(const ShardState& state, Actions& actions, Cluster
     for (const LimitAction& action : actions.limited)
         note(state, action, time);
     if (publishers_.empty()) return;
+    // A message that enters the outbox is answered before it reaches any queue, so it gets the hold
+    // that an earlier message of its publisher met (see pace_publisher()).
     for (Answer& answer : actions.answers) {
         auto* put = std::get_if<OutboxPutResult>(&answer.result);
         const auto held = put != nullptr ? publishers_.find(put->publisher) : publishers_.end();
@@ -242,6 +244,7 @@ bool QueueSupervisor::active() const {
 void QueueSupervisor::clear() {
     for (const auto& [key, event] : std::exchange(unlogged_, {}))
         write_log(key, event);
+    // Ends the open episodes, so that their counts are logged.
     log_.tick(now_ + LimitLog::kEpisode);
     sessions_.clear();
     groups_.clear();

@@ -1,7 +1,6 @@
-// The leader's part of flow control for one shard: it adds holds to the answers of publishes that
-// make a long queue longer, and logs what limits do (G11).
-//
-// Volatile: a new leader starts without holds.
+// The leader's part of flow control for one shard (G11). It adds a *hold*, a delay of the
+// publisher's acknowledgement, to the answers of publishes that make a long queue longer. It also
+// logs what limits have dropped or refused. Nothing is stored: a new leader starts without holds.
 //
 // Thread: the shard's worker. Owner: the shard's runner, which calls tick() every kTick while
 // active(). Errors: none. Memory: one entry for each long queue and each paced QoS 2 publisher.
@@ -23,7 +22,7 @@ namespace quorate::cluster {
 
 class WorkerServices;
 
-// The names of options, for the log.
+// Both return the name of the option that sets the limit, for the log.
 [[nodiscard]] std::string_view option_of(QueueLimit limit);
 [[nodiscard]] std::string_view option_of(QueueBudget budget);
 
@@ -34,12 +33,13 @@ class QueueSupervisor {
     QueueSupervisor(WorkerServices& services, const Log& log, std::chrono::milliseconds delay_max)
         : services_(services), events_(log), log_(log), delay_max_(delay_max) {}
 
-    // Before the answers of `actions` are sent.
+    // Adds holds to the answers in `actions`. Call it before they are sent.
     void applied(const ShardState& state, Actions& actions, ClusterTime time);
-    // The hold for a publish that a shared group has just taken.
+    // Returns the hold, in milliseconds, for a publish that a shared group has just taken.
     [[nodiscard]] uint16_t pace_group(std::string_view group, QueuePacer::Sample sample,
                                       ClusterTime time, const QueuePacer::Arrival& arrival);
-    // A hand-over of this publisher's QoS 2 was answered with a hold: its next PUBRECs get it.
+    // Applies a hold to the publisher's next PUBRECs. Call it when the target of one of that
+    // publisher's outbox entries has answered with this hold.
     void pace_publisher(uint64_t publisher, uint16_t hold_ms, ClusterTime time);
     void note(const ShardState& state, const LimitAction& action, ClusterTime time);
     void note_spread(ShardId home, std::string_view group, std::size_t members) const;
@@ -49,7 +49,7 @@ class QueueSupervisor {
     void clear();
 
     [[nodiscard]] bool watches(SessionId session) const { return sessions_.contains(session); }
-    // What the session's publishers are held for now; 0: its queue does not pace.
+    // Returns the present hold for the session's publishers, or 0 if its queue does not pace.
     [[nodiscard]] uint16_t hold_ms(SessionId session) const;
     [[nodiscard]] uint64_t pacing_queues() const;
 
@@ -58,7 +58,7 @@ class QueueSupervisor {
         Epoch epoch;
         QueuePacer pacer;
         uint16_t hold_ms = 0;
-        uint64_t batch = 0;  // of applied(), in which hold_ms was computed
+        uint64_t batch = 0;  // the value of batch_ when hold_ms was last computed
         std::chrono::milliseconds observed_at{0};
         std::optional<std::chrono::milliseconds> noticed_at;  // see BacklogNotice
     };
@@ -72,7 +72,7 @@ class QueueSupervisor {
         uint64_t count = 0;
     };
 
-    // False when the queue needs no watching any more.
+    // Recomputes the hold. Returns false if the queue no longer needs to be watched.
     bool observe(const ShardState& state, SessionId session, Watch& watch);
     [[nodiscard]] std::string_view pacing_option(const QueuePacer& pacer) const;
     [[nodiscard]] bool budget_pressure() const;
@@ -87,7 +87,7 @@ class QueueSupervisor {
     std::map<SessionId, Watch> sessions_;
     std::map<std::string, Watch, std::less<>> groups_;
     std::map<uint64_t, PublisherHold> publishers_;
-    std::map<LimitKey, Unlogged> unlogged_;  // until the next tick
+    std::map<LimitKey, Unlogged> unlogged_;  // repeated events, which the next tick logs
 };
 
 }  // namespace quorate::cluster

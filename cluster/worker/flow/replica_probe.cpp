@@ -28,6 +28,7 @@ bool ReplicaProbe::awaited(std::chrono::milliseconds now) {
     const bool late = age > std::clamp(2 * took_, kPatienceMin, kPatienceMax);
     if (stage_ == Stage::Asked && late && !mutated(FlowMutant::ProbeAwaitedAlways)) lapse();
     if (!sent_->applied) return stage_ == Stage::Asked;
+    // A late probe proves nothing, but its time still counts, so that the next one may take longer.
     took_ = age;
     sent_.reset();
     if (stage_ == Stage::Asked) stage_ = Stage::Proven;

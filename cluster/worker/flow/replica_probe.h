@@ -1,12 +1,13 @@
-// Proves that a replica is current, before its node drops messages for what it holds.
+// Proves that a replica is current, before its node drops messages because of what it holds.
 //
-// No heartbeat or commit index can: after a pause, old ones wait in the sockets. So the node sends
-// the shard a command without effect, the *probe*. A replica that applies it has applied all that
-// was committed when it left.
+// No heartbeat or commit index can prove that: after a pause, old ones wait in the sockets. So the
+// node sends the shard a command without effect, the *probe*. A replica that applies the probe has
+// applied everything that was committed when the probe was sent.
 //
 // Shards go on meanwhile, each at its own speed, so their peaks must not be added. But if all of a
 // node's replicas are watched before any probe leaves, each one passes through the state that its
-// shard had at that moment. The sum of their *floors* is thus at most what the shards held at once.
+// shard had at that moment. A replica's *floor* is the least that it has used while it was watched,
+// so the sum of the floors is at most what the shards held at once.
 //
 //   Unproven ──watch()──► Watched ──ask()──► Asked ──applied in time──► Proven
 //      ▲                     │                 │                          │
@@ -27,30 +28,31 @@ namespace quorate::cluster {
 
 class ReplicaProbe {
   public:
-    // A probe has twice the time that the last one took, within these bounds.
+    // A probe may take twice as long as the last one took, within these bounds.
     static constexpr std::chrono::milliseconds kPatienceMin{1'000};
     static constexpr std::chrono::milliseconds kPatienceMax{10'000};
 
-    // Begins the floor at what the replica uses now.
+    // Starts the floor at the replica's present use.
     void watch(const QueueUsage& usage);
-    // True: a probe is to be sent in `lane`, with a `token` that the lane has not had before.
-    // False: the replica is not watched, or has not even applied the probe of an earlier round.
+    // Returns true if the caller is to send a probe in `lane` with `token`, which must be new to
+    // that lane. Returns false if the replica is not watched, or an earlier probe is still open.
     [[nodiscard]] bool ask(const Lane& lane, uint64_t token, std::chrono::milliseconds now);
-    // True while it is Asked.
+    // Returns true while the stage is Asked. Ends that stage if the probe was applied or is late.
     [[nodiscard]] bool awaited(std::chrono::milliseconds now);
     void lapse() { stage_ = Stage::Unproven; }
 
-    // False: applied() would do nothing.
+    // Returns false if applied() would do nothing.
     [[nodiscard]] bool attends() const { return stage_ != Stage::Unproven || sent_; }
-    // After each entry, with its answers.
+    // Call it after each applied entry, with the answers of that entry.
     void applied(const QueueUsage& usage, std::span<const Answer> answers);
-    // Another state was loaded, or none. A snapshot hides what came between, and perhaps the probe.
+    // Call it when the state is replaced or unloaded. A snapshot hides the states before it, and
+    // may hide the probe, so the proof starts again.
     void replaced();
 
     [[nodiscard]] bool proven() const { return stage_ == Stage::Proven; }
-    // Requires, both: proven(). The probe took no longer than kPatienceMin.
+    // Returns whether the probe took at most kPatienceMin. Requires: proven().
     [[nodiscard]] bool prompt() const { return took_ <= kPatienceMin; }
-    // The least that it has used of the budget since watch().
+    // Returns the least that the replica has used of the budget since watch(). Requires: proven().
     [[nodiscard]] uint64_t floor(QueueBudget budget) const {
         return budget == QueueBudget::Disk ? disk_floor_ : index_floor_;
     }

@@ -59,6 +59,7 @@ bool RuleHolds::refuses(const ShardState& state, const Command& command) const {
     if (!rule) return false;
     const uint64_t publisher = mqtt::publisher_of(rule->client_id, rule->identity);
     const auto hold = held_at_.lower_bound({publisher, 0});
+    // may_refuse() exempts a resent Forward that was applied before: its answer must not change.
     return hold != held_at_.end() && hold->first.first == publisher && state.may_refuse(command);
 }
 

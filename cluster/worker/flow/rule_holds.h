@@ -1,7 +1,7 @@
-// How a `reject` queue holds back the rules that fill it. A shard's leader plays both parts: it
-// sends HoldRule for its queues, and obeys it for its rules.
+// Lets a `reject` queue hold back the SQL rules that fill it. A shard's leader plays both parts: it
+// sends HoldRule for its queues, and obeys HoldRule for its rules.
 //
-// Volatile: after a change of leader the rule's next outputs renew the hold.
+// Nothing is stored: after a change of leader the rule's next outputs renew the hold.
 //
 // Thread: the shard's worker. Owner: the shard's runner, which calls tick() while active().
 // Errors: none. Memory: one entry for each such pair of a queue and a rule. Spec: R-15.
@@ -29,7 +29,7 @@ class RuleHolds {
         sent_at_.clear();
         held_at_.clear();
     }
-    // Whether the command is a new Forward of a rule that is held.
+    // Returns whether the command is a new Forward of a rule that is held.
     [[nodiscard]] bool refuses(const ShardState& state, const Command& command) const;
 
   private:
@@ -38,7 +38,7 @@ class RuleHolds {
     ShardId shard_;
     WorkerServices& services_;
     std::map<CrowdedQueue, ClusterTime> sent_at_;
-    std::map<std::pair<uint64_t, uint64_t>, ClusterTime> held_at_;  // by publisher and queue
+    std::map<std::pair<uint64_t, uint64_t>, ClusterTime> held_at_;  // keyed by publisher and queue
 };
 
 }  // namespace quorate::cluster

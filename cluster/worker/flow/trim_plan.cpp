@@ -38,6 +38,7 @@ uint64_t SizeHistogram::level(uint64_t keep) const {
     uint64_t above = 0;
     for (const Bin& bin : bins_)
         above += bin.count;
+    // Smallest first, a bin is kept whole while its mean fits an equal share of what is left.
     uint64_t left = keep;
     for (const Bin& bin : bins_) {
         if (bin.count == 0) continue;

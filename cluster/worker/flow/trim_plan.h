@@ -1,9 +1,10 @@
-// Who pays when a budget is exceeded: the largest holder, and of its queues the largest.
+// Decides who loses messages when a budget is exceeded: the largest holder, and among its queues
+// the largest. A *holder* is a set of queues that count together; the manual calls it an account.
 //
-// "Largest first" is a common level, to which everything above it is cut. There is one for the
-// holders, and one for the queues of each holder above that.
+// "Largest first" is computed as a common level, to which everything above it is cut. There is one
+// level for the holders, and one for the queues of each holder that is above that level.
 //
-// Pure. Thread: one at a time. Errors: none. Memory: about 120 bytes for each holder. Spec: G17.
+// Pure. Thread: any, one at a time. Errors: none. Memory: about 120 bytes a holder. Spec: G17.
 #pragma once
 
 #include <cstdint>
@@ -12,16 +13,17 @@
 
 namespace quorate::cluster {
 
-// `part` of `whole` as a share of `amount`, rounded down.
+// Returns amount * part / whole, rounded down, and at most `amount`.
 [[nodiscard]] uint64_t share_of(uint64_t amount, uint64_t part, uint64_t whole);
 
-// Sixteen bins for each power of two.
+// A histogram of sizes, with sixteen bins for each power of two.
 class SizeHistogram {
   public:
     void add(uint64_t size);
     void remove(uint64_t size);
     [[nodiscard]] uint64_t sum() const { return sum_; }
-    // The level below which `keep` lies; `keep` itself if that is all.
+    // Returns the level to which larger sizes must be cut so that about `keep` remains in total.
+    // Returns `keep` itself if the sum is not above it.
     [[nodiscard]] uint64_t level(uint64_t keep) const;
 
   private:
@@ -33,7 +35,7 @@ class SizeHistogram {
 
     [[nodiscard]] Bin& bin_of(uint64_t size);
 
-    std::vector<Bin> bins_;  // ascending
+    std::vector<Bin> bins_;  // sorted by key
     uint64_t sum_ = 0;
 };
 
@@ -41,16 +43,16 @@ class TrimPlan {
   public:
     struct Holder {
         SizeHistogram queues;
-        uint64_t limit = 0;  // its own, the largest that a queue has named
+        uint64_t limit = 0;  // the largest total that one of its queues has named
     };
 
-    // Holder 0 is none: the queue counts singly.
+    // Adds a queue. If `holder` is 0, the queue counts as a holder of its own.
     void add(uint64_t holder, uint64_t cost, uint64_t limit = 0);
     [[nodiscard]] const SizeHistogram& holders() const { return sums_; }
     [[nodiscard]] const Holder* find(uint64_t holder) const;
-    // What each queue may keep of a holder that may keep `level`.
+    // Returns what each queue of the holder may keep, if together they may keep `level`.
     [[nodiscard]] uint64_t allowed(uint64_t holder, uint64_t level) const;
-    // Forgets so many holders. True: none is left.
+    // Forgets at most that many holders. Returns true if none is left.
     [[nodiscard]] bool clear_some(std::size_t holders);
 
   private:

@@ -9,13 +9,14 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::milliseconds kTrimPause{100};
-// An old state can keep a budget exceeded for long, and each round then writes to every shard.
+// Follows a round that could cut nothing while a replica was behind. That replica can keep a budget
+// exceeded for long, and each round then writes a probe to every shard.
 constexpr std::chrono::milliseconds kUnprovenPause{1'000};
 // The pause grows with the sessions, so that rounds take a small part of a worker's time.
 constexpr std::size_t kSessionsPerPauseMs = 100;
 constexpr std::size_t kHoldersFreedPerTurn = 4096;
 
-// A round frees a twentieth too, so that not every new message needs a trim.
+// A round cuts to a twentieth below the limit, so that not every new message needs a trim.
 uint64_t trim_goal(uint64_t limit) {
     return limit - limit / 20;
 }
@@ -71,7 +72,7 @@ bool TrimRounds::begin(std::chrono::milliseconds now, const DiskCeiling::Reading
         {stored > ceiling && budgets_.history_spare() > 0,
          {QueueBudget::Disk, ceiling, ceiling, true}},
     }};
-    // In turns: a capped queue can keep one budget exceeded for good.
+    // The kinds take turns, because a capped queue can keep one budget exceeded indefinitely.
     for (std::size_t tried = 0; tried < kinds.size(); ++tried) {
         const auto& [due, round] = kinds.at(turn_++ % kinds.size());
         if (!due) continue;
@@ -147,13 +148,15 @@ bool TrimRounds::finish(std::chrono::milliseconds now) {
 }
 
 uint64_t TrimRounds::plan_level() const {
-    // What began the round may have been a sum of old states.
+    // The trial may have added up outdated states, so nothing is cut unless the proven sum is above
+    // the limit too. A short disk may also be due only to a replica that is catching up.
     if (round_.basis == Basis::Proven &&
         (used_ <= round_.limit || (round_.disk_short && catching_up_)))
         return UINT64_MAX;
     if (used_ <= round_.goal) return UINT64_MAX;
     const uint64_t held = plan_.holders().sum();
-    // If something else is the cause, such as outboxes, emptying the holders would not help.
+    // The holders keep a minimum: if the cause is elsewhere, such as in outboxes, emptying them
+    // would not help.
     const uint64_t least =
         round_.disk_short ? (used_ - std::min(used_, held)) / 8 : round_.goal / 4;
     return plan_.holders().level(std::max(held - std::min(held, used_ - round_.goal), least));

@@ -1,15 +1,15 @@
-// Takes the workers of a node through the rounds that keep its budgets. Nobody cuts before all
-// have counted, since the largest holder may be another worker's.
+// Takes the workers of a node through the rounds that enforce its budgets. No worker cuts before
+// all have counted, since the largest account may be in another worker's shards.
 //
 //   Idle ──something is short──► Count ──all workers──► Cut ──all workers──► Idle
 //                                  ▲                     │
 //                                  └─────── Probe ◄──────┘ a trial would have cut
 //
-// Among other nodes a round begins as a *trial*, which drops nothing. If it would have, it is
-// repeated over the replicas that prove to be current (see ReplicaProbe). So a budget that stays
-// exceeded with nothing to cut costs no log entries.
+// In a cluster a round begins as a *trial*, which drops nothing. If it would have dropped
+// something, it is repeated over the replicas that prove to be current (see ReplicaProbe). So a
+// budget that stays exceeded with nothing to cut costs no log entries.
 //
-// Thread: the workers'. Owner: QueueBudgets. Errors: none. Spec: G17.
+// Thread: any worker. Owner: QueueBudgets. Errors: none. Spec: G17.
 #pragma once
 
 #include <array>
@@ -33,59 +33,61 @@ class QueueBudgets;
 class TrimRounds {
   public:
     enum class Phase : uint8_t { Idle, Probe, Count, Cut };
-    // Which replicas a round counts, and whether it cuts.
+    // Says which replicas a round counts, and whether it cuts.
     enum class Basis : uint8_t {
-        Alone,   // all, and it cuts: no other node can be ahead
-        Trial,   // all, and it cuts nothing
-        Proven,  // the current ones, and it cuts those
+        Alone,   // counts all and cuts: a standalone node cannot be behind
+        Trial,   // counts all and cuts nothing
+        Proven,  // counts and cuts only the replicas that are current
     };
     struct Round {
         QueueBudget budget = QueueBudget::Disk;
-        uint64_t limit = 0;  // of the node's use, and what it is cut to; not of Total
+        // A use above `limit` is cut down to `goal`. A round for QueueBudget::Total has neither.
+        uint64_t limit = 0;
         uint64_t goal = 0;
-        // The disk itself is short. That caps all queues by refusing publishes, so only histories
-        // are cut.
+        // The disk itself is nearly full. Only histories are cut then, because the refusal of
+        // publishes already keeps all queues from growing.
         bool disk_short = false;
         Basis basis = Basis::Alone;
 
         [[nodiscard]] uint64_t cost(const Holding& holding) const;
     };
     struct Verdict {
-        uint64_t allowed = UINT64_MAX;  // of its cost
-        bool has_room = false;          // of Total: a tenth of it is free
+        uint64_t allowed = UINT64_MAX;  // how much of its cost the holding may keep
+        bool has_room = false;          // in a round for totals: a tenth of its total is free
     };
 
     TrimRounds(const QueueBudgets& budgets, std::size_t workers)
         : budgets_(budgets), workers_(workers) {}
 
-    // Rises with each phase.
+    // Returns a counter that rises with each phase. phase_of() derives the phase from it.
     [[nodiscard]] uint64_t step() const { return step_.load(); }
     [[nodiscard]] static Phase phase_of(uint64_t step) { return static_cast<Phase>(step % 4); }
-    // False: no round is under way, and begin() would start none.
+    // Returns false if no round is under way and begin() would start none.
     [[nodiscard]] bool has_work() const;
-    // True: a round has begun. Requires: `basis` is not Proven.
+    // Begins a round if one is due, and returns true if it did. Requires: `basis` is not Proven.
     [[nodiscard]] bool begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk,
                              Basis basis);
-    // A replica is behind, or has just loaded a state. A short disk may be due to that alone.
+    // Notes that a replica is behind or has just loaded a state, which alone may fill the disk.
     void catching_up() { catching_up_ = true; }
-    // Totals get another round, also if no queue grows.
+    // Requests another round for totals, even if no queue grows.
     void recount() { recount_ = true; }
-    // The bytes that the queues of these tenants may hold, by mqtt::tenant_holder(). While there
-    // are any, every change of the queues is followed by a round.
+    // Sets how many bytes the queues of each tenant may hold, keyed by mqtt::tenant_holder(). While
+    // any tenant has a total, every change of the queues is followed by a round.
     void set_tenant_totals(std::map<uint64_t, uint64_t> totals);
 
-    // The rest is for a worker that has not finished the phase.
+    // A worker may call the methods below only while it has not finished the present phase.
     [[nodiscard]] const Round& round() const { return round_; }
     // Sets Holding::tenant_bytes, which count() and judge() need in a round of totals.
     void add_tenant_totals(std::span<Holding> holdings);
-    // `used`: by the shards that the worker has now walked to their end.
+    // Adds holdings to the plan. `used` is the use of a shard whose walk ends with them, else 0.
     void count(std::span<const Holding> holdings, std::size_t steps, uint64_t used);
     [[nodiscard]] std::vector<Verdict> judge(std::span<const Holding> holdings);
-    // It has sent a cut, or would have in a trial.
+    // Notes that the worker has sent a cut, or has withheld one in a trial.
     void note_cut() { cut_ = true; }
-    // A replica that holds something is not proven.
+    // Notes that a replica which holds messages has not proved to be current.
     void note_unproven() { unproven_ = true; }
-    // False: to be called again, since the last worker frees the plan in steps.
+    // Ends the phase for the calling worker. Returns false if the worker must call it again,
+    // because the last one to finish frees the plan in steps.
     [[nodiscard]] bool finish(std::chrono::milliseconds now);
 
   private:
@@ -97,8 +99,8 @@ class TrimRounds {
     const QueueBudgets& budgets_;
     const std::size_t workers_;
     std::atomic<uint64_t> step_{0};
-    std::atomic<uint64_t> metered_{0};  // as of the last round for totals
-    std::atomic<uint64_t> stored_{0};   // the same
+    std::atomic<uint64_t> metered_{0};  // QueueBudgets::metered() at the last round for totals
+    std::atomic<uint64_t> stored_{0};   // the use of the disk budget at that round
     std::atomic<bool> watches_tenants_{false};
     std::atomic<bool> recount_{false};
     std::atomic<bool> catching_up_{false};
@@ -109,7 +111,7 @@ class TrimRounds {
     std::map<uint64_t, uint64_t> tenant_totals_;
     TrimPlan plan_;
     DiskCeiling ceiling_;
-    std::size_t turn_ = 0;  // among the kinds of round
+    std::size_t turn_ = 0;  // rotates through the kinds of round
     std::size_t finished_ = 0;
     std::size_t walked_ = 0;
     uint64_t used_ = 0;

@@ -1,7 +1,7 @@
-// Where the scans of histories run, so that no worker waits for them: HistoryThread, or something
-// without a thread in a simulation.
+// Runs the scans of histories, so that no worker waits for them. HistoryThread implements it, and a
+// simulation has an implementation without a thread.
 //
-// Thread: any worker. Owner: the Cluster. Errors: as the code of the page.
+// Thread: any worker. Owner: the Cluster. Errors: they are reported in HistoryPage::code.
 #pragma once
 
 #include <chrono>
@@ -25,8 +25,8 @@ class HistoryExecutor {
     virtual ~HistoryExecutor() = default;
     // The caller bounds its unfinished jobs.
     virtual void submit(Job job) = 0;
-    // When it returns, no job reads the shard's store. Those that wait are answered Unavailable.
-    // One that runs ends after a few more messages, which is all that the caller waits for.
+    // When it returns, no job reads the shard's store. Waiting jobs are answered with Unavailable.
+    // It blocks only until a running job has stopped, which takes a few more messages.
     virtual void cancel(ShardId shard) = 0;
 };
 

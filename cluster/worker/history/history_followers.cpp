@@ -15,8 +15,8 @@ bool HistoryFollowers::park(uint64_t request, ShardId shard, const HistoryQuery&
         return false;
     const Followed fresh{newest, now, now + HistoryQuery::kWaitMax};
     Followed& history = histories_.try_emplace({shard, status.session}, fresh).first->second;
-    // Under load a follower is never at the very end. One that has what the last release gave is
-    // as far as it can be; a full page behind it is not worth delaying.
+    // Under load a follower is never at the very end, so it counts as caught up if it has all that
+    // the last release gave. A reader that is a full page behind the end is never delayed.
     if (after < history.released || newest - after >= HistoryQuery::kMessagesMax) return false;
     if (history.parked.empty()) {
         history.wait_until = now + HistoryQuery::kWaitMax;

@@ -27,8 +27,8 @@ void report_unreadable(ShardRunner* runner, const HistoryRequest& request) {
     runner->history_unreadable(request.query.client_id);
 }
 
-// Threads that ask take turns. Their readers at the end of a history have a turn of their own, so
-// that long scans do not delay them.
+// Returns the key for the FairQueue, in which requesting threads take turns. A thread's readers
+// near the end of a history have a key of their own, so that long scans do not delay them.
 uint64_t turn_of(const PortRef& asker, const HistoryQuery& query, uint64_t newest) {
     const bool near_end =
         query.after && newest - std::min(newest, *query.after) <= HistoryQuery::kMessagesMax;
@@ -121,7 +121,7 @@ void HistoryReadHandler::on_round(ShardId shard, const std::vector<uint64_t>& id
     }
 }
 
-// At the end of a turn, when the store has everything that was applied.
+// Runs at the end of an iteration, when the store has everything that was applied.
 void HistoryReadHandler::begin_scan(uint64_t id) {
     constexpr std::chrono::milliseconds kScanMin{5};
     const auto found = requests_.find(id);
@@ -131,7 +131,7 @@ void HistoryReadHandler::begin_scan(uint64_t id) {
     if (runner == nullptr || is_congested(found->second.asker)) return refuse(id);
     HistoryScan scan = runner->state().plan_history_read(request.query, runner->time());
     if (!scan.reads_store()) return answer(id, scan.read(runner->store(), [] { return false; }));
-    // The readers share the time of one page, so that each has its turn soon.
+    // The readers divide the time of one scan among them, so that none waits long.
     const auto readers = static_cast<int64_t>(++scans_ + confirmed_.size());
     const Time share = std::max<Time>(kScanMin, Time(HistoryQuery::kScanMax) / readers);
     const auto done = [this, id](HistoryPage page) {
@@ -165,20 +165,20 @@ void HistoryReadHandler::answer(uint64_t id, HistoryPage page) {
     services_.outbound().history_replies(pending.asker).push_back(std::move(reply));
 }
 
-// Pages must not use up the room that the asker's thread has for QoS 0.
+// Pages must not use up the room that the requesting thread has for QoS 0.
 bool HistoryReadHandler::is_congested(const PortRef& asker) const {
     if (!asker.local()) return services_.context().others->office.congested(node_of(asker.node));
     const Exchange& exchange = services_.exchange();
     return exchange.unread(asker.port) > exchange.unread_bytes_max() / 2;
 }
 
-// Any turn does what is due, so the timer only has to cause one.
+// Every iteration of the worker does what is due, so the timer only has to cause one.
 void HistoryReadHandler::wake_at(Time time, Time now) {
     if (timer_at_ && *timer_at_ <= time) return;
     if (timer_at_) worker_.cancel(timer_);
     timer_at_.reset();
     const auto timer = worker_.call_later(time - now, [this] { timer_at_.reset(); });
-    if (!timer.ok()) return;  // the other timers cause turns
+    if (!timer.ok()) return;  // other timers also cause iterations
     timer_ = *timer;
     timer_at_ = time;
 }

@@ -3,11 +3,11 @@
 //   request ─► (waits among the followers) ─► leadership round ─► its turn ─► scan ─► reply
 //
 // The round begins after the request has arrived, so a page has everything that was recorded
-// before, and a deposed leader gives none.
+// before, and a deposed leader returns no page.
 //
 // Thread: the worker's. Owner: the WorkerMode. Errors: every request is answered within kWithin,
-// with Unavailable if it cannot be served. Bounded: kRequestsMax and kRequestBytesMax wait, and
-// kScansMax pages are being read. Spec: G13.
+// with Unavailable if it cannot be served. Bounded: waiting requests by kRequestsMax and
+// kRequestBytesMax, and pages that are being read by kScansMax. Spec: G13.
 #pragma once
 
 #include <chrono>
@@ -32,15 +32,15 @@ class HistoryReadHandler {
     static constexpr std::size_t kRequestBytesMax = std::size_t{16} << 20U;
     static constexpr std::size_t kScansMax = 8;
 
-    // All outlive it.
+    // All arguments outlive this object.
     HistoryReadHandler(WorkerServices& services, const RunnerTable& runners, Worker& worker,
                        HistoryExecutor& executor)
         : services_(services), runners_(runners), worker_(worker), executor_(executor) {}
 
     void receive(const PortRef& asker, const HistoryRequest& request);
-    // The shard's leadership has ended. Afterwards its store may be replaced or dropped.
+    // Call it when this node stops leading the shard. Its store may then be replaced or dropped.
     void follow(ShardId shard);
-    // True when a round has begun, for which the groups need another turn.
+    // Returns true if a leadership round has begun, for which the groups need another iteration.
     [[nodiscard]] bool end_turn() { return (!requests_.empty() || !followers_.empty()) && work(); }
 
   private:
@@ -53,7 +53,7 @@ class HistoryReadHandler {
 
     [[nodiscard]] bool work();
     [[nodiscard]] ShardRunner* serving(ShardId shard) const;
-    // True when it has begun.
+    // Returns true if the round has begun. Otherwise it refuses the requests.
     [[nodiscard]] bool begin_round(ShardId shard, const std::vector<uint64_t>& ids);
     void on_round(ShardId shard, const std::vector<uint64_t>& ids, bool confirmed);
     void begin_scan(uint64_t id);
@@ -66,12 +66,12 @@ class HistoryReadHandler {
     const RunnerTable& runners_;
     Worker& worker_;
     HistoryExecutor& executor_;
-    // By ID, which is the order of their deadlines. The lists below may still name answered ones.
+    // Keyed by ID, which is also the order of deadlines. The lists below may name answered IDs.
     std::map<uint64_t, Pending> requests_;
     uint64_t next_id_ = 1;
     std::size_t request_bytes_ = 0;
     HistoryFollowers followers_;
-    std::map<ShardId, std::vector<uint64_t>> unconfirmed_;  // no round has begun for them
+    std::map<ShardId, std::vector<uint64_t>> unconfirmed_;  // requests whose round has not begun
     FairQueue<uint64_t> confirmed_;
     std::size_t scans_ = 0;
     std::optional<Time> timer_at_;

@@ -60,7 +60,7 @@ void HistoryThread::stop() {
 void HistoryThread::run() {
     using Steady = std::chrono::steady_clock;
     ::pthread_setname_np(::pthread_self(), "history");
-    ::setpriority(PRIO_PROCESS, 0, 5);  // of this thread: scans yield to loops and workers
+    ::setpriority(PRIO_PROCESS, 0, 5);  // lowers only this thread, below loops and workers
     for (;;) {
         std::unique_lock lock(mutex_);
         changed_.wait(lock, [this] { return stopped_ || !waiting_.empty(); });

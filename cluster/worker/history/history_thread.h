@@ -1,5 +1,5 @@
-// The thread `history`, which runs the scans of a node in the order of their submission. It starts
-// with the first one.
+// The thread `history`, which runs the scans of a node in the order of their submission. It is
+// started by the first scan.
 //
 // Thread: any. Owner: the Cluster, which stops it before the workers.
 #pragma once
@@ -28,11 +28,11 @@ class HistoryThread final : public HistoryExecutor {
     void stop();
 
   private:
-    // False: the process may have no more threads.
+    // Starts the thread unless it runs. Returns false if the system refuses another thread.
     [[nodiscard]] bool start();
     void run();
 
-    std::atomic<bool> interrupted_{false};  // the running scan
+    std::atomic<bool> interrupted_{false};  // tells the running scan to stop
     std::mutex mutex_;                      // guards the rest
     std::condition_variable changed_;
     std::list<Job> waiting_;

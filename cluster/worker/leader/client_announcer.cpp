@@ -18,7 +18,7 @@ void ClientAnnouncer::start(const ShardState& state) {
 std::optional<AnnounceClients> ClientAnnouncer::next(const ShardState& state) {
     const bool from_first = after_ == SessionId();
     AnnounceClients found = state.unannounced(after_);
-    // Those that are owed lie before the place where the last search stopped.
+    // The search went from the middle to the end and found nothing, so it wraps around.
     if (found.sessions.empty() && !from_first && after_ == SessionId())
         found = state.unannounced(after_);
     if (found.sessions.empty()) return std::nullopt;

@@ -1,7 +1,7 @@
-// The leader's side of client events: finds the connections that still lack theirs, one command at
-// a time, and logs when the shard skips some.
+// The leader's side of client events. It finds the connections that have not been announced,
+// proposes one command at a time for them, and logs when the shard skips events.
 //
-// Volatile: a new leader begins at the first session.
+// Nothing is stored: a new leader begins at the first session.
 //
 // Thread: the shard's worker. Owner: the ShardRunner. Errors: none. Spec: G12, R-14.
 #pragma once
@@ -16,19 +16,20 @@ namespace quorate::cluster {
 
 class ClientAnnouncer {
   public:
-    // Of its commands. Picks of shared groups count from 1, and orders have the highest.
+    // Marks its commands. Picks of shared groups count from 1, and admin commands use UINT64_MAX.
     static constexpr uint64_t kToken = UINT64_MAX - 1;
 
     ClientAnnouncer(ShardId shard, const Log& log) : shard_(shard), log_(log) {}
 
-    // At the beginning of a term.
+    // Call it at the beginning of a term.
     void start(const ShardState& state);
     [[nodiscard]] bool has_work(const ShardState& state) const {
         return !proposed_ && state.owes_announcements();
     }
-    // The command to propose under kToken, if this step has found any. Requires: has_work().
+    // Searches a bounded number of sessions. If any is unannounced, returns the command to propose
+    // under kToken. Requires: has_work().
     [[nodiscard]] std::optional<AnnounceClients> next(const ShardState& state);
-    // The last step has stopped before the last session.
+    // Returns whether the last call of next() stopped before the last session.
     [[nodiscard]] bool in_mid_search() const { return after_ != SessionId(); }
     void answered() { proposed_ = false; }
     void log_skipped(const ShardState& state);

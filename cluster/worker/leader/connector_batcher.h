@@ -24,7 +24,7 @@ class ConnectorBatcher {
     static constexpr std::chrono::milliseconds kSilence{500};
     static constexpr uint32_t kPatientMin = 64;
 
-    // A message of that publisher is sent.
+    // Records that a message of this publisher is sent to the connector.
     void sent(uint64_t publisher, ClusterTime now) {
         Seen& seen = seen_[publisher % seen_.size()];
         const bool hurried = seen.publisher == publisher && now < seen.silent_at;
@@ -45,9 +45,9 @@ class ConnectorBatcher {
         ClusterTime silent_at;
     };
 
-    // A publisher that waits for answers comes again long before another takes its place here.
+    // Slots may collide. A publisher that waits for answers returns long before it loses its slot.
     std::array<Seen, 256> seen_{};
-    uint32_t patient_ = 0;  // messages in a row
+    uint32_t patient_ = 0;  // consecutive messages whose publishers had been silent
     ClusterTime hurried_until_;
     ClusterTime next_batch_;
 };

@@ -12,17 +12,17 @@ namespace quorate::cluster {
 
 class DowntimeMeter {
   public:
-    // A smaller difference is drift, or skew between nodes.
+    // A smaller difference is taken as clock drift, or as skew between nodes.
     static constexpr std::chrono::milliseconds kTolerance{1'000};
     static constexpr std::chrono::hours kDowntimeMax{30 * 24};
 
     struct Update {
         MessageClock clock;
-        std::optional<std::chrono::milliseconds> ignored_gap{};  // implausible; to be logged
+        std::optional<std::chrono::milliseconds> ignored_gap{};  // set if a gap was implausible
     };
 
-    // `now` has no downtime yet. `first_term`: the first that this replica has led or followed
-    // since it was loaded. Nothing while the last update still holds.
+    // Returns the clock to commit, or nothing while the last update still holds. `now` has no
+    // downtime yet. `first_term` is the shard's first term that this process has led or followed.
     [[nodiscard]] std::optional<Update> update(const MessageClock& stored, MessageClock now,
                                                Term first_term) {
         if (last_.term == now.term) {
@@ -34,7 +34,8 @@ class DowntimeMeter {
         }
         now.downtime_ms = stored.downtime_ms;
         Update next{now};
-        // Terms begin anew after a restore, so the stored one may be the higher.
+        // The gap is no downtime if this process saw the term of the stored clock. Terms restart
+        // after a restore, so a stored term that is not below the present one was not seen.
         const bool kept_running = first_term <= stored.term && stored.term < now.term;
         if (stored.term != Term() && !kept_running) {
             const std::chrono::milliseconds gap = stored.gap_to(now);

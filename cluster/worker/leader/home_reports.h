@@ -1,8 +1,9 @@
-// What the shard of a durable member tells the home of a spread group about the member's room.
+// Decides what the shard of a durable member reports to the home of a spread group about the
+// member's room, which is the number of further messages that the member can take.
 //
 // A report for every acknowledgement would make the home see every message again, so it gets them
 // only while it picks for the member. A part with a backlog takes all room at once. The home then
-// gets half of what the member acknowledges, or its messages would wait for ever.
+// gets half of what the member acknowledges, or its own messages would wait for ever.
 //
 // Pure. Thread: the shard's worker. Owner: the ShardRunner. Errors: none. Spec: R-13.
 #pragma once
@@ -27,18 +28,19 @@ class HomeReports {
     struct Sample {
         bool connected = false;
         uint64_t allowed = 0;       // see MemberRooms
-        uint64_t acknowledged = 0;  // on this connection
+        uint64_t acknowledged = 0;  // messages acknowledged on this connection
         bool urgent = false;        // the home may know nothing of the member
     };
 
-    // A message that the home has picked for the member has arrived.
+    // Records the arrival of a message that the home has picked for the member.
     void picked(SessionId session, uint64_t now_ms) {
         Member& member = members_[session];
         member.earned -= std::min<uint64_t>(member.earned, 2);
         member.picking_until_ms = now_ms + kPickingForMs;
     }
 
-    // The home's room while the part has a backlog. Nothing: no report is due, see take_withheld().
+    // Returns the room that the home gets while the part has a backlog. Returns nothing if no
+    // report is due; take_withheld() then lists the member.
     [[nodiscard]] std::optional<uint32_t> report(SessionId session, const Sample& sample,
                                                  uint64_t now_ms) {
         Member& member = members_[session];
@@ -56,12 +58,12 @@ class HomeReports {
         return mutated(RuleMutant::HomeGetsNoRoom) ? 0 : static_cast<uint32_t>(member.earned / 2);
     }
 
-    // The home was told less than the member's room. A backlog can end without any pick, by expiry
-    // for example, so the report is repeated.
+    // Call it when the home was told less than the member's room. A backlog can end without any
+    // pick, by expiry for example, so the report has to be repeated.
     void repeat(SessionId session) { withheld_.insert(session); }
 
     [[nodiscard]] bool waits() const { return !withheld_.empty(); }
-    // Members whose last change the home has not been told.
+    // Returns and forgets the members whose last change has not been reported to the home.
     [[nodiscard]] std::set<SessionId> take_withheld() { return std::exchange(withheld_, {}); }
     void forget(SessionId session) {
         members_.erase(session);
@@ -72,7 +74,7 @@ class HomeReports {
     struct Member {
         bool connected = false;
         uint64_t acknowledged = 0;
-        uint64_t earned = 0;  // in halves of a message
+        uint64_t earned = 0;  // the home's room, in halves of a message
         uint64_t told_at_ms = 0;
         uint64_t picking_until_ms = 0;
     };

@@ -1,8 +1,8 @@
-// How many messages of shared groups each durable member of a shard may hold.
+// Decides how many messages of shared groups each durable member of a shard may hold: its *room*.
 //
-// What a durable member holds stays with it when it disconnects, so it earns its window: it starts
-// with SharedPresence::kFirstRoom and gains one for each acknowledgement. A member that holds all
-// of that and stays silent may be collecting a batch, so its room then doubles.
+// What a durable member holds stays with it when it disconnects, so it has to earn its room. It
+// starts with SharedPresence::kFirstRoom and gains one for each acknowledgement. A member that
+// holds all of that and stays silent may be collecting a batch, so its base room then doubles.
 //
 // Pure. Thread: the shard's worker. Owner: the ShardRunner. Errors: none. Spec: G11.
 #pragma once
@@ -21,7 +21,7 @@ class MemberRooms {
   public:
     static constexpr uint64_t kPatienceMs = 5'000;
 
-    // `window`: see Want::window.
+    // Returns the member's room, or 0 if it is offline. For `window`, see Want::window.
     [[nodiscard]] uint64_t allowed(const QueueStatus& queue, uint16_t window, ClusterTime now) {
         if (!queue.connection) {
             forget(queue.session);
@@ -29,7 +29,8 @@ class MemberRooms {
         }
         Member& member = members_[queue.session];
         if (member.epoch != queue.epoch) member = {queue.epoch};
-        // The connection's next step may be its full window, which it tells as 0.
+        // The window may next grow to its full size, which is reported as 0. The room then
+        // continues from `base`, so that is kept at twice the window or more.
         if (window != 0) member.base = std::max<uint64_t>(member.base, uint64_t{window} * 2);
         const uint64_t room = std::min<uint64_t>(
             queue.receive_maximum, window != 0 ? window : member.base + queue.acknowledged);
@@ -41,7 +42,7 @@ class MemberRooms {
         return room;
     }
 
-    // The members whose room has just grown.
+    // Doubles the base room of the members that have been full for kPatienceMs, and returns them.
     [[nodiscard]] std::vector<SessionId> stalled(ClusterTime now) {
         std::vector<SessionId> grown;
         for (const auto& [session, since] : full_since_) {

@@ -9,10 +9,11 @@
 namespace quorate::cluster {
 namespace {
 
-// A new leader sends all open messages of a node's members again, which could overrun the link.
+// Limits what one drive() sends to a node. A new leader sends all open messages of the node's
+// members again, which could otherwise overrun the link.
 constexpr uint64_t kNodeBurstBytes = uint64_t{16} << 20U;
 
-// The origin of a will, which counts as received when it is published.
+// Returns a will's origin with `wall` as its time: a will counts as received when it is published.
 std::string origin_as_of(std::string_view stored, std::chrono::microseconds wall) {
     std::string stamped;
     if (auto origin = mqtt::decode_origin(stored)) {
@@ -43,6 +44,7 @@ void OutboxDriver::stop() {
 void OutboxDriver::leader_moved(GroupId group) {
     const auto erased = std::erase_if(positions_, [group](const auto& entry) {
         const OutboxTarget& target = entry.first;
+        // Entries for sessions travel in a lane, which resends them by itself.
         const bool by_parcel =
             target.kind == OutboxTargetKind::Topic || target.kind == OutboxTargetKind::Group;
         return by_parcel && group_of(target.shard) == group;
@@ -88,16 +90,17 @@ Status OutboxDriver::drive(const ShardState& state, ClusterTime now) {
 
 Status OutboxDriver::drive_shard(const OutboxTarget& target, Position& position,
                                  const ShardState& state, ClusterTime now) {
-    bool waits = false;  // and all behind it, since they leave in order
+    bool waits = false;  // later entries wait too, since entries leave in order
     const auto take = [&](const OutboxEntryView& entry) {
         if (waits) return;
         const auto allowed =
             target.kind == OutboxTargetKind::Topic ? services_.may_publish(entry.message) : true;
+        // No value means that the verdict is not known yet. A value of false is a denial.
         waits = !allowed;
         if (!allowed) return;
         position.read = entry.source.number;
         if (!*allowed) {
-            // The WillJudge has logged it, and has counted it if it is a will.
+            // The WillJudge has logged the denial, and has counted it if it was a will.
             return end(target, entry.source.number,
                        shared_.drops().drop(DropReason::Denied,
                                             discarded(owner_name(shard_), entry.delayed ? 1 : 0)));
@@ -129,8 +132,8 @@ Status OutboxDriver::drive_node(const OutboxTarget& target, Position& position,
     const std::function<void(const OutboxEntryView&)> first = [&](OutboxEntryView entry) {
         position.read = entry.source.number;
         if (entry.expired) return expire(target, entry);
-        // The list of open numbers lets a loop forget the others. It is as long as all members'
-        // windows, so it is sent once for that many entries.
+        // The list of open numbers lets a loop forget all other numbers. It is as long as all
+        // members' windows together, so it is sent only once in that many entries.
         uint64_t& since = position.since_progress[entry.member.connection.loop];
         if (entry.granted != mqtt::QoS::AtMostOnce && ++since >= open) {
             since = 0;
@@ -156,7 +159,7 @@ void OutboxDriver::expire(const OutboxTarget& target, const OutboxEntryView& ent
     if (target.kind == OutboxTargetKind::Session || target.kind == OutboxTargetKind::Node)
         shared_.handed_over(entry.group, entry.member);
     const Ending why = shared_.drops().drop(DropReason::Expired, discarded(owner_name(shard_)));
-    // A command that is done would count as delivered.
+    // An entry without a group is a command. OutboxDone would report it as delivered.
     if (target.kind == OutboxTargetKind::Node && entry.group.empty())
         return finished(target, entry.source.number, ReturnCause::Dropped);
     end(target, entry.source.number, why);

@@ -1,10 +1,10 @@
-// The leader's hand-over of a shard's outbox: it sends each entry to its target in order, and
+// Forwards the outbox of a shard that is led here: it sends each entry to its target in order, and
 // collects what the targets have finished.
 //
-// Volatile: a new leader starts at the first unfinished entry, and targets recognize repeats.
+// Nothing is stored: a new leader starts at the first unfinished entry, and targets detect repeats.
 //
-// Thread: the shard's worker. Owner: the ShardRunner. Errors: drive() answers Corrupt with the key
-// of a damaged record, or Io. That target then waits where it is for retry_reads(). Spec: R-5.
+// Thread: the shard's worker. Owner: the ShardRunner. Errors: drive() returns Corrupt with the key
+// of a damaged record, or Io. That target then gets nothing until retry_reads(). Spec: R-5.
 #pragma once
 
 #include <cstdint>
@@ -28,39 +28,39 @@ class OutboxDriver {
     OutboxDriver(ShardId shard, WorkerServices& services, SharedLeader& shared)
         : shard_(shard), services_(services), shared_(shared) {}
 
-    // `clock` dates wills, and may be null.
+    // `clock` gives wills their time of publication, and may be null.
     void start(Term term, const Clock* clock);
     void stop();
 
-    // These targets have new entries, or their windows have moved.
+    // Marks targets for drive(), because they have new entries or their windows have moved.
     void touch(const std::vector<OutboxTarget>& targets) {
         touched_.insert(targets.begin(), targets.end());
     }
-    // The group has a new leader, or may have lost what it was sent.
+    // Resends to the group, which has a new leader or may have lost what it was sent.
     void leader_moved(GroupId group);
-    // The links to `linked` were broken, or incarnations have ended.
+    // Call it when the links to the nodes in `linked` were broken, or incarnations have ended.
     void peers_changed(const std::vector<NodeId>& linked);
 
     [[nodiscard]] bool due() const { return all_touched_ || !touched_.empty(); }
     [[nodiscard]] Status drive(const ShardState& state, ClusterTime now);
-    // Some targets wait for access rules or for their link; resume() is due a little later.
+    // Returns whether targets wait for access rules or for their link. Call resume() a bit later.
     [[nodiscard]] bool paused() const { return !paused_.empty(); }
     void resume();
-    // Nobody waits for the messages of this publisher, a rule, so they start no write to a link.
+    // Names an SQL rule whose outputs nobody waits for, so that they start no write to a link.
     void set_unhurried(std::optional<uint64_t> publisher) { unhurried_ = publisher; }
     void retry_reads() { touched_.merge(std::exchange(unreadable_, {})); }
 
     void end(const OutboxTarget& target, OutboxNumber number, Ending /*why*/) {
         done_[target].push_back(number);
     }
-    // A member has answered for an entry of a Node target.
+    // Records a member's answer for an entry of a Node target.
     void finished(const OutboxTarget& target, OutboxNumber number, HandedOver how) {
         if (!how) return end(target, number, Ending::delivered());
         returned_[*how][target].push_back(number);
     }
-    // The shard of a durable member has answered the command with this token.
+    // Call it when the shard of a durable member has answered the command with this token.
     void session_answered(uint32_t token);
-    // For OutboxDone and OutboxReturn.
+    // Both return and forget the finished entries, for OutboxDone and OutboxReturn respectively.
     [[nodiscard]] Numbers take_done() { return std::exchange(done_, {}); }
     [[nodiscard]] std::map<ReturnCause, Numbers> take_returned() {
         return std::exchange(returned_, {});
@@ -75,10 +75,10 @@ class OutboxDriver {
     struct Position {
         uint32_t attempt = 0;
         OutboxNumber read{};
-        OutboxNumber sent{};  // the last that left; 0: none
-        // Of a node:
+        OutboxNumber sent{};  // the last entry that was sent, or 0
+        // Only Node targets use these two.
         std::deque<PickedFlight> resend{};
-        std::map<LoopId, uint64_t> since_progress{};  // entries since each loop was told it
+        std::map<LoopId, uint64_t> since_progress{};  // entries since the last list of open numbers
     };
     struct SessionHandOver {
         OutboxTarget target;

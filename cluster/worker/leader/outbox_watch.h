@@ -22,9 +22,9 @@ class OutboxWatch {
   public:
     explicit OutboxWatch(WorkerServices& services) : services_(services) {}
 
-    // Reports at once, and again when the entries are done.
+    // Reports at once. If the entries are not done yet, reports again when they are.
     void query(const OutboxQuery& asked, const ShardState& state);
-    // After entries of the outbox were done.
+    // Call it after entries of the outbox were finished.
     void outbox_moved(const ShardState& state);
     void clear() { watchers_.clear(); }
 

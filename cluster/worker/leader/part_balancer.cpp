@@ -17,7 +17,7 @@ bool SpreadTrigger::count(uint32_t rate, uint64_t period_ms, uint64_t now_ms) {
 }
 
 void PartBalancer::hear(ShardId part, PartLoad load, uint32_t backlog, uint64_t now_ms) {
-    // Kept when Ready too, so that the home has a last look at its members.
+    // A Ready report is kept too, so that the home balances once more and marks the part not busy.
     reports_[part] = {load, load == PartLoad::Ready ? 0 : backlog, now_ms};
 }
 

@@ -1,10 +1,9 @@
-// The home's side of a spread group: when the group is busy enough to spread, and which parts are
-// to return some of their backlog for other members.
+// The home's side of a spread group. SpreadTrigger decides when the group is busy enough to spread,
+// and PartBalancer decides which parts are to return some of their backlog for other members.
 //
-// Returned messages bypass the home's limits, so it asks only for what it can pass on soon.
+// Returned messages bypass the home's limits, so the home asks only for what it can pass on soon.
 //
-// Pure. Thread: the shard's worker. Owner: the SharedLeader, one of each for a group. Errors: none.
-// Spec: R-13.
+// Pure. Thread: the shard's worker. Owner: the group's SpreadLeader. Errors: none. Spec: R-13.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +16,7 @@ namespace quorate::cluster {
 
 class SpreadTrigger {
   public:
-    // Counts a message. True when the last two periods each had `rate` messages a second.
+    // Counts a message. Returns true if the last two periods each reached `rate` messages a second.
     [[nodiscard]] bool count(uint32_t rate, uint64_t period_ms, uint64_t now_ms);
 
   private:
@@ -34,7 +33,7 @@ class PartBalancer {
     struct Home {
         bool has_backlog = false;
         bool any_takes = false;
-        uint64_t idle_room = 0;  // of members whose parts keep up; 0 if messages stay together
+        uint64_t idle_room = 0;  // room of members whose parts keep up; 0 in an ordered group
         uint64_t consumed = 0;
     };
     struct Request {
@@ -43,11 +42,11 @@ class PartBalancer {
     };
 
     void hear(ShardId part, PartLoad load, uint32_t backlog, uint64_t now_ms);
-    // Ready unless the part has said otherwise lately.
+    // Returns the part's reported load, or Ready if it has sent no report for kReportValidMs.
     [[nodiscard]] PartLoad load(ShardId part, uint64_t now_ms) const;
-    // Whether there is a report, also an old one that requests() has yet to forget.
+    // Returns whether there is any report, even an old one that requests() has yet to forget.
     [[nodiscard]] bool active() const { return !reports_.empty(); }
-    // A part is asked once for each report.
+    // Returns what to ask of which parts. A part is asked at most once for each of its reports.
     [[nodiscard]] std::vector<Request> requests(Home home, uint64_t now_ms);
 
   private:

@@ -1,7 +1,6 @@
-// How well the members of one part keep up, and when its leader tells the group's home.
+// Measures how well the members of one part keep up, and decides when to tell the group's home.
 //
-// Pure. Thread: the shard's worker. Owner: the SharedLeader, one for each group. Errors: none.
-// Spec: R-13.
+// Pure. Thread: the shard's worker. Owner: the group's SpreadLeader. Errors: none. Spec: R-13.
 #pragma once
 
 #include <cstdint>
@@ -42,10 +41,10 @@ class PartMonitor {
         return now_ms >= *busy_since_ms_ + kLagMs ? PartLoad::Lagging : PartLoad::Ready;
     }
 
-    // Whether time alone can change the load.
+    // Returns whether the passing of time alone can change the load.
     [[nodiscard]] bool busy() const { return last_.any_connected && busy_since_ms_; }
 
-    // True when the home is to be told now. Reports can be lost, so all but Ready are repeated.
+    // Returns true if a report is due. Reports can be lost, so all but Ready are repeated.
     [[nodiscard]] bool take_report(bool backlog, uint64_t now_ms) {
         const PartLoad now = load(now_ms);
         const bool news = backlog && !told_backlog_;
@@ -58,7 +57,7 @@ class PartMonitor {
         told_at_ms_ = now_ms;
         return true;
     }
-    // The home has asked for messages, and asks for more after the next report.
+    // Notes that the home has asked for messages. It asks for more only after another report.
     void asked() { told_backlog_ = false; }
 
   private:

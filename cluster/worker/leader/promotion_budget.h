@@ -21,7 +21,8 @@ class PromotionBudget {
   public:
     explicit PromotionBudget(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
-    // The token for a message of this size; nothing if there is no room. One message always fits.
+    // Returns the token for a message of this size, or nothing if there is no room. A message
+    // always fits while no other is unanswered.
     [[nodiscard]] std::optional<uint64_t> take(uint64_t message_bytes, bool may_grow = true) {
         const uint64_t cost = message_bytes + kCommandBytes;
         if (messages_ > 0 && (!may_grow || bytes_ + cost > bytes_max_)) return std::nullopt;
@@ -32,12 +33,12 @@ class PromotionBudget {
     }
 
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
-    // The sleepers of the message that was taken last.
+    // Records the sleeping sessions that the message of the last take() is for.
     void name(std::span<const SessionId> sleepers) {
         for (const SessionId session : sleepers)
             last_named_[session] = taken_;
     }
-    // Whether an unanswered message names the session. Answers come in the order of proposal.
+    // Returns whether an unanswered message names the session. Answers come in proposal order.
     [[nodiscard]] bool names(SessionId session) const {
         const auto found = last_named_.find(session);
         return found != last_named_.end() && found->second > taken_ - messages_;
@@ -46,7 +47,7 @@ class PromotionBudget {
 
     [[nodiscard]] static bool owns(uint64_t token) { return token >> kTagShift == kTokenTag; }
 
-    // Requires: owns(token). It may have been taken before clear().
+    // Requires: owns(token). The token may have been taken before clear().
     void release(uint64_t token) {
         messages_ -= std::min<uint64_t>(messages_, 1);
         bytes_ -= std::min(bytes_, token & ((uint64_t{1} << kTagShift) - 1));
@@ -62,7 +63,7 @@ class PromotionBudget {
 
   private:
     static constexpr uint64_t kCommandBytes = 64;
-    // Apart from the leader's other tokens: picks of shared groups count from 1.
+    // The tag sets these tokens apart from the leader's others: picks of groups count from 1.
     static constexpr uint64_t kTokenTag = 0xFE;
     static constexpr unsigned kTagShift = 56;
 

@@ -28,7 +28,8 @@ bool QueueReconciler::follow(const QueueDefinitions::Known& known, const ShardSt
             propose({group, std::nullopt});
             continue;
         }
-        // Nobody has deleted it, so its messages stay.
+        // Another cluster declared the queue, so it came with a restore. Its definition is missing
+        // but was never deleted here, so its messages stay.
         wanted.emplace(group, terms);
         if (!first || terms.dead_letters) continue;
         log_.warn({"queue_definition_missing",

@@ -1,7 +1,7 @@
 // The leader's side of declared queues: it makes the groups of its shard match the definitions in
 // `meta`. It compares again after each change and each election, so it keeps no state of its own.
 //
-// Thread: the shard's worker; QueueDefinitions any. Owner: the ShardRunner. Errors: none.
+// Thread: the shard's worker, but any for QueueDefinitions. Owner: the ShardRunner. Errors: none.
 // Spec: G18, R-17.
 #pragma once
 
@@ -18,8 +18,8 @@
 
 namespace quorate::cluster {
 
-// What this node has read from `meta`. It is set before the node reports that it obeys a change, so
-// a thread that holds a lease and then reads it has every change that is made.
+// The definitions that this node has read from `meta`. They are set before the node reports that it
+// has a change, so a thread that holds a lease and then reads them sees all made changes.
 class QueueDefinitions {
   public:
     struct Known {
@@ -30,7 +30,7 @@ class QueueDefinitions {
         bool operator==(const Known&) const = default;
     };
 
-    // False: nothing has changed.
+    // Returns false if nothing has changed.
     bool set(const Known& known) {
         const std::lock_guard lock(mutex_);
         return std::exchange(known_, known) != known;
@@ -48,22 +48,23 @@ class QueueDefinitions {
 class QueueReconciler {
   public:
     using Propose = std::function<void(const DeclareQueue&)>;
-    // Every node obeys a change of the ACL rules, or has lost its lease, within this time.
+    // Within this time every node has applied a change of the ACL rules, or has lost its lease.
     static constexpr std::chrono::milliseconds kRulesSettle{4'000};
 
     QueueReconciler(ShardState::Identity identity, const Log& log)
         : identity_(identity), log_(log) {}
 
-    // The shard is led anew.
+    // Call it when this node begins to lead the shard.
     void start() { proposed_.reset(); }
-    // Requires: `known` was read under a lease, and has a table. True: the ACL rules have changed.
+    // Proposes a DeclareQueue for each difference. Returns true if the ACL rules have changed since
+    // the last call. Requires: `known` was read under a lease, and has a table.
     bool follow(const QueueDefinitions::Known& known, const ShardState& state,
                 const Propose& propose);
 
   private:
     ShardState::Identity identity_;
     const Log& log_;
-    // What the state holds once this leader's proposals are applied.
+    // The declared queues that the state will hold once this leader's proposals are applied.
     std::optional<std::map<std::string, QueueTerms>> proposed_;
     uint64_t rules_version_ = 0;
 };

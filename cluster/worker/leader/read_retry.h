@@ -1,4 +1,4 @@
-// When a shard's leader tries again what it could not read. The delay doubles while attempts fail.
+// Decides when a shard's leader retries failed reads. The delay doubles while attempts fail.
 //
 // Pure. Thread: the shard's worker. Owner: the ShardRunner.
 #pragma once
@@ -12,7 +12,7 @@
 
 namespace quorate::cluster {
 
-// Keeps the worse of two results, so that an error which may pass does not hide damage.
+// Keeps the worse of two results, so that a transient error does not hide damage.
 inline void keep_worse(Status& result, const Status& next) {
     if (!next.ok() && (result.ok() || result.error().code != ErrorCode::Corrupt)) result = next;
 }
@@ -27,7 +27,7 @@ class ReadRetry {
         delay_ms_ = std::clamp(2 * delay_ms_, kDelayMinMs, kDelayMaxMs);
         due_at_ = ClusterTime(now.value() + delay_ms_);
     }
-    // Once a turn, before it reads. True: everything that has failed is to be tried in this turn.
+    // Call it once per iteration, before any read. Returns true if all failed reads are due again.
     [[nodiscard]] bool take_due(ClusterTime now) {
         if (!due_at_) delay_ms_ = 0;  // the last attempt has succeeded
         if (!due_at_ || now < *due_at_) return false;
@@ -35,7 +35,7 @@ class ReadRetry {
         return true;
     }
     [[nodiscard]] std::optional<ClusterTime> due_at() const { return due_at_; }
-    // Whether take_due() has anything to do.
+    // Returns whether take_due() has anything to do.
     [[nodiscard]] bool active() const { return delay_ms_ != 0; }
 
   private:

@@ -11,7 +11,8 @@ namespace quorate::cluster {
 void SpreadLeader::load(const ShardState::GroupView* view) {
     role_ = view != nullptr ? view->role : GroupRole::Whole;
     parts_ = view != nullptr ? view->parts : GroupParts();
-    // A hash chooses the member that it will have when the group is spread (G15).
+    // With a hash strategy, parts are assigned even before the group is spread, so that a hash
+    // chooses the same member before and after (G15).
     const bool may_spread_by_hash =
         services_.mode().policy.repeats && hash_of(dispatcher_.strategy(), {});
     if (role_ == GroupRole::Whole && !may_spread_by_hash) return;
@@ -19,7 +20,8 @@ void SpreadLeader::load(const ShardState::GroupView* view) {
     if (parts_.empty()) parts_ = std::move(wanted);
 }
 
-// The home finds the part for a hash as owners do, so that QoS 2 meets the same member.
+// The home maps a hash to a part as owners do, so that QoS 2, which always passes through the home,
+// reaches the same member.
 std::optional<ShardId> SpreadLeader::part_for(const SharedMessage& message, bool for_part) const {
     if (role_ == GroupRole::Part || (role_ == GroupRole::Home && for_part)) return shard_;
     const auto hash = hash_of(dispatcher_.strategy(), message);
@@ -32,12 +34,13 @@ bool SpreadLeader::has_backlog(const Status& status) const {
 }
 
 bool SpreadLeader::spreads(uint32_t rate, uint64_t period_ms, const Status& status) {
+    // Only a cluster has policy.repeats, and level12 stands for Feature::SpreadGroups.
     if (role_ != GroupRole::Whole || rate == 0 || !services_.mode().policy.repeats ||
         !status.state.limits().level12 || dispatcher_.strategy() == SharedStrategy::Sticky ||
         dispatcher_.members() == 0 || !trigger_.count(rate, period_ms, status.now_ms)) {
         return false;
     }
-    // New messages would overtake the backlog.
+    // In an ordered group, new messages in the parts would overtake the backlog in the home.
     const bool ordered = hash_of(dispatcher_.strategy(), {}).has_value();
     if (ordered && has_backlog(status) && !mutated(RuleMutant::HashSpreadsWithBacklog))
         return false;
@@ -92,6 +95,8 @@ bool SpreadLeader::work(const Status& status) {
 bool SpreadLeader::report(const Status& status) {
     const ShardState::GroupQueue queue = status.state.group_queue(group_);
     if (returning_) {
+        // While the queue's first message is unchanged, ReturnBacklog may not be applied yet. A
+        // report would then count messages that are about to leave.
         const bool proposed = queue.first == returning_->first &&
                               status.now_ms < returning_->at_ms + PartMonitor::kRepeatMs;
         if (proposed || outbox_returns(status.state)) return true;

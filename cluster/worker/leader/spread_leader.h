@@ -1,5 +1,5 @@
-// What a shard's leader does for one shared group because it may be spread: as its home, or as one
-// of its parts. The SharedLeader queues and picks in both as in any group.
+// The work that a shard's leader does for one shared group because it may be spread, as its home or
+// as one of its parts. In both roles the SharedLeader queues and picks as in any other group.
 //
 // Thread: the shard's worker. Owner: the SharedLeader, one for each group. Errors: none; a report
 // or request that is lost is followed by another. Spec: R-13.
@@ -20,42 +20,44 @@ namespace quorate::cluster {
 
 class SpreadLeader {
   public:
-    // The group as the SharedLeader has it now.
+    // The present state of the group in the SharedLeader.
     struct Status {
         const ShardState& state;
-        MessageNumber picked;  // of its queue, up to here
+        MessageNumber picked;  // the group's queue is picked up to this number
         uint64_t consumed = 0;
         uint64_t now_ms = 0;
     };
 
-    // `group` and `dispatcher` outlive it.
+    // `group` and `dispatcher` outlive this object.
     SpreadLeader(ShardId shard, WorkerServices& services, const std::string& group,
                  SharedDispatcher& dispatcher)
         : shard_(shard), services_(services), group_(group), dispatcher_(dispatcher) {}
 
-    // After the dispatcher has been given the members. Null: the shard has no such group.
+    // Call it after the dispatcher has the members. `view` is null if the shard has no such group.
     void load(const ShardState::GroupView* view);
     [[nodiscard]] GroupRole role() const { return role_; }
-    // The part whose members are preferred for a message. `for_part`: its owner chose this shard.
+    // Returns the part whose members are preferred for a message. `for_part` says that the topic's
+    // owner has chosen this shard's part.
     [[nodiscard]] std::optional<ShardId> part_for(const SharedMessage& message,
                                                   bool for_part) const;
 
-    // Counts a message that a part could take. True: the group is to be spread now.
+    // Counts a message that a part could take. Returns true if the group is to be spread.
     [[nodiscard]] bool spreads(uint32_t rate, uint64_t period_ms, const Status& status);
-    // How well the members that this shard serves keep up.
+    // Measures and returns how well the members that this shard serves keep up.
     [[nodiscard]] PartLoad observe(const Status& status);
     [[nodiscard]] PartLoad last_load(uint64_t now_ms) const { return monitor_.load(now_ms); }
 
-    // A report at the home, or a request at a part. Answers how many messages are to be returned.
+    // Handles a part's report at the home, or the home's request at a part. The result is the
+    // number of messages that this part is to send back to the home.
     [[nodiscard]] uint32_t hear(const SharedPresence& presence, const Status& status);
-    // Sends reports and requests. True: it is to be called again soon.
+    // Sends reports and requests. Returns true if it has to be called again soon.
     [[nodiscard]] bool work(const Status& status);
-    // Messages are on their way to the home, which waits for a report when they have arrived.
+    // Returns true while messages go back to the home, which waits for a report after them.
     [[nodiscard]] bool returning() const { return returning_.has_value(); }
 
   private:
     struct Returning {
-        MessageNumber first;  // of the queue, when the home asked
+        MessageNumber first;  // the queue's first message when the home asked
         uint64_t at_ms = 0;
     };
 

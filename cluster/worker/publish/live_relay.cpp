@@ -93,7 +93,7 @@ void LiveRelay::probe(ShardId shard, uint64_t token) {
     }
 }
 
-// Runs of QoS 0 for a node are added to its parcel only at the end of the turn.
+// QoS 0 for a node enters its parcel only at the end of the iteration, and the request must follow.
 void LiveRelay::probe(Incarnation node, ShardId of, uint64_t token) {
     later_.emplace_back(NodeProbe{node, {of, open_probe(token)}});
 }

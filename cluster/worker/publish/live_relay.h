@@ -1,5 +1,5 @@
-// The path of QoS 0 from one worker's owner to the leaders of the shards that hold its durable
-// subscribers and shared groups, and the receipts that confirm its arrival.
+// Carries QoS 0 from one worker's Owner to the leaders of the shards that hold its durable
+// subscribers and shared groups. It also handles the receipts that confirm the arrival.
 //
 // Messages for a shard whose leadership is being transferred wait here, in order, and go to the
 // next leader. A receipt request follows the messages that were sent before it. The receiving
@@ -36,25 +36,26 @@ class LiveRelay {
           layout_(layout),
           pauses_(others.leaders) {}
 
-    // `term`: that of the topic's owner.
+    // `term` is the term of the topic's owner.
     void to_sessions(ShardId shard, Term term, const mqtt::MessageView& message);
     void to_group(const GroupPublish& publish);
-    // Whether a message of one of the shard's topics waits here.
+    // Returns whether a message of one of the shard's topics waits here.
     [[nodiscard]] bool holds_topics_of(ShardId shard) const { return held_of_.contains(shard); }
 
-    // As OwnerHost::probe.
+    // Both send a receipt request; see OwnerHost::probe.
     void probe(ShardId shard, uint64_t token);
     void probe(Incarnation node, ShardId of, uint64_t token);
-    // A worker's request, and an answer for a loop.
+    // on_probe() answers another worker's receipt request, and receipt() passes an answer to a
+    // loop. Both answers leave in after_flush().
     void on_probe(const PortRef& from, const Receipt& request);
     void receipt(const PortRef& loop, const Receipt& answer);
-    // False when it does not answer a probe.
+    // Returns false if `taken` is not the answer to a probe.
     [[nodiscard]] bool on_taken(const TakenBatch::Taken& taken);
 
     void on_notice(const PortRef& from, const TransferNotice& notice);
 
-    // Before and after the turn's parcels are posted. after_flush() returns true when it has added
-    // to the parcels.
+    // Call end_turn() before the iteration's parcels are posted, and after_flush() afterwards.
+    // after_flush() returns true if it has added to the parcels.
     void end_turn();
     [[nodiscard]] bool after_flush();
 
@@ -63,7 +64,7 @@ class LiveRelay {
 
     struct Live {
         Term term;
-        SharedBytes message;  // flat
+        SharedBytes message;  // the encoded message
     };
     struct Held {
         std::variant<Live, GroupPublish, Receipt> what;
@@ -71,10 +72,10 @@ class LiveRelay {
         uint64_t bytes = 0;
     };
     struct Probe {
-        uint64_t token = 0;  // the owner's
+        uint64_t token = 0;  // the Owner's token for this request
         std::chrono::nanoseconds until{0};
     };
-    // What leaves after the turn's parcels.
+    // The next four are the items of later_, which leave after the iteration's parcels.
     struct Echo {
         PortRef to;
         Ticket ticket = 0;
@@ -95,7 +96,8 @@ class LiveRelay {
     [[nodiscard]] bool paused(ShardId shard) const {
         return !pauses_.empty() && pauses_.contains(shard);
     }
-    // False, and counted, when the shard has no known leader or its worker is far behind.
+    // Returns false, and counts the loss, if the shard has no known leader or its worker on this
+    // node is far behind.
     [[nodiscard]] bool admit(ShardId shard, uint64_t bytes);
     void hold(ShardId shard, Held held);
     void send_held();
@@ -106,10 +108,10 @@ class LiveRelay {
     const OtherNodes& others_;
     ShardLayout layout_;
     TransferPauses pauses_;
-    std::map<ShardId, std::vector<Held>> held_;  // by the paused shard
-    std::map<ShardId, uint64_t> held_of_;        // messages, by their topic's shard
+    std::map<ShardId, std::vector<Held>> held_;  // keyed by the paused shard
+    std::map<ShardId, uint64_t> held_of_;        // number of held messages per topic's shard
     uint64_t held_bytes_ = 0;
-    std::map<Ticket, Probe> probes_;  // unanswered, the oldest first
+    std::map<Ticket, Probe> probes_;  // unanswered probes, the oldest first
     uint64_t next_probe_ = 0;
     std::vector<std::variant<Echo, NodeProbe, LoopReceipt, NoticeAck>> later_;
 };

@@ -9,7 +9,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::seconds kForgetGroupAfter{60};
-// Unanswered messages for each member by which parts may differ and still take equal turns.
+// Parts may differ by this many unanswered messages per member and still take equal turns.
 constexpr uint64_t kUnansweredSlack = 8;
 
 }  // namespace
@@ -49,7 +49,7 @@ PartLoad PartChooser::best_load(const Group& group, Time now) {
     return best;
 }
 
-// The better of two spares a slow node, at a constant cost.
+// Compares the part with one random other, which spares a slow node at a constant cost.
 const PartChooser::Part& PartChooser::less_busy(const Group& group, const Part& part, Time now) {
     const Part& other = group.parts[random_.below(group.parts.size())];
     const uint64_t own = part.unanswered / part.members;
@@ -64,6 +64,7 @@ std::optional<PartChooser::Choice> PartChooser::choose(const GroupRoute& route,
     Group& group = group_of(route);
     group.used_at = now;
     if (hash) {
+        // To keep the order, a hash stays with its part unless that is closed.
         const Part& part = group.parts[group.listed.index_of(*hash)];
         if (part.load == PartLoad::Closed && !part.due(now)) return std::nullopt;
         return Choice{part.shard, PartLoad::Stalled};
@@ -92,7 +93,7 @@ void PartChooser::sent(std::string_view group, ShardId shard, Time now) {
 void PartChooser::answered(std::string_view group, ShardId shard, PartLoad load, Time now) {
     Part* part = find(group, shard);
     if (part == nullptr) return;
-    if (part->unanswered > 0) --part->unanswered;  // it may have been off the list meanwhile
+    if (part->unanswered > 0) --part->unanswered;  // the count is lost if the part left the list
     part->load = load;
     part->tried_at = part->waiting_since = now;
 }

@@ -1,8 +1,8 @@
-// Which part of a spread group gets a message: an owner's side, one for each worker.
+// Chooses the part of a spread group that gets a message. Each worker has one for its Owner.
 //
-// Parts take turns by their number of members. Their answers say how well they keep up; a worse one
-// is passed over, and tried again now and then. Any choice is safe, since a part may refuse and
-// the home takes what no part does.
+// Parts take turns, weighted by their number of members. Their answers say how well they keep up. A
+// part that does worse than others is passed over, and tried again now and then. Any choice is
+// safe, since a part may refuse and the home takes what no part does.
 //
 // Pure. Thread: the worker's. Owner: WorkerNodes. Errors: none. Bounded: the parts of the groups
 // that were used in the last minute. Spec: R-13.
@@ -33,16 +33,16 @@ class PartChooser {
 
     struct Choice {
         ShardId shard;
-        PartLoad tolerated = PartLoad::Ready;  // in a worse state the part is to refuse
+        PartLoad tolerated = PartLoad::Ready;  // the part is to refuse if its load is worse
     };
 
     explicit PartChooser(uint64_t seed) : random_(seed) {}
 
-    // `hash`: of a strategy that keeps messages together. Nothing: the home.
-    // Requires: the route has parts.
+    // Returns nothing if the message is to go to the home. `hash` is set if messages with the same
+    // hash must reach the same part. Requires: the route has parts.
     [[nodiscard]] std::optional<Choice> choose(const GroupRoute& route,
                                                std::optional<uint64_t> hash, Time now);
-    // The chosen part owes an answer.
+    // Records that a message was sent to the part, which then owes an answer.
     void sent(std::string_view group, ShardId shard, Time now);
     void answered(std::string_view group, ShardId shard, PartLoad load, Time now);
     void forget_unused(Time now);
@@ -53,7 +53,7 @@ class PartChooser {
         uint32_t members = 0;
         PartLoad load = PartLoad::Ready;
         uint32_t unanswered = 0;
-        Time tried_at{};  // or answered
+        Time tried_at{};  // the time of the last send or answer
         Time waiting_since{};
 
         [[nodiscard]] bool silent(Time now) const {
@@ -63,9 +63,9 @@ class PartChooser {
     };
     struct Group {
         GroupParts listed;
-        std::vector<Part> parts;  // as listed
+        std::vector<Part> parts;  // in the order of `listed`
         std::size_t turn = 0;
-        uint32_t taken = 0;  // in this turn
+        uint32_t taken = 0;  // messages that the part at `turn` has had in this turn
         Time used_at{};
     };
 

@@ -21,8 +21,8 @@ bool Sequencer::receive(PortRef from, Ticket ticket, uint8_t flags,
 
 void Sequencer::publish(const LoopAsker& asker, const mqtt::MessageView& message, bool skip_loops) {
     const bool first = queues_.empty() || !queues_.contains(message.publisher);
-    // A message that is not retained queues for its topic only when it is its publisher's oldest.
-    // It then follows what the client's earlier connection has retained there (G5).
+    // A message that is not retained waits for its topic only if it is its publisher's oldest. It
+    // then follows what the client's earlier connection has retained there (G5).
     const bool writes = message.retain || (first && owner_.holds(message.topic));
     if (first && !writes) return distribute(asker, message, skip_loops);
     std::string flat;
@@ -36,7 +36,8 @@ void Sequencer::publish(const LoopAsker& asker, const mqtt::MessageView& message
     const Ticket ticket = kWriteBit | next_write_++;
     writes_[ticket] = {message.publisher, &item};
     const WorkerId worker = owner_of(message.topic);
-    // A publisher's oldest message waits for no other of its own, so it needs no agreed place.
+    // A publisher's oldest message waits for no other message of that publisher. So it cannot close
+    // a cycle of waits, and need not be posted atomically.
     if (first && is_self(worker))
         return owner_.write(local_port(outbound_.self()), ticket, message);
     outbound_.worker(worker).owned.add(ticket, WorkerParcel::kWrite, message);
@@ -106,6 +107,8 @@ void Sequencer::end_turn(uint64_t oldest_replay) {
 bool Sequencer::after_flush(uint64_t oldest_replay) {
     if (answers_.empty() && releases_.empty()) return false;
     for (const std::string& topic : std::exchange(releases_, {})) {
+        // The topic stays held until its message has left for all shards, so that the next value
+        // cannot overtake it (G4).
         if (unsent_ && unsent_(topic)) {
             releases_.push_back(topic);
             continue;
@@ -119,7 +122,7 @@ bool Sequencer::after_flush(uint64_t oldest_replay) {
         message.topic = topic;
         outbound_.worker(worker).owned.add(0, WorkerParcel::kRelease, message);
     }
-    // A release may have answered the next write at once, and no further turn may come.
+    // A release may have answered the next write at once, and no further iteration may come.
     for (; !written_.empty() && written_.front().next_replay <= oldest_replay; written_.pop_front())
         answers_.push_back(written_.front());
     for (const Reply& reply : answers_)

@@ -37,25 +37,26 @@ namespace quorate::cluster {
 
 class Sequencer {
   public:
-    // `unsent`: whether a message of the topic that was distributed still waits to leave for some
-    // shard. Null: none ever does.
+    // `unsent` tells whether a distributed message of the topic still waits to leave for some
+    // shard. It may be null if messages never wait.
     Sequencer(Owner& owner, Outbound& outbound, const ShardLayout& layout,
               std::function<bool(std::string_view)> unsent = {})
         : owner_(owner), outbound_(outbound), layout_(layout), unsent_(std::move(unsent)) {}
 
-    // An item of WorkerParcel::owned. False when its flags do not name the sequencer.
+    // Handles an item of WorkerParcel::owned. Returns false if its flags are not the sequencer's.
     [[nodiscard]] bool receive(PortRef from, Ticket ticket, uint8_t flags,
                                const mqtt::MessageView& message);
-    // An item of WorkerParcel::taken. False when it does not answer a write.
+    // Handles an item of WorkerParcel::taken. Returns false if it does not answer a write.
     [[nodiscard]] bool on_taken(const TakenBatch::Taken& taken);
-    // An answer of this worker's owner. True when the sequencer sends it later. `next_replay` is
-    // the id that the worker's next page of retained messages for a durable session gets.
+    // Offers an answer of this worker's Owner. Returns true if the sequencer will send it later.
+    // `next_replay` is the ID of the worker's next page of retained messages for a durable session.
     [[nodiscard]] bool defer(PortRef asker, const TakenBatch::Taken& taken, uint64_t next_replay);
-    // True during the owner's distribution of one of this sequencer's messages.
+    // Returns true while the Owner distributes one of this sequencer's messages.
     [[nodiscard]] bool distributing() const { return distributing_; }
 
-    // Before and after the turn's parcels are posted. Pages below `oldest_replay` are applied.
-    // after_flush() returns true when it has added to the parcels.
+    // Call end_turn() before the iteration's parcels are posted, and after_flush() afterwards. All
+    // pages below `oldest_replay` are applied. after_flush() returns true if it has added to the
+    // parcels.
     void end_turn(uint64_t oldest_replay);
     [[nodiscard]] bool after_flush(uint64_t oldest_replay);
 
@@ -66,10 +67,10 @@ class Sequencer {
     enum class State : uint8_t { Ready, Writing, Written, Refused };
     struct Item {
         LoopAsker asker;
-        SharedBytes message;  // flat
+        SharedBytes message;  // the encoded message
         bool skip_loops = false;
         State state = State::Ready;
-        mqtt::ReasonCode code = mqtt::ReasonCode::Success;  // of Refused
+        mqtt::ReasonCode code = mqtt::ReasonCode::Success;  // the reason, if the state is Refused
     };
     struct Write {
         uint64_t publisher = 0;
@@ -94,11 +95,11 @@ class Sequencer {
     ShardLayout layout_;
     std::function<bool(std::string_view)> unsent_;
     std::unordered_map<uint64_t, std::deque<Item>> queues_;  // by publisher; none is empty
-    std::unordered_map<Ticket, Write> writes_;               // unanswered
+    std::unordered_map<Ticket, Write> writes_;               // writes that are unanswered
     uint64_t next_write_ = 0;
     bool distributing_ = false;
-    std::deque<Reply> written_;  // answers of this worker's owner to any sequencer
-    // Both let another thread send a later message, so they leave after this turn's parcels.
+    std::deque<Reply> written_;  // this worker's answers to the writes of any sequencer
+    // Both let another thread send a later message, so they leave after this iteration's parcels.
     std::vector<Reply> answers_;
     std::vector<std::string> releases_;
 };

@@ -51,6 +51,8 @@ void SpreadGate::on_barrier(const std::string& name, bool passed, Time now) {
     group.asked = false;
     group.ask_at = now + group.pause;
     group.pause = std::min(group.pause * 2, kBarrierPauseMax);
+    // If held messages went to the home meanwhile, they are behind the barrier. It then does not
+    // cover them, and the gate stays closed.
     release(group, passed && group.state == State::Holding ? State::Open : State::Closed);
 }
 
@@ -64,7 +66,7 @@ void SpreadGate::release(Group& group, State next) {
     }
 }
 
-// An open gate stays far longer: a part may have a backlog that the home would overtake.
+// An open gate is kept far longer: a part may have a backlog that the home would overtake.
 void SpreadGate::forget_unused(Time now) {
     std::erase_if(groups_, [now](const auto& entry) {
         const Group& group = entry.second;

@@ -1,7 +1,8 @@
-// When an owner may begin to send the messages of an ordered group to its parts.
+// Decides when an owner may begin to send the messages of an ordered group to its parts.
 //
 // They would overtake those that the home still has. So the owner sends the home a barrier, and
-// holds new messages until it has passed. If that fails they go to the home, and it tries later.
+// holds new messages until it has passed. If the barrier fails, the messages go to the home, and
+// the owner sends another barrier later.
 //
 // Pure. Thread: the worker's. Owner: WorkerNodes. Errors: none. Bounded: kHeldMax and kHeldBytesMax
 // over all groups. Spec: G15, R-13.
@@ -20,7 +21,7 @@ namespace quorate::cluster {
 class SpreadGate {
   public:
     using Time = std::chrono::nanoseconds;
-    // Gets barriers and held messages. Those for the home name no parts.
+    // Sends a barrier or a message that was held. One that is meant for the home lists no parts.
     using Send = std::function<void(GroupPublish)>;
 
     static constexpr std::size_t kHeldMax = 32'768;
@@ -29,7 +30,8 @@ class SpreadGate {
     explicit SpreadGate(Send send) : send_(std::move(send)) {}
 
     [[nodiscard]] bool idle() const { return groups_.empty(); }
-    // `ordered`: its group is spread and keeps order. False: the gate holds the message.
+    // Returns false if the gate holds the message. Otherwise the caller sends it, and the gate may
+    // have cleared its parts. `ordered` says that its group is spread and keeps order.
     [[nodiscard]] bool admit(GroupPublish& publish, bool ordered, Time now);
     void on_barrier(const std::string& name, bool passed, Time now);
     void forget_unused(Time now);

@@ -28,6 +28,7 @@ void TransferDrain::send(Drain& drain, Step step) {
 bool TransferDrain::advance(ShardId shard, bool passed_on) {
     Drain& drain = drains_.at(shard);
     const Step step = drain.notice.step;
+    // Loops that have stopped would never acknowledge.
     if (drain.notice.for_loops() && outbound_.exchange().loops_stopped())
         drain.awaited.erase(others_.self);
     const bool complete = drain.awaited.empty() && (passed_on || step != Step::PausePublishes);

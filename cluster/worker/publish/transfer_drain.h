@@ -13,7 +13,7 @@
 // only before its own.
 //
 // Thread: its worker's. Owner: WorkerNodes. Errors: a node that does not answer a step within
-// kStepWait is left out, and the transfer goes on. Bounded: one entry a shard.
+// kStepWait is left out, and the transfer goes on. Bounded: one entry per shard.
 // Spec: docs/ordering.md; Raft §3.10.
 #pragma once
 
@@ -36,24 +36,25 @@ class TransferDrain {
         : outbound_(outbound), others_(others) {}
 
     void begin(ShardId shard, Term term);
-    // Once a turn. `passed_on`: this worker holds no QoS 0 of the shard's topics. True when the
-    // transfer may begin. Requires: begin(shard).
+    // Call it once per iteration. Returns true when the transfer may begin. `passed_on` says that
+    // this worker holds no QoS 0 of the shard's topics. Requires: begin(shard) was called.
     [[nodiscard]] bool advance(ShardId shard, bool passed_on);
-    // This node keeps the shard: all threads go on sending to it.
+    // Call it if this node keeps the shard after all. All threads then resume sending to it.
     void cancel(ShardId shard);
-    // This node leads the shard no more.
+    // Call it when this node no longer leads the shard.
     void forget(ShardId shard) { drains_.erase(shard); }
     void on_ack(const PortRef& from, const TransferAck& ack);
 
-    // Sends the notices, which must follow the turn's parcels. True when it has added to them.
+    // Sends the notices, which must follow the iteration's parcels. Returns true if there were any.
     [[nodiscard]] bool after_flush();
 
   private:
     using Step = TransferNotice::Step;
     struct Drain {
-        TransferNotice notice;  // the last one
+        TransferNotice notice;  // the last notice that was sent
         std::chrono::nanoseconds until{0};
-        std::map<NodeId, uint32_t> awaited;  // nodes, with the acknowledgements of each so far
+        std::map<NodeId, uint32_t> awaited;  // acknowledgements so far of each awaited node
+        // These nodes have missed a step, so later steps do not wait for them.
         std::set<NodeId> silent;
     };
 
@@ -62,7 +63,7 @@ class TransferDrain {
     Outbound& outbound_;
     const OtherNodes& others_;
     std::map<ShardId, Drain> drains_;
-    std::vector<std::pair<NodeId, TransferNotice>> notices_;  // of this turn
+    std::vector<std::pair<NodeId, TransferNotice>> notices_;  // to be sent by after_flush()
     uint64_t next_round_ = 1;
 };
 

@@ -31,7 +31,8 @@ const BodyCache::Body& BodyCache::add(const Key& key, const mqtt::MessageView& m
     by_key_.emplace(key, std::prev(bodies_.end()));
     bytes_ += head_bytes(body);
     if (payloads_[body.payload.view().data()]++ == 0) bytes_ += body.payload.size();
-    // Dropping a body with the newest one's payload would free next to nothing.
+    // The bound is at least 9/8 of the newest payload. Otherwise a payload above `bytes_max` would
+    // push out the other bodies that share it, which would free next to nothing.
     while (bodies_.size() > 1 &&
            bytes_ > std::max<uint64_t>(bytes_max, body.payload.size() / 8 * 9))
         drop_oldest();

@@ -1,8 +1,9 @@
-// Large messages that several queues of a shard refer to, so that each is read from the store once
-// and not once per session. Equal payloads of different shards are held and counted once.
+// Caches large messages that several queues of a shard refer to, so that each is read from the
+// store once and not once per session. Equal payloads of different shards are held only once.
 //
-// Memory only: a body never changes, and its ID is never used again. Thread: the worker's.
-// Owner: WorkerServices. Errors: none. Bounded: in bytes beside the newest, and in time.
+// An entry cannot become stale: a body never changes, and its ID is never used again.
+// Thread: the worker's. Owner: WorkerServices. Errors: none. Bounded: by a number of bytes, which
+// only the newest body may exceed, and by expire().
 #pragma once
 
 #include <chrono>
@@ -23,18 +24,19 @@ class BodyCache {
     using Key = std::pair<ShardId, uint64_t>;  // see ShardState::LargeEntry::body
     struct Body {
         Key key;
-        mqtt::Message head;  // all but the payload
+        mqtt::Message head;  // the message without its payload
         SharedBytes payload;
-        mqtt::MessageView message;  // of both
-        bool used = true;           // since the last expiry
+        mqtt::MessageView message;  // a view of `head` and `payload` together
+        bool used = true;           // set if it was used since the last expiry
     };
 
-    // `pool` outlives it.
+    // `pool` outlives this object.
     explicit BodyCache(PayloadPool& pool) : pool_(pool) {}
 
-    // Both results are valid until the next add() or expire(). Null: it is not here.
+    // Returns null if the body is not cached. The results of find() and add() are valid until the
+    // next add() or expire().
     [[nodiscard]] const Body* find(const Key& key);
-    // Requires: it is not here.
+    // Requires: `key` is not cached.
     const Body& add(const Key& key, const mqtt::MessageView& message, uint64_t bytes_max);
     // Drops what has not been used for some seconds.
     void expire(std::chrono::nanoseconds now);
@@ -46,7 +48,7 @@ class BodyCache {
     PayloadPool& pool_;
     std::list<Body> bodies_;  // the least recently used first
     std::map<Key, std::list<Body>::iterator> by_key_;
-    std::map<const std::byte*, uint32_t> payloads_;  // how many bodies have each
+    std::map<const std::byte*, uint32_t> payloads_;  // how many bodies share each payload
     uint64_t bytes_ = 0;
     std::chrono::nanoseconds next_expiry_{0};
 };

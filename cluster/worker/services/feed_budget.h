@@ -1,8 +1,8 @@
-// How much the shards of one worker may still read from queues and put on its way in this turn.
+// Limits how much the shards of one worker read from queues and send in one iteration.
 //
-// Each connection grants room for its own output. This bounds the sum: by the turn, which others
-// wait for, and by what the receiving loop or link has not taken yet. A flood of QoS 0 can keep
-// either congested for good, so a few megabytes a second pass anyway (G11).
+// Each connection grants room for its own output. This class bounds the sum: per iteration, because
+// other work waits for its end, and by what the receiving loop or link has not taken yet. A flood
+// of QoS 0 can keep either congested indefinitely, so a few megabytes a second pass anyway (G11).
 //
 // Thread: the worker's. Owner: WorkerServices. Errors: none. Spec: R-9.
 #pragma once
@@ -21,7 +21,7 @@ class FeedBudget {
     // Without a clock nothing passes to a congested loop or link.
     FeedBudget(Outbound& outbound, const Clock* clock) : outbound_(outbound), clock_(clock) {}
 
-    // After false the caller tries again in a later turn.
+    // Returns false if nothing may be sent to the connection. Try again in a later iteration.
     [[nodiscard]] bool admit(const ConnectionRef& connection) {
         bool open = spent_ < outbound_.exchange().fan_out().turn_bytes;
         congested_ = open && outbound_.congested(connection);
@@ -33,7 +33,8 @@ class FeedBudget {
         spent_ += bytes;
         if (congested_) paid_until_ += kPerByte * static_cast<int64_t>(bytes);
     }
-    // True when somebody was refused: another shard should be the first in the next turn.
+    // Returns true if admit() has refused. The next iteration should then begin with another shard,
+    // for fairness.
     [[nodiscard]] bool end_turn() {
         spent_ = 0;
         congested_ = false;
@@ -41,7 +42,7 @@ class FeedBudget {
     }
 
   private:
-    // A token bucket.
+    // These define the token bucket for congested destinations.
     static constexpr std::chrono::nanoseconds kPerByte{250};
     static constexpr std::chrono::milliseconds kBurst{100};
 
@@ -55,7 +56,7 @@ class FeedBudget {
     Outbound& outbound_;
     const Clock* clock_;
     std::chrono::nanoseconds paid_until_{0};
-    bool congested_ = false;  // the connection that was admitted last
+    bool congested_ = false;  // set if the connection that was admitted last is congested
     uint64_t spent_ = 0;
     bool refused_ = false;
 };

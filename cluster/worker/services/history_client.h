@@ -32,7 +32,7 @@ class HistoryClient {
 
   private:
     Outbound& outbound_;
-    std::map<uint64_t, Done> waiting_;  // one for each thread that waits
+    std::map<uint64_t, Done> waiting_;  // one entry for each thread that waits
 };
 
 }  // namespace quorate::cluster

@@ -6,15 +6,16 @@
 namespace quorate::cluster {
 namespace {
 
-// A slow disk or link looks like a stall too, and more commands would only lengthen its queue. So
-// a large fan-out takes the part of a stalled group this much later than a modest one.
+// A slow disk or link looks like a stall too, and more commands would only lengthen its queue. So a
+// large fan-out takes over a stalled group's part of the budget this much later than a modest one.
 constexpr std::chrono::seconds kPatience{4};
 
 bool is_modest(const LanePacer::Command& command, uint64_t budget) {
     return command.total_bytes <= budget / 4;
 }
 
-// Every other commit waits behind these commands on the disk, and more of them end no sooner.
+// Large fan-outs get only a third of the budget. All other commits wait behind their commands on
+// the disk, and sending more of them at once would not finish them sooner.
 uint64_t large_budget(uint64_t budget) {
     return budget / 3;
 }
@@ -107,13 +108,13 @@ void LanePacer::advance(uint64_t budget, Time now) {
         if (oldest == nullptr) break;
         const Command& next = oldest->waiting.front().command;
         (is_modest(next, budget) ? modest : large) += next.bytes;
-        // With it go those that only waited for their order.
+        // The unpaced commands behind it go too, since they waited only to keep their order.
         do {
             send_first(*oldest, budget, now);
             --waiting_;
         } while (!oldest->waiting.empty() && oldest->waiting.front().command.total_bytes == 0);
     }
-    // An unpaced command that was first after a withdrawal leaves nothing to be answered.
+    // After withdraw() an unpaced command can be first. No answer to it will remove its group.
     forget_idle_groups();
 }
 

@@ -1,15 +1,15 @@
-// Lets the commands of a large fan-out take turns.
+// Paces the commands of a large fan-out.
 //
 // A message for durable sessions is a command to each of their shards, and each command is copied
 // many times on its way through links, logs and stores. So a worker keeps only a few megabytes of
 // them unanswered. The others wait here without a number, sharing one copy of their message.
 //
-// Other commands pass them, unless they have a key in common with one that waits for the same
+// Other commands overtake them, unless they have a key in common with one that waits for the same
 // group: messages of one publisher or one topic keep their order (G4, G5). A group that answers
 // nothing for kStalledAfter gives up its part of the budget and gets no more until it answers.
 //
-// Pure. Thread: the worker's. Owner: WorkerLanes. Errors: none. Bounded: as the lanes, by what the
-// worker's askers may have unanswered.
+// Pure. Thread: the worker's. Owner: WorkerLanes. Errors: none. Bounded: like the lanes, by what
+// loops and outboxes may have unanswered at the worker.
 #pragma once
 
 #include <chrono>
@@ -33,18 +33,18 @@ class LanePacer {
         GroupId group;
         uint64_t token = 0;  // unique among the group's unanswered commands
         uint64_t bytes = 0;
-        // Of all commands of its message. 0: it is not paced, and only keeps its order.
+        // The size of all commands for this message. With 0 it is not paced and only keeps order.
         uint64_t total_bytes = 0;
         std::vector<uint64_t> keys;
         Task send;
-        std::optional<ShardId> owner;  // of its topic, if the next owner would send it again
+        std::optional<ShardId> owner;  // the topic's shard, if its next owner would resend this
     };
     struct Backlog {
         std::size_t commands = 0;
         uint64_t bytes = 0;
     };
 
-    // Sends it now, or when it is its turn.
+    // Sends the command at once, or keeps it for advance().
     void submit(Command command, uint64_t budget, Time now);
     void answered(GroupId group, uint64_t token, Time now);
     // Sends what has become due.
@@ -52,17 +52,17 @@ class LanePacer {
     // Drops the waiting commands of a deposed owner, and returns their tokens.
     [[nodiscard]] std::vector<uint64_t> withdraw(ShardId owner);
 
-    // Nothing waits, and no paced command is unanswered.
+    // Returns true if nothing waits and no paced command is unanswered.
     [[nodiscard]] bool idle() const { return groups_.empty(); }
     [[nodiscard]] Backlog waiting(GroupId group) const;
-    // Whether a command with this key waits for any group.
+    // Returns whether a command with this key waits for any group.
     [[nodiscard]] bool waits(uint64_t key) const;
-    // Whether a large fan-out of this owner has commands that wait or are unanswered.
+    // Returns whether a large fan-out of this owner has commands that wait or are unanswered.
     [[nodiscard]] bool broadcasts(ShardId owner, uint64_t budget) const;
 
   private:
     struct Waiting {
-        uint64_t place = 0;  // among those of all groups
+        uint64_t place = 0;  // its order of arrival among the commands of all groups
         Command command;
     };
     struct Sent {
@@ -70,7 +70,7 @@ class LanePacer {
         bool large = false;
         std::optional<ShardId> owner;
     };
-    // Unanswered bytes. Each size of fan-out has a budget of its own.
+    // Counts unanswered bytes. Modest and large fan-outs each have a budget of their own.
     struct Usage {
         uint64_t modest = 0;
         uint64_t large = 0;
@@ -78,7 +78,7 @@ class LanePacer {
     struct Group {
         std::deque<Waiting> waiting;
         uint64_t waiting_bytes = 0;
-        std::map<uint64_t, uint32_t> keys;    // of those, with their counts
+        std::map<uint64_t, uint32_t> keys;    // how many waiting commands have each key
         std::map<uint64_t, Sent> unanswered;  // by token
         Usage usage;
         Time progress_at{0};

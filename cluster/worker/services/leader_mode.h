@@ -17,7 +17,8 @@ class LeaderMode {
     struct Policy {
         // Lanes resend unanswered commands to the next leader, so a follower keeps none.
         bool lanes_resend = false;
-        // A leader shows its routes and then announces itself; a follower hides them.
+        // A leader puts its routes into the node's table and then announces itself. A follower
+        // takes them out.
         bool announces = false;
         // Links lose messages of shared groups, which then come again and must be recognised.
         bool repeats = false;
@@ -27,36 +28,37 @@ class LeaderMode {
     explicit LeaderMode(Policy given) : policy(given) {}
     virtual ~LeaderMode() = default;
 
-    // Whether every node of the cluster understands the feature. Once true it stays true.
+    // Returns whether every node of the cluster understands the feature. Once true it stays true.
     [[nodiscard]] virtual bool has(Feature feature) const = 0;
-    // Whether a connection of that start can be sent anything: it is this one, or another that is
-    // not down.
+    // Returns whether a connection of that incarnation can be sent anything: the incarnation is
+    // this one, or another that is not down.
     [[nodiscard]] virtual bool reachable(Incarnation incarnation) const = 0;
-    // Whether nothing will ever come from that start again.
+    // Returns whether nothing will ever come from that incarnation again.
     [[nodiscard]] virtual bool ended(Incarnation incarnation) const = 0;
     [[nodiscard]] virtual bool leases_valid() const { return true; }
 
-    // The group serves here, from now on and in this term: its routes are shown.
+    // Called when this node begins to serve the group in this term, with its routes in the table.
     virtual void lead(GroupId /*group*/, Term /*term*/) {}
     virtual void follow(GroupId /*group*/) {}
-    // As TransferDrain. False from begin_drain(): the transfer needs no drain.
+    // For these three, see TransferDrain. begin_drain() returns false if no drain is needed.
     [[nodiscard]] virtual bool begin_drain(ShardId /*shard*/, Term /*term*/) { return false; }
     [[nodiscard]] virtual bool advance_drain(ShardId /*shard*/) { return true; }
     virtual void cancel_drain(ShardId /*shard*/) {}
 
-    // Of what the leader of `shard` decided from its memory: once a quorum has confirmed it since.
-    // A deposed one says nothing, and who asked comes to the next.
+    // Sends an answer that the leader of `shard` has decided from its memory, once a quorum has
+    // confirmed that it still leads. A deposed leader sends nothing, and the requester then asks
+    // the next leader.
     virtual void answer_confirmed(ShardId /*shard*/, const Unconfirmed& what) { give(what); }
-    // The same at once.
+    // Sends such an answer at once, without a confirmation.
     virtual void give(const Unconfirmed& what) = 0;
-    // What this node had taken for a shared group that it leads no more, for whoever does. Sent
-    // again until it is answered; what finds no room or no member there is counted as refused.
-    // False: there is no other leader.
+    // Passes a message to the new leader of a shared group that this node no longer leads, and
+    // resends it until it is answered. If it finds no room or no member there, it is counted as
+    // refused. Returns false if there can be no other leader.
     [[nodiscard]] virtual bool pass_to_leader(const GroupRoute& /*group*/,
                                               const SharedBytes& /*message*/) {
         return false;
     }
-    // QoS 0 that a part has no member for, to the shard that `publish` names.
+    // Sends the group's home a QoS 0 message for which a part has no connected member.
     virtual void pass_to_home(const GroupPublish& /*publish*/) {}
 
     const Policy policy;

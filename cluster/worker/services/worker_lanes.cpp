@@ -7,8 +7,8 @@
 namespace quorate::cluster {
 namespace {
 
-// What a worker may have unanswered in a lane follows from what its askers may have unanswered at
-// it, so the lane itself never refuses.
+// What a worker has unanswered in a lane is bounded by what loops and outboxes may have unanswered
+// at the worker, so the lane itself never refuses.
 constexpr LaneWindow kWorkerLane{UINT32_MAX, UINT64_MAX};
 
 }  // namespace
@@ -50,12 +50,13 @@ std::optional<uint64_t> WorkerLanes::on_answer(const GroupAnswer& routed) {
     if (known == nullptr || known->lane() != answer.lane) return std::nullopt;
     LaneClient& client = *known;
     if (answer.code == AnswerCode::Gap) {
+        // A group that expects a number which it had answered has lost committed entries.
         if (client.forgotten(answer.number, answer.expected))
             outbound_.exchange().note_rollback(routed.group);
         client.gap(answer.number, outbound_.commands(routed.group));
         return std::nullopt;
     }
-    // Nothing was applied, and nothing of this start will be: it has to end.
+    // This incarnation is down and has to end. None of its commands will be applied any more.
     if (answer.code == AnswerCode::Fenced) return std::nullopt;
     auto token = client.answered(answer.number);
     if (token && !pacer_.idle()) pacer_.answered(routed.group, *token, now());

@@ -18,7 +18,7 @@
 
 namespace quorate::cluster {
 
-// Which part of a worker sent a command; in the top byte of its token.
+// Names the component of a worker that sent a command. It is the top byte of the command's token.
 enum class LaneUser : uint8_t {
     Owner = 0,
     Routes = 1,
@@ -38,19 +38,19 @@ enum class LaneUser : uint8_t {
 [[nodiscard]] constexpr uint64_t without_user(uint64_t token) {
     return token & ((uint64_t{1} << 56) - 1);
 }
-// For a part of the shard's leader, which numbers its own commands.
+// Makes a token for a component of a shard's leader that numbers its own commands.
 [[nodiscard]] constexpr uint64_t lane_token(LaneUser user, ShardId shard, uint32_t number) {
     return lane_token(user, (uint64_t{shard.value()} << 32) | number);
 }
 
 class WorkerLanes {
   public:
-    // All outlive it. `incarnation` is read when a lane is first used. Without a clock no group
-    // counts as stalled.
+    // All arguments outlive this object. `incarnation` is read when a lane is first used. Without a
+    // clock no group counts as stalled.
     WorkerLanes(Outbound& outbound, const Incarnation& incarnation, const Clock* clock = nullptr)
         : outbound_(outbound), incarnation_(incarnation), clock_(clock) {}
 
-    // For the publish lanes; see LanePacer. `command.send` calls submit().
+    // Passes a command for a publish lane through the LanePacer. `command.send` must call submit().
     void pace(LanePacer::Command command);
     [[nodiscard]] LanePacer::Backlog waiting(GroupId group) const {
         return pacer_.idle() ? LanePacer::Backlog() : pacer_.waiting(group);
@@ -63,19 +63,19 @@ class WorkerLanes {
     [[nodiscard]] bool broadcasts(ShardId owner) const {
         return pacer_.broadcasts(owner, outbound_.exchange().fan_out().command_bytes);
     }
-    // Before the turn's parcels leave.
+    // Sends the paced commands that are due. Call it before the iteration's parcels are posted.
     void end_turn() {
         if (!pacer_.idle()) pacer_.advance(outbound_.exchange().fan_out().command_bytes, now());
     }
 
-    // Numbers the command and sends it to the group, wherever it is. Answered by the user that the
-    // token names.
+    // Numbers the command and sends it to the group's leader, wherever that is. The answer goes to
+    // the LaneUser that the token names.
     void submit(GroupId group, LaneClass lane, uint64_t token, std::optional<SourceFence> fence,
                 const CommandBody& body);
-    // Whether a QoS 0 message may go into the publish lane of a group, as Outbound::admit: nobody
-    // waits for it, so nothing else bounds how much of that is unanswered.
+    // Returns whether a QoS 0 message may enter the group's publish lane, like Outbound::admit.
+    // Nobody waits for such messages, so nothing else bounds how many are unanswered.
     [[nodiscard]] bool admit_unanswered(GroupId group, uint64_t bytes);
-    // The token of the command that this answers for the first time; otherwise nothing.
+    // Returns the token of the command if this is its first answer, and otherwise nothing.
     [[nodiscard]] std::optional<uint64_t> on_answer(const GroupAnswer& routed);
     // Resends what is unanswered to the group's leader at `place`.
     void moved(GroupId group, Leaders::Place place);

@@ -1,7 +1,7 @@
 // What the groups of one worker share: its lanes, its outgoing parcels, its route table, and the
 // node's counts and limits.
 //
-// Thread: the worker's, but for construction. Owner: part of the WorkerRouter. Errors: none.
+// Thread: the worker's, except for construction. Owner: it is part of WorkerRouter. Errors: none.
 #pragma once
 
 #include <atomic>
@@ -33,75 +33,77 @@ class UserTally;
 
 class WorkerServices {
   public:
+    // The pointers may be null. Their targets outlive the router, and `budgets` the shards.
     struct Context {
         Exchange& exchange;
         Directory& directory;
         ShardLayout layout;
         WorkerId worker;
-        std::atomic<int64_t>* retained = nullptr;        // over all shards; outlives the router
-        std::span<std::atomic<uint64_t>> retained_in{};  // the same by shard; empty: nobody asks
+        std::atomic<int64_t>* retained = nullptr;  // counts the retained messages of all shards
+        std::span<std::atomic<uint64_t>> retained_in{};  // counts them per shard; may be empty
         uint64_t retained_max = UINT64_MAX;
-        const UserTally* users = nullptr;  // outlives the router; null: no limits a user
+        const UserTally* users = nullptr;  // null if there are no limits per user
         uint64_t retained_user_max = UINT64_MAX;
-        std::atomic<int64_t>* sessions = nullptr;  // over all shards; outlives the router
-        const OtherNodes* others = nullptr;        // outlives the router; null: there are none
-        const WillJudge* wills = nullptr;          // outlives the router; null: all are published
-        const Log* log = nullptr;  // both for Owner::watch, among other nodes; or null
+        std::atomic<int64_t>* sessions = nullptr;  // counts the sessions of all shards
+        const OtherNodes* others = nullptr;        // null on a standalone node
+        const WillJudge* wills = nullptr;          // null if every will may be published
+        const Log* log = nullptr;                  // must be set in a cluster if `metrics` is
         Metrics* metrics = nullptr;
-        uint32_t feature_level = kFeatureLevel;      // of a node that is alone
-        QueueBudgets* budgets = nullptr;             // outlives the shards; null: the node has none
-        const WillRewriter* rewrite_will = nullptr;  // outlives the router; or null
-        const Clock* clock = nullptr;  // of a node that is alone; outlives the router, or null
-        // By which owners choose among the parts of a spread group; nothing: they use its home.
+        uint32_t feature_level = kFeatureLevel;  // used only on a standalone node
+        QueueBudgets* budgets = nullptr;         // null if the node has no budgets
+        const WillRewriter* rewrite_will = nullptr;
+        const Clock* clock = nullptr;  // used only on a standalone node
+        // Owners choose among the parts of a spread group by this. Without it they use the home.
         std::optional<SharedStrategy> part_strategy = SharedStrategy::RoundRobin;
-        mqtt::SightingSink* sightings = nullptr;   // outlives the router; null: nobody traces
-        const WillTracer* trace_will = nullptr;    // the same
-        TenantMeter* tenants = nullptr;            // outlives the router; null: they have no quotas
-        const QueueDefinitions* queues = nullptr;  // outlives the router; null: none is declared
+        mqtt::SightingSink* sightings = nullptr;   // null if nothing is traced
+        const WillTracer* trace_will = nullptr;    // null if nothing is traced
+        TenantMeter* tenants = nullptr;            // null if tenants have no quotas
+        const QueueDefinitions* queues = nullptr;  // null if no queue is declared
     };
     explicit WorkerServices(const Context& context)
         : context_(context),
           outbound_(context.exchange, context.exchange.port_of(context.worker), context.others),
           reader_(context.directory.reader(outbound_.self().value())) {}
 
-    // Before traffic begins: commands are numbered under this start of the node.
+    // Sets the incarnation under which commands are numbered. Call it before traffic begins.
     void set_incarnation(Incarnation incarnation) { incarnation_ = incarnation; }
 
-    // Where an answer of a group goes.
+    // Sends a group's answer to the thread that sent the command.
     void route_answer(GroupAnswer&& answer) {
         const Lane& lane = answer.answer.lane;
-        if (lane.lane_class == LaneClass::Leader) return;  // the leader's own: nobody waits
+        if (lane.lane_class == LaneClass::Leader) return;  // nobody waits for the leader's own
         const PortId port(lane.producer);
         const bool ours = node_of(lane.incarnation) == node_of(incarnation_);
-        // Of an earlier start of this node, or of a port that it has no more.
+        // Drops an answer for an earlier incarnation of this node, or for a port that it lacks.
         if (ours && lane.incarnation != incarnation_) return;
         if (ours && port.value() >= context_.exchange.ports()) return;
         outbound_.answers({ours ? Incarnation() : lane.incarnation, port})
             .push_back(std::move(answer));
     }
 
-    // A shard of this worker has so many retained messages now, and `exempt` more that no limit
-    // counts. Before anybody is told of them.
+    // Records that a shard of this worker has `now` retained messages, and `exempt` more that no
+    // limit counts. Call it before the change is acknowledged to anybody.
     void retained_changed(ShardId shard, uint64_t before, uint64_t now, uint64_t exempt = 0) {
         if (context_.retained != nullptr)
             context_.retained->fetch_add(static_cast<int64_t>(now) - static_cast<int64_t>(before));
         if (!context_.retained_in.empty()) context_.retained_in[shard.value()].store(now + exempt);
     }
 
-    // The same of sessions.
+    // Adjusts the node's count of sessions.
     void sessions_changed(int64_t difference) {
         if (context_.sessions != nullptr) context_.sessions->fetch_add(difference);
     }
 
-    // Commands and retained messages that were refused because the disk is full.
+    // Counts a command or retained message that was refused because the disk is full.
     void note_disk_refusal() { ++disk_refusals_; }
     [[nodiscard]] uint64_t disk_refusals() const { return disk_refusals_; }
 
-    // Whether a message of an outbox may be published: a will perhaps not any more. As WillJudge.
+    // Returns whether an outbox message may be published, since a will's author may have lost the
+    // right. Returns nothing if that is not known yet; see WillJudge.
     [[nodiscard]] std::optional<bool> may_publish(const mqtt::MessageView& message) const {
         if (message.author.empty() || context_.wills == nullptr) return true;
         if (message.author == mqtt::kTrustedAuthor) return true;
-        // In this order: rules that are read under a lease are those of now.
+        // The leases are checked first: only rules that are read under a lease are current.
         if (!mode_->leases_valid()) return std::nullopt;
         return (*context_.wills)(message);
     }
@@ -113,7 +115,7 @@ class WorkerServices {
         if (context_.sightings != nullptr) context_.sightings->report(sighting);
     }
 
-    // As OwnerHost::match.
+    // See OwnerHost::match.
     [[nodiscard]] bool match(std::string_view topic, Destinations& out, bool whole) {
         return reader_.pin().match(
             topic, out, whole ? DirectoryTable::kNoStepLimit : DirectoryTable::kMatchStepsMax);
@@ -125,7 +127,7 @@ class WorkerServices {
     [[nodiscard]] FeedBudget& feed_budget() { return feed_budget_; }
     [[nodiscard]] BodyCache& bodies() { return bodies_; }
     [[nodiscard]] HistoryClient& history_client() { return history_client_; }
-    // May be null.
+    // Returns null if the worker has no clock.
     [[nodiscard]] const Clock* clock() const {
         return context_.others != nullptr ? &context_.others->clock : context_.clock;
     }
@@ -139,7 +141,7 @@ class WorkerServices {
     [[nodiscard]] WorkerId id() const { return context_.worker; }
 
   protected:
-    // Before any other use.
+    // Call it before any other method.
     void set_mode(LeaderMode& mode) { mode_ = &mode; }
 
   private:
