@@ -10,13 +10,13 @@
 namespace quorate::cluster {
 namespace {
 
-constexpr std::size_t kQueuePrefixBytes = 9;  // the family, and the session or group
+constexpr std::size_t kQueuePrefixBytes = 9;  // the family byte, then the session or group ID
 
 uint64_t number_in(std::string_view key) {
     return storage::KeyReader(key.substr(std::min(key.size(), kQueuePrefixBytes))).u64();
 }
 
-// The numbers that queues skip within the hole.
+// Estimates the queue entries lost in the hole, from the gaps in each queue's message numbers.
 uint64_t missing_in(const storage::StateStore& state, const storage::ReadableState::Hole& hole) {
     uint64_t missing = 0;
     std::string last;
@@ -37,7 +37,8 @@ bool has_record(const storage::StateStore& state, const StateKey& key) {
     return found.ok() && *found;
 }
 
-// Below it, entries are acknowledged and their bodies may be gone. 0: the session is lost.
+// Returns the session's first unacknowledged number, or 0 if the session is unreadable. Entries
+// below that number are acknowledged, so their bodies may rightly be gone.
 uint64_t first_open_of(const storage::StateStore& state, uint64_t id) {
     std::string value;
     const auto read = [&](Family family) {
@@ -49,7 +50,8 @@ uint64_t first_open_of(const storage::StateStore& state, uint64_t id) {
     return session->durable->queue.first_unacked().value();
 }
 
-// One body or session can have more entries than loads could find one by one.
+// Removes the queue entries that are corrupt, or whose session or body is lost. A failed load names
+// only one bad record, and a lost body or session can have more entries than kLoadsMax.
 uint64_t remove_orphaned_entries(const storage::StateStore& state, storage::StateBatch& batch) {
     uint64_t removed = 0;
     uint64_t session = 0;
@@ -69,7 +71,8 @@ uint64_t remove_orphaned_entries(const storage::StateStore& state, storage::Stat
     return removed;
 }
 
-// A history has no holes (M17), so each gets a message from a time that no read selects.
+// A history must have no holes (M17), so each lost message is replaced by a filler with a time that
+// no read selects. Returns the number of fillers.
 uint64_t fill_histories(const storage::StateStore& state, storage::StateBatch& batch) {
     mqtt::MessageView message;
     message.topic = "$unreadable";
@@ -111,6 +114,7 @@ Result<uint64_t> prune_damaged_state(storage::StateStore& state,
     storage::StateBatch batch;
     lost += remove_orphaned_entries(state, batch);
     lost += fill_histories(state, batch);
+    // A failed load names the corrupt record. Remove it and load again, until the state loads.
     for (int loads = 0;; ++loads) {
         Status status = state.write(batch);
         if (status.ok()) status = machine.load(state, {}, {});
@@ -119,7 +123,7 @@ Result<uint64_t> prune_damaged_state(storage::StateStore& state,
         if (key.empty() || loads == kLoadsMax) return status.error();
         batch.clear();
         batch.remove(key);
-        if (static_cast<Family>(key.front()) != Family::Body) ++lost;  // its reference was counted
+        if (static_cast<Family>(key.front()) != Family::Body) ++lost;  // a body's entry is counted
     }
 }
 

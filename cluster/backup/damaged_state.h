@@ -1,6 +1,6 @@
 // Makes a state with unreadable records load again, by removing what depends on them.
 //
-// Thread: one. Errors: Corrupt if too much is missing.
+// Thread: a single one. Errors: Corrupt if too much is missing.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 namespace quorate::cluster {
 
-// Answers how many messages and other records are lost; an estimate if a whole block is.
+// Returns how many messages and other records are lost; for a lost block, that is an estimate.
 [[nodiscard]] Result<uint64_t> prune_damaged_state(
     storage::StateStore& state, std::span<const storage::ReadableState::Hole> holes,
     OfflineMachine& machine);

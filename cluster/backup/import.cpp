@@ -17,7 +17,7 @@
 namespace quorate::cluster {
 namespace {
 
-// What hashes to one shard.
+// The retained messages and sessions that hash to one shard.
 struct ShardShare {
     std::vector<uint32_t> retained;
     std::vector<const ImportedSession*> sessions;
@@ -71,14 +71,14 @@ class Importer {
             total_ += 1 + session.queue.size();
     }
 
-    // In order of the shards.
+    // Requires: the shards are added in the order of their IDs.
     Status add_shard(const ShardShare& share, storage::StateView store);
     // Routes are in force from the start, since the outboxes publish before any client connects.
     Status make_routes(storage::StateView wildcards_store);
 
   private:
     void advance(uint64_t count) { progress_(done_ += count, total_); }
-    // False when the shard owes none.
+    // Applies a batch of the shard's wanted route changes. Returns false if it had none.
     Result<bool> make_routes_of(OfflineShard& shard, storage::StateBatch& wildcards_batch);
 
     const RestoreOptions& options_;
@@ -98,9 +98,9 @@ Status Importer::add_shard(const ShardShare& share, storage::StateView store) {
                                         options_.layout};
     OfflineShard& shard = *shards_.emplace_back(
         std::make_unique<OfflineShard>(identity, shard_options, std::move(store)));
-    // Without them the small stored defaults would apply until a leader has proposed its own.
+    // Without SetLimits, the small stored defaults would apply until a leader proposes its own.
     SetLimits first{data_.limits};
-    // The connections by which sessions are imported are nobody's.
+    // The import attaches sessions without a real client, so that must cause no client events.
     first.limits.client_events = first.limits.online_events = false;
     shard.apply(first);
     std::string flat;
@@ -151,7 +151,8 @@ Result<bool> Importer::make_routes_of(OfflineShard& shard, storage::StateBatch& 
 Status Importer::make_routes(storage::StateView wildcards_store) {
     storage::StateBatch batch;
     batch.set_prefix(wildcards_store.prefix());
-    // A member's route makes the shard of its shared group owe one in turn.
+    // Adding a member makes the shard of its shared group want a route too, so repeat until no
+    // shard wants one.
     for (bool more = true; more;) {
         more = false;
         for (const auto& shard : shards_) {
@@ -194,7 +195,8 @@ Status form_meta(storage::StateView store, uint64_t cluster_id, const ShardLayou
 
 Status import_data(RestoreOptions options, uint32_t feature_level, const ImportData& data,
                    const ImportProgress& progress) {
-    // A shard loads what it has stored without this check, and its first leader lifts the bound.
+    // From this level on, retained bytes have no fixed bound: a shard does not check the bound when
+    // it loads, and its first leader lifts it.
     if (allows(feature_level, Feature::LayoutBounds)) options.shard.retained_bytes_max = UINT64_MAX;
     const std::vector<ShardShare> shares = divide(data, options.layout);
     for (const ShardShare& share : shares) {

@@ -1,9 +1,9 @@
-// Begins an empty data directory with another broker's data. The state machines build their own
+// Fills an empty data directory with another broker's data. The state machines build their own
 // records from ordinary commands, and the result is completed like a restored backup (restore.h).
 //
-// Thread: main, in place of a server. Errors: InvalidArgument, before anything is written, when the
-// data exceeds what a shard may hold; those of a restore. Bounded: the indexes of all shards in
-// memory, as in a running node.
+// Thread: the main thread; no server runs. Errors: InvalidArgument, before anything is written, if
+// the data exceeds what a shard may hold; also the errors of a restore.
+// Bounded: the indexes of all shards are in memory, as in a running node.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,8 @@
 
 namespace quorate::cluster {
 
-// Writes the `meta` of a cluster of one node that has started once, so that it has its feature
-// level.
+// Writes the `meta` state of a one-node cluster. It records one start of that node, because that is
+// what sets the cluster's feature level.
 [[nodiscard]] Status form_meta(storage::StateView store, uint64_t cluster_id,
                                const ShardLayout& layout, uint32_t feature_level);
 

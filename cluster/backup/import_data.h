@@ -1,6 +1,6 @@
 // What another broker has stored, in terms that are independent of its format.
 //
-// Thread: any; values. Views point into bytes of the caller. Times are what remains, in seconds.
+// Thread: any; plain values. Views point into the caller's buffers. Times are remaining seconds.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace quorate::cluster {
 
-// A message that a session is owed.
+// A message in a session's queue.
 struct ImportedDelivery {
     uint32_t message = 0;  // index into ImportData::messages
     uint32_t subscription_id = 0;
@@ -24,7 +24,7 @@ struct ImportedDelivery {
     bool pubrec_known = false;
 };
 
-// A QoS 2 message of the client that waits for its PUBREL and has reached no subscriber yet.
+// A QoS 2 message from the client that waits for its PUBREL and has reached no subscriber yet.
 struct ImportedReceipt {
     uint32_t message = 0;
     PacketId packet_id;
@@ -37,14 +37,14 @@ struct ImportedSession {
     uint32_t expiry_s = kNeverExpires;  // not 0
     std::optional<QueueLimits> queue_limits;
     std::vector<SubscriptionRequest> subscriptions;
-    // Those that were sent come first. Their identifiers differ, and ascend from the first one with
-    // at most one wrap.
+    // Messages that were already sent come first. Their packet identifiers are distinct, and ascend
+    // from the first one with at most one wrap.
     std::vector<ImportedDelivery> queue;
     std::vector<ImportedReceipt> received;
 };
 
 struct ImportData {
-    ShardLimits limits;                       // that all sessions fit
+    ShardLimits limits;                       // wide enough for all imported sessions
     std::vector<mqtt::MessageView> messages;  // oldest first, so that queues can share bodies
     std::vector<uint32_t> retained;           // indexes into `messages`
     std::vector<ImportedSession> sessions;

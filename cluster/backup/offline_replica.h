@@ -1,8 +1,8 @@
-// A replica in a data directory that is only read: its state machine, and its state with the tail
-// of its log applied in memory.
+// Reads a replica from a data directory without changing it: loads its state machine, and applies
+// the tail of its log to its state in memory.
 //
-// Thread: one. Errors: Corrupt and Io of the stores and the state machines.
-// Bounded: the indexes of one group and the changes of its log's tail.
+// Thread: a single one. Errors: Corrupt and Io, from the stores and the state machines.
+// Bounded: memory holds the indexes of one group and the changes made by its log's tail.
 #pragma once
 
 #include <memory>
@@ -16,7 +16,7 @@
 
 namespace quorate::cluster {
 
-// The state machine of any group, without anything that acts on what it decides.
+// Runs the state machine of any kind of group, and discards the actions that it returns.
 class OfflineMachine final : public StateMachine {
   public:
     OfflineMachine(GroupId group, const ShardLayout& layout, const ShardOptions& options);
@@ -28,7 +28,7 @@ class OfflineMachine final : public StateMachine {
     void on_leader(Term /*term*/) override {}
     void on_follower(Term /*term*/) override {}
 
-    // Each requires a group of that kind, and load().
+    // Requires: the group is of that kind, and load() has been called.
     [[nodiscard]] const MetaState& meta() const { return meta_; }
     [[nodiscard]] ShardState& shard() { return *shard_; }
 
@@ -46,19 +46,19 @@ class OfflineMachine final : public StateMachine {
 };
 
 struct Replayed {
-    EntryId last;    // whose effects the state holds
-    Status stopped;  // why that is not the one that was asked for
+    EntryId last;    // the last entry whose effects the state holds
+    Status stopped;  // the error that ended the replay early, if any
 };
 
-// Applies the entries after `applied` and up to `to`. If one cannot be applied, `state` holds those
-// before it, and the machine must be loaded again. Requires: it was loaded from `state`, whose keys
-// have no prefix.
+// Names the log entries after `applied`, up to and including `to`.
 struct LogTail {
     const storage::LogStore& log;
     GroupId group;
     EntryId applied;
     LogIndex to;
 };
+// Applies the tail. If an entry cannot be applied, `state` holds those before it, and `machine`
+// must be loaded again. Requires: `machine` was loaded from `state`, whose keys have no prefix.
 [[nodiscard]] Replayed replay_tail(const LogTail& tail, StateMachine& machine,
                                    storage::StateStore& state);
 

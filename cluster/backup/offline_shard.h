@@ -1,8 +1,8 @@
 // A shard's state machine without a Raft group: commands are applied at once and written in
 // batches.
 //
-// Thread: one. Errors: the first refusal or failed write is kept for status(), and later commands
-// are ignored.
+// Thread: a single one. Errors: the first refusal or failed write is kept for status(), and later
+// commands are ignored.
 #pragma once
 
 #include <string>
@@ -12,9 +12,9 @@
 
 namespace quorate::cluster {
 
-// The start of the node that an import acts as.
+// The incarnation in whose name an import applies its commands.
 inline constexpr Incarnation kImporter = make_incarnation(NodeId(1), 1);
-// Cluster time during an import. Not 0, which as a deadline means never.
+// The cluster time during an import. It is not 0, because a deadline of 0 means never.
 inline constexpr ClusterTime kImportTime{1};
 
 // Adds the record that makes `batch` part of a state at log index 1, and writes it. The index is
@@ -27,9 +27,9 @@ class OfflineShard {
     OfflineShard(const ShardState::Identity& identity, const ShardOptions& options,
                  storage::StateView store);
 
-    // The result of the answer; valid until the next call.
+    // Returns the command's result, which is valid until the next call. It is empty after an error.
     const CommandResult& apply(const CommandBody& body);
-    // Writes what is pending.
+    // Writes the changes that are still in the batch.
     [[nodiscard]] Status flush();
 
     [[nodiscard]] ShardState& state() { return state_; }

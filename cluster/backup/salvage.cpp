@@ -23,7 +23,8 @@ namespace {
 
 constexpr std::size_t kSalvagePartBytes = std::size_t{1} << 20U;
 
-// A state at index 0 would be taken for empty: a joining replica would get no snapshot of it.
+// Records the state's last entry, with an index of at least 1. A state at index 0 would be taken
+// for empty, and a joining replica would get no snapshot of it.
 Status seal_state(SalvagedGroup& group, ClusterTime time) {
     EntryId last = group.last;
     last.index = std::max(last.index, LogIndex(1));
@@ -57,12 +58,13 @@ class Salvage {
     std::vector<std::unique_ptr<storage::ReadOnlyEngine>> engines_;
     DiskName name_;
     std::map<GroupId, SalvagedGroup> groups_;
-    std::map<const storage::ReadOnlyEngine*, uint64_t> changed_s_;  // the newest change of each
+    // Unix time of each disk's last change
+    std::map<const storage::ReadOnlyEngine*, uint64_t> changed_s_;
     ShardReconciler reconciler_;
     SalvageReport report_;
 };
 
-// `meta` has it too, in case the file FORMAT is damaged.
+// Reads the cluster ID and layout from the file FORMAT, or from `meta` if that file is damaged.
 std::optional<DiskName> Salvage::name_of(storage::ReadOnlyEngine& engine) const {
     if (!engine.cluster_id().empty()) return decode_disk_name(engine.cluster_id());
     OfflineMachine machine = machine_of(kMetaGroup);
@@ -101,6 +103,7 @@ SalvagedGroup& Salvage::find_best(GroupId id) {
     for (const auto& engine : engines_) {
         OfflineMachine machine = machine_of(id);
         SalvagedGroup found = salvage_group(*engine, id, machine);
+        // Conflicting copies cannot be compared or merged, so the directory listed earlier wins.
         if (found.conflicts_with(best)) {
             conflict = true;
             continue;
@@ -153,8 +156,9 @@ Status Salvage::gather() {
                      (report_.damage.empty() ? stored.problem : report_.damage.front())};
 }
 
-// By the leaders' clocks in the data: a file's time changes with every start and every copy. A
-// fresh disk must not hide that other shards come from a stale one.
+// Dates each disk by the leaders' clocks stored in the data, because a file's time changes with
+// every start and every copy. The report gets the oldest disk's date, so that a fresh disk does not
+// hide that other shards come from a stale one.
 void Salvage::note_age(const SalvagedGroup& group, const ShardState& state) {
     const MessageClock& clock = state.clock();
     if (clock.term == Term()) return;
@@ -174,7 +178,8 @@ Status Salvage::repair_shard(ShardId shard) {
     note_age(group, state);
     for (const std::string& name : state.groups()) {
         const ShardState::GroupQueue part = state.group_queue(name);
-        if (part.role == GroupRole::Part) report_.queued += part.messages;  // the repair moves them
+        // repair() moves these out
+        if (part.role == GroupRole::Part) report_.queued += part.messages;
     }
     if (Status repaired = reconciler_.repair(shard, state, *group.state); !repaired.ok())
         return repaired;
@@ -187,8 +192,8 @@ Status Salvage::repair_shard(ShardId shard) {
     return seal_state(group, state.now());
 }
 
-// The shards may know of nodes and starts that this copy of `meta` had not heard of. They take
-// those for down for ever, so the restored cluster must not use their numbers.
+// The shards may know node IDs and incarnations that this copy of `meta` has not heard of. They
+// treat those as down for ever, so the restored cluster must not assign the same numbers again.
 Status Salvage::repair_meta() {
     SalvagedGroup& group = groups_.at(kMetaGroup);
     if (group.missing()) {
@@ -216,7 +221,7 @@ Status Salvage::reconcile() {
     for (uint32_t shard = 0; shard < name_.layout.shards; ++shard) {
         if (Status repaired = repair_shard(ShardId(shard)); !repaired.ok()) return repaired;
     }
-    // It holds nothing but routes, so no copy of it is read.
+    // `wildcards` holds only routes, which write() rebuilds, so no copy of it is read.
     if (Status sealed = seal_state(groups_[kWildcardsGroup], kImportTime); !sealed.ok())
         return sealed;
     return repair_meta();

@@ -1,11 +1,11 @@
 // Writes an ordinary backup from the data directories of stopped nodes, for a cluster that has lost
-// a majority of its disks. Each group comes from the directory that has most of it; one that none
-// has is empty. See README.md.
+// a majority of its disks. Each group is taken from the directory with its most recent copy. A
+// group that no directory holds is empty. See README.md.
 //
-// Thread: main, in place of a server. Errors: Locked while a node runs; NotFound and Corrupt when
-// nothing can be read; InvalidArgument for directories of different clusters; Stale when the sink
-// ended it. The directories are never changed.
-// Bounded: the logs' tails, all routes, and the indexes of one shard in memory.
+// Thread: the main thread; no server runs. Errors: Locked while a node runs; NotFound and Corrupt
+// if nothing can be read; InvalidArgument for directories of different clusters; Stale if the sink
+// cancels. The directories are never changed.
+// Bounded: memory holds the logs' tails, all routes, and the indexes of one shard.
 #pragma once
 
 #include <string>
@@ -18,9 +18,9 @@
 namespace quorate::cluster {
 
 struct SalvageOptions {
-    std::vector<std::string> data_dirs;  // one at least
+    std::vector<std::string> data_dirs;  // must not be empty
     ShardOptions shard;
-    std::string version;  // of this program
+    std::string version;  // this program's version, for the backup's header
 };
 
 [[nodiscard]] Status salvage(const SalvageOptions& options, const SalvageSink& sink);

@@ -12,7 +12,8 @@
 namespace quorate::cluster {
 namespace {
 
-// Without a log to name it: the lowest, since a higher one may be half a snapshot.
+// Chooses the state's generation when no log names it. It takes the lowest, because a higher one
+// may be a partly installed snapshot.
 Generation oldest_generation(const storage::StateStore& state, GroupId group) {
     const std::string prefix = storage::group_prefix(group);
     const auto first = state.cursor(prefix, storage::prefix_end(prefix));
@@ -27,17 +28,19 @@ SalvagedGroup lost_group(std::string problem, bool held = true) {
     return out;
 }
 
-// Reads every record, so that none fails when the backup is half written.
-// `base` is where its log begins, if that is known.
+// Loads the state, and returns its last applied entry. It reads every record, so that no read fails
+// when the backup is half written. `base` is where the group's log begins, if that is known.
 Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine,
                              std::optional<EntryId> base, bool lacks_table) {
     const bool log_has_all = base && base->index == LogIndex();
     storage::StateBatch recovered;
     Status read = group.stored->find_holes(recovered);
     std::vector<storage::ReadableState::Hole> holes = group.stored->holes();
+    // A table file that was left out causes no failed read, so the whole state counts as one hole.
     if (lacks_table) holes = {{"", "\xff"}};
     const bool damaged = !holes.empty();
     if (read.ok() && !damaged) read = machine.load(*group.state, {}, {});
+    // A log that was never truncated can rebuild everything, so begin with an empty state.
     if (log_has_all && (damaged || !read.ok())) {
         group.state = std::make_unique<storage::OverlayState>(nullptr);
         read = machine.load(*group.state, {}, {});
@@ -50,7 +53,8 @@ Result<EntryId> load_checked(SalvagedGroup& group, OfflineMachine& machine,
     if (!read.ok()) return read.error();
     Result<EntryId> applied = last_entry_of(*group.state);
     if (!applied.ok() || applied->index != LogIndex() || group.unreadable == 0) return applied;
-    // The state had come at least so far. What the log repeats is better than nothing.
+    // The record of the last applied entry is lost. The state had reached at least the log's base,
+    // so the replay begins there. Applying some entries twice is better than losing the group.
     if (base) return *base;
     return Error{ErrorCode::Corrupt, "the record of its last entry is unreadable"};
 }
@@ -78,6 +82,7 @@ bool SalvagedGroup::better_than(const SalvagedGroup& other) const {
 
 void SalvagedGroup::catch_up_with(const SalvagedGroup& damaged, GroupId group,
                                   OfflineMachine& machine) {
+    // The other log continues this one if both end in the same term, or this one is all committed.
     const bool is_prefix = last.term == damaged.last.term || last == committed;
     if (missing() || unreadable > 0 || damaged.unreadable == 0 || !is_prefix ||
         !machine.load(*state, {}, {}).ok())

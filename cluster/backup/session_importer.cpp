@@ -11,7 +11,7 @@ namespace {
 // of the message. The session's own subscriptions may have changed since the entry was queued.
 constexpr std::string_view kLoadingFilter = "$import";
 
-// Requires: a packet identifier other than 0.
+// Returns the lowest message number that gets this packet identifier. Requires: `id` != 0.
 MessageNumber first_number_for(PacketId id) {
     return MessageNumber(id.value() == 1 ? 65'535U : id.value() - 1U);
 }
@@ -71,8 +71,8 @@ void SessionImporter::subscribe_for_loading(const Attached& session) {
     shard_.apply(Subscribe{session.id, session.epoch, {request}});
 }
 
-// Merges the queues: sessions that are owed the same message next get it from one command, so that
-// it is stored once.
+// Fills all queues together. Sessions whose next entry is the same message get it from one command,
+// so that its body is stored once.
 void SessionImporter::fill_queues() {
     std::map<std::tuple<uint32_t, mqtt::QoS, bool>, std::vector<Attached*>> heads;
     const auto line_up = [&heads](Attached& session) {

@@ -1,7 +1,7 @@
-// Creates the imported sessions of one shard by playing their clients: it attaches them, fills
+// Creates the imported sessions of one shard by acting as their clients: it attaches them, fills
 // their queues, subscribes and detaches.
 //
-// Thread: one. Errors: in the shard's status().
+// Thread: a single one. Errors: they are kept in the shard's status().
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace quorate::cluster {
 
 class SessionImporter {
   public:
-    // `advance` is told how many sessions or queue entries were added.
+    // `advance` is called with the number of sessions or queue entries that were just added.
     SessionImporter(OfflineShard& shard, const ImportData& data,
                     std::function<void(uint64_t)> advance);
 
@@ -28,10 +28,10 @@ class SessionImporter {
         const ImportedSession* source = nullptr;
         SessionId id;
         Epoch epoch;
-        MessageNumber next;            // of the next entry
-        MessageNumber last_sent;       // 0: none
-        std::size_t queued = 0;        // entries of `source` that are done
-        uint32_t subscription_id = 0;  // of the loading subscription
+        MessageNumber next;            // the number that the next queue entry gets
+        MessageNumber last_sent;       // the last entry that the client was sent; 0: none
+        std::size_t queued = 0;        // how many entries of `source` have been enqueued
+        uint32_t subscription_id = 0;  // the ID that the temporary subscription has at present
     };
 
     void attach(const ImportedSession& source);
@@ -40,7 +40,7 @@ class SessionImporter {
     void prepare_entry(Attached& session);
     void complete_entry(Attached& session);
     void detach(const Attached& session);
-    // Valid until the next call.
+    // Encodes the message. The result is valid until the next call.
     [[nodiscard]] std::string_view flatten(const mqtt::MessageView& message);
 
     OfflineShard& shard_;

@@ -32,7 +32,8 @@ Status apply_own(ShardState& state, const CommandBody& body, storage::StateBatch
     return state.apply(state.now(), command, batch, actions);
 }
 
-// By commands, so that the group's own route follows.
+// Replaces a shared group's durable members. It uses ordinary commands, so that the state machine
+// also updates the group's own route.
 Status replace_members(ShardState& state, const std::string& group,
                        const std::vector<GroupMember>& members, storage::StateBatch& batch) {
     const auto found = state.group(group);
@@ -41,7 +42,7 @@ Status replace_members(ShardState& state, const std::string& group,
     if (before == after) return {};
     const std::string filter = "$share/" + group;
     const RouteSerial latest(UINT64_MAX);
-    // A group that has no member for a moment loses its queue.
+    // A group loses its queue as soon as it has no member, so a stand-in joins during the changes.
     const Destination stand_in = Destination::to_session(ShardId(), SessionId(UINT64_MAX));
     std::vector<Route> changes{{filter, stand_in, mqtt::QoS::AtMostOnce, false, RouteSerial(1)}};
     for (const auto& [member, qos, serial] : before) {
@@ -58,8 +59,8 @@ Status replace_members(ShardState& state, const std::string& group,
     return {};
 }
 
-// A part and its home may disagree on whether the other exists. So all parts return their backlog
-// and end, and the homes make new ones.
+// The part of a spread group and its home shard may disagree on whether the other exists. So
+// all parts return their backlog and end, and the homes create new ones.
 Status dissolve_parts(ShardState& state, storage::StateBatch& batch) {
     for (const std::string& group : state.groups()) {
         const GroupRole role = state.group_queue(group).role;
@@ -87,6 +88,7 @@ Status ShardReconciler::survey(const ShardState& state, const storage::StateStor
         OutboxTarget& target = stream.target;
         if (target.kind == OutboxTargetKind::Publisher || target.kind == OutboxTargetKind::Node)
             return;
+        // A Retained record holds numbers of the sender's stream to the topic's owner.
         if (target.kind == OutboxTargetKind::Retained) target.kind = OutboxTargetKind::Topic;
         OutboxNumber& known = received_[stream.source][target];
         known = std::max(known, highest);

@@ -1,4 +1,4 @@
-// Reads of histories as records; declared in traffic_fields.h.
+// Encodes and decodes the requests and replies of history reads; declared in traffic_fields.h.
 #include "cluster/exchange/traffic_fields.h"
 #include "cluster/shard/record_fields.h"
 #include "proto/mqtt/topic.h"

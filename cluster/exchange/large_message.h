@@ -8,15 +8,15 @@ namespace quorate::cluster {
 
 // A packet up to this size fits one item of a link. Larger ones need Feature::LargeMessages.
 inline constexpr std::size_t kUnfragmentedPacketMax = std::size_t{3} << 20U;
-// How many times a node may hold a message on its way from a publisher to a durable subscriber.
+// How many copies of a message a node may hold on its way from a publisher to a durable subscriber.
 inline constexpr uint64_t kLargeMessageCopies = 16;
 
 enum class LargeUse : uint8_t {
-    Publish,   // a loop takes it from a client; if refused, the client waits
+    Publish,   // a loop takes the message from a client; if refused, the client waits
     Delivery,  // a leader reads it from a queue; if refused, the session waits
-    Output,    // a loop writes it to a memory session; if refused, that connection is closed
+    Output,    // a loop writes it to a clean session; if refused, that connection is closed
     Parcel,    // it arrives from a node; if refused, it is skipped and sent again
-    Append,    // the same in a Raft entry
+    Append,    // it arrives in a Raft entry; if refused, it is skipped and sent again
 };
 inline constexpr std::size_t kLargeUses = 5;
 

@@ -5,14 +5,15 @@ namespace {
 
 struct LargePolicy {
     uint64_t copies = 1;
-    // One message at a time passes even without memory: it was accepted, and has to move on.
+    // One message at a time passes even without free memory, because it was already accepted and
+    // has to move on.
     bool one_passes = false;
-    // It starts work on other threads and nodes, whose turns and links must not be flooded.
+    // The step starts work on other threads and nodes, which kPacedBytesMax protects from a flood.
     bool paced = false;
-    bool reserves = true;  // false: the copy is made before the next request
+    bool reserves = true;  // false if the copy is made before the next call of admit()
 };
 
-// By LargeUse.
+// Indexed by LargeUse.
 constexpr std::array<LargePolicy, kLargeUses> kLargePolicies{{
     {.copies = kLargeMessageCopies, .paced = true},
     {.copies = 5, .one_passes = true, .paced = true},

@@ -4,8 +4,8 @@
 // holds a reservation for about as long as making them takes. Each use has its own reservations:
 // a message never waits for what its own earlier step reserved.
 //
-// Thread: any; time and free memory are arguments. Owner: the PostOffice. Errors: admit() refuses.
-// Spec: R-9.
+// Thread: any; time and free memory are arguments. Owner: the PostOffice.
+// Errors: admit() returns false. Spec: R-9.
 #pragma once
 
 #include <array>
@@ -22,7 +22,7 @@ class LargeMessageGate {
   public:
     using Time = std::chrono::nanoseconds;
 
-    // `free_bytes`: how much more memory the process may use.
+    // Returns whether the step may go ahead. `free_bytes` is the memory the process may still use.
     [[nodiscard]] bool admit(LargeUse use, uint64_t bytes, Time now, uint64_t free_bytes);
 
   private:

@@ -6,7 +6,7 @@ namespace quorate::cluster {
 
 std::vector<PayloadNumber> SentPayloads::name(std::span<const SharedBytes> payloads, Time now,
                                               const std::function<void(std::string&&)>& post) {
-    // Only between parcels: the receiver needs all payloads of one at once.
+    // Payloads are forgotten only between parcels, as the receiver needs all of a parcel's at once.
     while (bytes_ > bytes_max_ && sent_.size() > 1)
         forget_oldest();
     std::vector<PayloadNumber> numbers;
@@ -76,7 +76,7 @@ bool ReceivedPayloads::resolve(const PortRef& from, std::span<const PayloadNumbe
 }
 
 void ReceivedPayloads::expire(Time now) {
-    // Every thread comes by after each turn, and none shall wait for the link's.
+    // Every thread calls this after each iteration, and none of them should wait for a link thread.
     const std::unique_lock lock(mutex_, std::try_to_lock);
     if (!lock.owns_lock() || now < next_look_) return;
     next_look_ = now + std::chrono::seconds(1);

@@ -1,4 +1,4 @@
-// The items of a survey of retained messages as records; declared in traffic_fields.h.
+// Encodes and decodes the items of a survey of retained messages; declared in traffic_fields.h.
 #include <vector>
 
 #include "cluster/exchange/traffic_fields.h"
@@ -29,7 +29,7 @@ void write_voters(RecordWriter& out, const std::vector<ReplicaId>& voters) {
         out.id(voter);
 }
 
-// In rising order, so that none counts twice.
+// The IDs must be strictly ascending, so that no voter counts twice towards a quorum.
 std::vector<ReplicaId> read_voters(RecordReader& in) {
     std::vector<ReplicaId> voters(read_count(in, sizeof(uint64_t)));
     ReplicaId previous;

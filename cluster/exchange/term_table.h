@@ -1,10 +1,10 @@
 // The term in which each of this node's replicas follows a leader, for threads that send witnesses.
 //
-// A group's worker withdraws the entry before a vote of a later term leaves. So whoever reads a
-// term here knows that the replica has helped to elect no later leader yet.
+// A group's worker withdraws the entry before it sends a vote of a later term. So a thread that
+// reads a term here knows that the replica has not yet helped to elect a later leader.
 //
-// Thread: any; one writer a group. Owner: the Leaders. Errors: none; what does not fit an entry is
-// no witness. Bounded: one word a group. Spec: R-1.
+// Thread: any; each group has one writer. Owner: the Leaders. Errors: none; a replica whose group
+// or term does not fit the table is no witness. Bounded: one word per group. Spec: R-1.
 #pragma once
 
 #include <atomic>
@@ -19,7 +19,7 @@ namespace quorate::cluster {
 class TermTable {
   public:
     struct Entry {
-        uint32_t replica_number = 0;  // among those of this node
+        uint32_t replica_number = 0;  // the replica's number among this node's replicas
         Term term;                    // 0: no witness
     };
 

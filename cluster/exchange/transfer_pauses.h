@@ -2,7 +2,7 @@
 //
 // A pause ends when a later leader is known, when the leader gives the transfer up, or after kMax.
 //
-// Thread, Owner: a loop's port, or a worker's LiveRelay. Errors: none. Bounded: one entry a shard.
+// Thread, Owner: a loop's port or a worker's LiveRelay. Errors: none. Bounded: one entry per shard.
 #pragma once
 
 #include <chrono>
@@ -16,24 +16,25 @@ namespace quorate::cluster {
 
 class TransferPauses {
   public:
-    // Longer than a drain whose every step times out, plus the transfer.
+    // This is longer than a drain in which every step times out, plus the transfer itself.
     static constexpr std::chrono::seconds kMax{5};
 
     explicit TransferPauses(const Leaders& leaders) : leaders_(leaders) {}
 
-    // `place`: where the caller sends to now. A notice of an earlier leader is ignored.
+    // `place` is where the caller currently sends. A notice from an earlier leader is ignored.
     void pause(const TransferNotice& notice, Leaders::Place place, std::chrono::nanoseconds now) {
         if (notice.term < leaders_.term(group_of(notice.shard))) return;
         pauses_[notice.shard] = {notice.term, place, now + kMax};
     }
-    // True when a pause has ended.
+    // Ends the pause that the notice's term began. Returns true if there was one.
     bool resume(const TransferNotice& notice) {
         const auto found = pauses_.find(notice.shard);
         if (found == pauses_.end() || found->second.term != notice.term) return false;
         pauses_.erase(found);
         return true;
     }
-    // The same. `place_of(ShardId)` tells where the caller sends to now.
+    // Ends the pauses that have timed out or whose shard has a new leader. Returns true if any has
+    // ended. `place_of(ShardId)` returns where the caller currently sends.
     template <typename PlaceOf>
     bool expire(std::chrono::nanoseconds now, const PlaceOf& place_of) {
         const auto over = [&](const auto& entry) {

@@ -29,7 +29,7 @@ void WitnessWriter::add_for_publishes(WorkerParcel& parcel) {
 
 void WitnessWriter::asked(const PortRef& owner, const WitnessQuery& query) {
     if (!asked_.contains(owner)) {
-        // Earlier starts of its node are sent nothing any more.
+        // Forget the queries of that node's earlier incarnations, which get no more parcels.
         std::erase_if(asked_, [&owner](const auto& entry) {
             return node_of(entry.first.node) == node_of(owner.node) &&
                    entry.first.node < owner.node;

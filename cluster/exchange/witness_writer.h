@@ -1,10 +1,10 @@
 // Adds this node's term witnesses to the parcels that one thread sends to other nodes.
 //
-// It is given a parcel just before that is encoded, so each witness is read after the publishes in
-// the parcel, and after the query that it answers.
+// It gets each parcel just before the parcel is encoded. So each witness is read after the
+// publishes in the parcel, and after the query that it answers.
 //
-// Thread, Owner: the thread's RemoteOutbound. Errors: none; an owner that gets no witness begins a
-// round. Bounded: one query a shard and worker of each node. Spec: R-1.
+// Thread, Owner: the sending thread's RemoteOutbound. Errors: none; a topic's owner that gets no
+// witness begins a round. Bounded: one query per shard and remote worker. Spec: R-1.
 #pragma once
 
 #include <cstdint>
@@ -22,10 +22,11 @@ class WitnessWriter {
     WitnessWriter(NodeId self, const TermTable& terms, const Peers& peers)
         : self_(self), terms_(terms), peers_(peers) {}
 
-    // For the shards whose leaders acknowledge something in the parcel, or read a page for it.
+    // Adds a witness for each shard whose leader will acknowledge something in the parcel, or read
+    // a page of retained messages for it.
     void add_for_publishes(WorkerParcel& parcel);
     void asked(const PortRef& owner, const WitnessQuery& query);
-    // Answers what that worker has asked.
+    // Adds the witnesses that the worker `owner` has asked for through asked().
     void add_answers(const PortRef& owner, WorkerParcel& parcel);
 
   private:
@@ -34,8 +35,8 @@ class WitnessWriter {
     NodeId self_;
     const TermTable& terms_;
     const Peers& peers_;
-    std::map<PortRef, std::map<ShardId, uint64_t>> asked_;  // the newest token
-    std::vector<ShardId> shards_;                           // kept for its memory
+    std::map<PortRef, std::map<ShardId, uint64_t>> asked_;  // the newest token of each query
+    std::vector<ShardId> shards_;                           // a member only to reuse its allocation
 };
 
 }  // namespace quorate::cluster

@@ -11,7 +11,8 @@ namespace {
 // An append that is unanswered for so long counts as lost.
 constexpr std::chrono::seconds kAppendLost{1};
 constexpr std::chrono::seconds kFollowerForgotten{60};
-// Counted for each entry, so that a merged append stays within Raft's limit of entries.
+// This overhead is added for each entry, so that a merged append stays within Raft's limit on the
+// number of entries.
 constexpr std::size_t kHeldEntryBytes = 64;
 
 LogIndex last_index_of(const raft::AppendEntries& append) {
@@ -31,7 +32,8 @@ bool replicates_to(const raft::RaftNode& leader, ReplicaId replica) {
            found->second.state() == raft::Progress::State::Replicate;
 }
 
-// A new term, a transfer and a change of members wait for particular followers.
+// Nothing is held back in a new term, a transfer or a membership change, because these wait for
+// particular followers.
 bool in_steady_state(const raft::RaftNode& leader) {
     const LogIndex committed = leader.log().committed();
     return leader.role() == raft::Role::Leader && !leader.transferring() &&
@@ -45,7 +47,7 @@ void AppendScheduler::Follower::sample(Time took) {
     delay = delay == Time() ? took : delay + (took - delay) / 8;
 }
 
-// A standby must be clearly faster to take over, or equal followers would alternate.
+// A standby costs half as much again, or equally fast followers would keep changing places.
 AppendScheduler::Time AppendScheduler::Follower::cost(Time now) const {
     const Time slowest = flights.empty() ? delay : std::max(delay, now - flights.front().sent);
     return standby ? slowest + slowest / 2 : slowest;

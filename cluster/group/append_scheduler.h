@@ -5,8 +5,8 @@
 // To Raft this is a slow link, so no invariant depends on it. When a follower that a commit needs
 // is late, everything that was held back leaves at once and the followers change places.
 //
-// Thread: the worker's; time is an argument. Owner: its GroupRunner; the sink outlives it. Bounded:
-// kHeldBytesMax and kFlightsMax for each node. Errors: none.
+// Thread: the worker's; time is an argument. Owner: the worker's GroupRunner; the sink outlives the
+// scheduler. Bounded: kHeldBytesMax and kFlightsMax for each node. Errors: none.
 #pragma once
 
 #include <chrono>
@@ -38,11 +38,11 @@ class AppendScheduler {
     void send(GroupId group, raft::Message message, const raft::RaftNode& leader, Time now);
     void answered(GroupId group, ReplicaId from, const raft::AppendEntriesReply& reply, Time now);
 
-    // Sends all that is held back.
+    // Sends all appends that are held back.
     void release(Time now);
     // Call with each tick, before heartbeats leave.
     void tick(Time now);
-    // When release() is due because a follower is late.
+    // Returns when a needed follower will be late, and release() is due. Empty if nothing waits.
     [[nodiscard]] std::optional<Time> deadline() const;
 
   private:
@@ -55,20 +55,21 @@ class AppendScheduler {
         GroupId group;
         LogIndex last;
         Time sent{};
-        bool awaited = false;  // its entries may be held back from another follower
+        bool awaited = false;  // a commit waits for it, as other followers may lack its entries
     };
     struct Follower {
         std::vector<Held> held;
         std::size_t held_bytes = 0;
         std::deque<Flight> flights;  // the oldest first
-        Time delay{};                // from an append to its answer, smoothed
+        Time delay{};                // the smoothed time from an append to its answer
         Time last_used{};
-        bool standby = false;  // its last append was held back
+        bool standby = false;  // a commit did not need its last append
 
         void sample(Time took);
         [[nodiscard]] Time cost(Time now) const;
     };
 
+    // Returns true if the leader and the followers that are faster than `replica` form a quorum.
     [[nodiscard]] bool commits_without(ReplicaId replica, const raft::RaftNode& leader, Time now);
     static void hold(Follower& follower, GroupId group, raft::Message message);
     void release(Follower& follower, Time now);

@@ -1,7 +1,8 @@
-// What a leader knows of its followers' disks. Their heartbeat replies carry it, as a priority.
+// Tells a leader whether its followers' disks are full. They report that as a Raft priority in
+// their heartbeat replies.
 //
-// A full follower stores whatever its leader accepts, out of a reserve that is meant for what frees
-// space. So a leader refuses growth unless a majority has room for it.
+// A full follower stores whatever its leader accepts, using a reserve that is meant for writes that
+// free space. So a leader refuses growth unless a majority has room for it.
 //
 // Thread: the group's worker. Errors: none.
 #pragma once
@@ -16,7 +17,7 @@ namespace quorate::cluster {
 
 using raft::kFullDiskPriority;
 
-// False unless it leads.
+// Returns false if this replica is not the leader, or if no follower reports a full disk.
 [[nodiscard]] inline bool majority_lacks_space(const Group& group) {
     const std::vector<GroupFollower> followers = group.followers();
     if (std::ranges::count(followers, kFullDiskPriority, &GroupFollower::priority) == 0)

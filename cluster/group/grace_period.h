@@ -3,8 +3,8 @@
 //
 // Copying, hashing and writing hundreds of megabytes takes longer than an election timeout. A node
 // that begins such work tells the others. Until the period ends, election timeouts are longer and
-// slow log writes do not count against the disk. Only failure detection depends on it, never
-// safety.
+// slow log writes do not mark the disk as slow. Only failure detection depends on the period;
+// safety does not.
 //
 //     notice: [7 u8][size of the message u32]
 //
@@ -28,13 +28,13 @@ class GracePeriod {
     static constexpr uint8_t kNotice = 7;  // the first byte of an item
     // Smaller messages start no period.
     static constexpr std::size_t kBytesMin = std::size_t{8} << 20U;
-    // Election timeouts are so many times as long.
+    // During the period, election timeouts are multiplied by this factor.
     static constexpr uint32_t kTimeoutFactor = 10;
 
-    // Extends the period for work on a message of this size that begins now. False: it has not
-    // grown by enough to tell the other nodes.
+    // Extends the period for work on a message of this size that begins now. Returns false, and
+    // changes nothing, if the period would grow too little to be worth telling the other nodes.
     bool extend(Time now, std::size_t bytes);
-    // 0: there has been none.
+    // Returns the end of the period, or 0 if there has been none.
     [[nodiscard]] Time until() const { return until_.load(std::memory_order_relaxed); }
 
     [[nodiscard]] static std::string encode_notice(std::size_t bytes);

@@ -1,6 +1,6 @@
 // The thread `snapshot-load`, which runs its jobs in order and exists only while it has some.
 //
-// Thread: any. Owner: the GroupHost. Bounded: by the snapshots that have arrived.
+// Thread: any. Owner: the GroupHost. Bounded: one job for each snapshot that has arrived.
 #pragma once
 
 #include <deque>
@@ -34,7 +34,8 @@ class LoadThread {
             });
         } catch (const std::system_error&) {
             lock.unlock();
-            run();  // at a limit of threads, a pause is better than no replica
+            // No thread can start, and blocking the caller is better than losing the replica.
+            run();
         }
     }
 

@@ -8,14 +8,15 @@
 namespace quorate::cluster {
 namespace {
 
-// So many units before the disk is full, space is reclaimed to keep it from getting there.
+// With less headroom than this many DiskPlan units, space is reclaimed before the disk is full.
 constexpr uint64_t kNearUnits = 16;
-// A group is compacted when it has lost this part of its messages.
+// A group is compacted when it has lost 1/kShrunkParts of its peak message bytes.
 constexpr uint64_t kShrunkParts = 16;
-// Histories are compacted when they have deleted this part of the size of the state's files.
+// Histories are compacted when they have deleted 1/kTrimmedParts of the state files' size.
 constexpr uint64_t kTrimmedParts = 4;
 constexpr std::chrono::seconds kShrinkEvery{3};
-// For so long after that, the log is compacted as soon as its cuts have been written.
+// For this long after a shrunk group's compaction starts, the log is compacted as soon as its
+// truncations have been written.
 constexpr std::chrono::seconds kEagerFor{5};
 constexpr std::chrono::milliseconds kAfterGrowth{2500};
 constexpr std::chrono::seconds kFollowUpFirst{5};
@@ -30,7 +31,7 @@ uint64_t sum_of(const std::vector<GroupSpace>& groups, uint64_t GroupSpace::*fie
     return sum;
 }
 
-// The largest bound on each log with which all of them fit into `total`.
+// Returns the largest limit per log with which all logs together fit into `total`.
 uint64_t fair_log_bound(std::vector<GroupSpace> groups, uint64_t total) {
     std::ranges::sort(groups, {}, &GroupSpace::log_bytes);
     uint64_t left = groups.size();
@@ -56,7 +57,8 @@ ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
     return work;
 }
 
-// While a queue is still being read, its compaction waits, unless the space is needed now.
+// Returns the groups that have shrunk enough to be compacted. A group that is still shrinking
+// waits, unless the disk is full.
 std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, Pressure pressure) {
     const bool full = pressure == Pressure::Full;
     std::vector<GroupId> shrunk;
@@ -80,8 +82,8 @@ std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, P
         freed_by_purges += lost;
     }
     if (grown >= plan_.margin / 4) growing_until_ = reading.now + kAfterGrowth;
-    // While queues grow fast, as in a broadcast, the disk is busy and RocksDB compacts anyway.
-    // Only a purge has someone who waits for the space.
+    // While queues grow fast, as in a broadcast, the disk is busy and RocksDB compacts anyway. So
+    // only purged groups are compacted then, because an operator waits for their space.
     if (pressure == Pressure::None && reading.now < growing_until_ &&
         freed < kNearUnits * plan_.unit) {
         shrunk = std::move(purged);
@@ -95,7 +97,8 @@ std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, P
 bool ReclaimPolicy::state_has_garbage(const SpaceReading& reading, Pressure pressure) const {
     const uint64_t stored = sum_of(reading.groups, &GroupSpace::stored_bytes);
     const uint64_t churn = reading.state_churn_bytes - churn_seen_;
-    // No group shrinks for what was removed just before the last stop, or with a lost replica.
+    // Data that was removed just before the last stop, or together with a lost replica, makes no
+    // group shrink. So the files are compared with the stored bytes even when there is room.
     if (pressure == Pressure::None) {
         return (!compacted_all_ || churn >= reading.state_file_bytes / 2) &&
                reading.state_file_bytes >= 4 * stored + 4 * plan_.unit;
@@ -151,6 +154,7 @@ void ReclaimPolicy::plan_histories(const SpaceReading& reading, ReclaimWork& wor
     uint64_t garbage = 0;
     for (const GroupSpace& group : reading.groups) {
         Level& level = levels_[group.id];
+        // The counter may restart when the group is loaded again.
         level.trimmed = std::min(level.trimmed, group.trimmed_bytes);
         if (group.trimmed_bytes == level.trimmed) continue;
         garbage += group.trimmed_bytes - level.trimmed;
@@ -165,8 +169,8 @@ void ReclaimPolicy::plan_histories(const SpaceReading& reading, ReclaimWork& wor
     last_groups_ = std::move(trimmed);
 }
 
-// A pass can come too early: a follower holds the log back, or removals are not written yet. An
-// idle node would keep that garbage for good, so it looks again a few times.
+// A compaction can come too early: a follower holds the log back, or removals are not written yet.
+// An idle node would keep that garbage for good, so the check is repeated after 5, 10, 20 and 40 s.
 void ReclaimPolicy::follow_up(const SpaceReading& reading, ReclaimWork& work) {
     if (follow_up_after_.count() == 0 || !reading.periodic || reading.compacting_state) return;
     if (reading.now < std::max(compacted_at_ + follow_up_after_, growing_until_)) return;
@@ -177,7 +181,8 @@ void ReclaimPolicy::follow_up(const SpaceReading& reading, ReclaimWork& work) {
     }
     const uint64_t stored = sum_of(reading.groups, &GroupSpace::stored_bytes);
     if (retry_delay_.count() != 0 || reading.state_file_bytes < 2 * stored + plan_.margin) return;
-    // A large state may consist of sessions, which another pass would only rewrite.
+    // stored_bytes counts only messages, so a large state may consist of sessions. Another full
+    // compaction would only rewrite them.
     if (last_groups_.empty() && reading.state_file_bytes > kNearUnits * plan_.unit) return;
     work.flush = true;
     work.compact_state = true;
@@ -190,7 +195,8 @@ void ReclaimPolicy::plan_log(const SpaceReading& reading, Pressure pressure, Rec
     const uint64_t worthwhile = full ? plan_.margin / 4 : 2 * plan_.unit;
     const uint64_t flush_at =
         pressure == Pressure::None ? flush_log_bytes_ : std::min(flush_log_bytes_, worthwhile);
-    // What a follower holds back is no reason to flush more than once a second.
+    // Log bytes that a follower holds back survive a flush. So between the periodic readings, only
+    // growth above the lowest size counts.
     log_low_ = std::min(log_low_, bytes);
     // A large state keeps its log for long, so only its growth counts while there is room.
     uint64_t short_lived = 0;

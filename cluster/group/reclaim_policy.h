@@ -1,9 +1,9 @@
 // Decides when to flush and compact so that removed data gives its disk space back.
 //
-// RocksDB compacts when data is written, not when it is removed, and a full node writes nothing.
-// So space is reclaimed after a queue has shrunk or a history has deleted segments, and more
-// eagerly the nearer the disk is to full.
-// Each compaction has to be worth its cost: what it may free is a fixed part of what it rewrites.
+// RocksDB compacts when data is written, not when it is removed, and a full node writes nothing. So
+// space is reclaimed after a queue has shrunk or a history has deleted segments, and more eagerly
+// the nearer the disk is to full. Each compaction has to be worth its cost: it must be able to free
+// a fixed fraction of what it rewrites.
 //
 // *Thread*: the housekeeper's; no I/O and no clock. *Owner*: the SpaceReclaimer. *Errors*: none.
 #pragma once
@@ -28,7 +28,7 @@ struct GroupSpace {
 
 struct SpaceReading {
     std::chrono::nanoseconds now{};
-    bool periodic = false;  // taken once a second; otherwise because much was written
+    bool periodic = false;  // true for the reading of each second; false for one after many writes
     uint64_t headroom = 0;  // bytes until the disk is full
     uint64_t log_file_bytes = 0;
     uint64_t state_file_bytes = 0;
@@ -39,11 +39,11 @@ struct SpaceReading {
 };
 
 struct ReclaimWork {
-    bool flush = false;  // the state, which lets the logs be cut; before the rest
+    bool flush = false;  // flush the state, so that logs can be truncated; precedes compact_state
     bool compact_log = false;
     bool compact_state = false;
-    std::vector<GroupId> groups;         // of compact_state; empty: all
-    uint64_t held_log_max = UINT64_MAX;  // of each group
+    std::vector<GroupId> groups;         // the groups whose state to compact; empty: all
+    uint64_t held_log_max = UINT64_MAX;  // log bytes that a group may keep for slow followers
 };
 
 class ReclaimPolicy {
@@ -52,16 +52,16 @@ class ReclaimPolicy {
         : plan_(plan), flush_log_bytes_(flush_log_bytes) {}
 
     [[nodiscard]] ReclaimWork decide(const SpaceReading& reading);
-    // The last compaction of the state has ended. One that failed is repeated, ever more rarely.
+    // Reports the end of a compaction of the state. A failed one is retried with a growing delay.
     void state_compacted(std::chrono::nanoseconds now, bool ok);
 
   private:
     enum class Pressure : uint8_t { None, Near, Full };
     struct Level {
-        uint64_t peak = 0;     // since the group was last compacted
-        uint64_t last = 0;     // at the last periodic reading
-        uint64_t purged = 0;   // when the group was last compacted
-        uint64_t trimmed = 0;  // the same
+        uint64_t peak = 0;     // highest stored_bytes since the group was last compacted
+        uint64_t last = 0;     // stored_bytes at the last periodic reading
+        uint64_t purged = 0;   // GroupSpace::purged at the last compaction
+        uint64_t trimmed = 0;  // GroupSpace::trimmed_bytes at the last compaction
     };
 
     [[nodiscard]] std::vector<GroupId> shrunk_groups(const SpaceReading& reading,
@@ -75,15 +75,17 @@ class ReclaimPolicy {
     const storage::DiskPlan plan_;
     const uint64_t flush_log_bytes_;
     std::map<GroupId, Level> levels_;
-    uint64_t log_low_ = 0;  // least bytes of all logs since the last flush
-    // At the last compaction of the whole state. What an earlier process left is unknown.
+    uint64_t log_low_ = 0;  // the lowest total size of the logs since the last flush
+    // state_churn_bytes at the last compaction of the whole state. Until there has been one
+    // (compacted_all_), the garbage that an earlier process left is unknown.
     uint64_t churn_seen_ = 0;
     bool compacted_all_ = false;
-    std::chrono::nanoseconds next_shrink_{};  // no shrunk group is compacted before
+    std::chrono::nanoseconds next_shrink_{};  // no shrunk group is compacted before this time
     std::chrono::nanoseconds growing_until_{};
     std::chrono::nanoseconds eager_until_{};
     std::chrono::nanoseconds compacted_at_{};
-    std::chrono::nanoseconds follow_up_after_{};  // from compacted_at_; 0: none is due
+    std::chrono::nanoseconds follow_up_after_{};  // counted from compacted_at_; 0: none is due
+    // The groups of the last compaction of the state; empty if it covered all of them.
     std::vector<GroupId> last_groups_;
     std::chrono::nanoseconds retry_delay_{};  // 0: the last compaction did not fail
     std::chrono::nanoseconds retry_at_{};

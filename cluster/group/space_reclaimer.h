@@ -1,8 +1,7 @@
-// Keeps the volume from filling with what is no longer needed, by carrying out the
-// ReclaimPolicy.
+// Carries out the ReclaimPolicy, so that the volume does not fill with removed data.
 //
-// *Thread*: the housekeeper's. Each store is compacted on a thread that lives as long as that
-// takes. *Owner*: the Housekeeper; engine, watch and log outlive it. *Errors*: a compaction without
+// *Thread*: the housekeeper's. Each compaction runs on a thread of its own. *Owner*: the
+// Housekeeper; the engine, watch and log outlive the reclaimer. *Errors*: a compaction that lacks
 // room is logged and repeated; RocksDB reports other failures to the engine.
 #pragma once
 
@@ -20,11 +19,11 @@
 
 namespace quorate::cluster {
 
-// One line for each threshold between `before` and the reading.
+// Logs one line for each threshold that was crossed between `before` and `now`.
 void log_disk_change(const Log& log, storage::DiskState before, const storage::DiskReading& now);
 
-// Refills the reserve, unless that would take more than half of what a threshold that the user has
-// set still allows: the reserve counts as used space.
+// Refills the reserve file. The reserve counts as used space, so this does nothing if it would take
+// more than half of the room that is left below a threshold that the user has set.
 void refill_reserve(storage::RocksEngine& engine, const storage::DiskMarks& marks);
 
 class SpaceReclaimer {
@@ -37,7 +36,8 @@ class SpaceReclaimer {
     SpaceReclaimer(const SpaceReclaimer&) = delete;
     SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
-    // `flush` flushes the state and has the logs cut; its error is the result.
+    // Starts the work that the policy asks for. `flush` must flush the state and have the logs
+    // truncated; its error is returned.
     [[nodiscard]] Status tend(std::chrono::nanoseconds now, bool periodic,
                               std::vector<GroupSpace> groups, const std::function<Status()>& flush);
     // Cancels the compactions and waits for them.
@@ -51,7 +51,7 @@ class SpaceReclaimer {
     const Log* const log_;
     ReclaimPolicy policy_;
     std::atomic<bool> cancelled_{false};
-    std::future<Status> log_compaction_;  // both: valid until collected
+    std::future<Status> log_compaction_;  // Each future is valid until collect() takes its result.
     std::future<Status> state_compaction_;
 };
 

@@ -1,8 +1,8 @@
-// The first entries of the last terms that a state has applied. They travel with its snapshots, so
-// that a replica can tell whether a snapshot continues its own entries or replaces them.
+// The first entry of each of the latest terms that a state has applied. Snapshots carry the list,
+// so that a replica can tell whether a snapshot continues its own entries or replaces them.
 //
-// An older release adds none. Each one that is listed is still true.
-// Thread: its owner's; a value. Errors: Corrupt and Io of the store. Spec: R-8.
+// An older release adds no entries, so the list may have gaps, but every listed entry is correct.
+// Thread: the owner's; this is a plain value. Errors: Corrupt, and the store's Io. Spec: R-8.
 #pragma once
 
 #include <algorithm>
@@ -19,12 +19,13 @@ class TermStarts {
   public:
     static constexpr std::size_t kMax = 64;
 
-    // Requires: committed, and the first of its term.
+    // Requires: `first` is committed, and is the first entry of its term.
     void add(EntryId first) {
         if (starts_.size() >= kMax) starts_.erase(starts_.begin());
         starts_.push_back(first);
     }
-    // Whether no log has both these entries and that one.
+    // Returns true if no log can hold both the listed entries and `entry`. In one log, an entry
+    // lies at or after the start of a term exactly if its own term is at least that term.
     [[nodiscard]] bool contradict(EntryId entry) const {
         return std::ranges::any_of(starts_, [entry](EntryId start) {
             return (start.index <= entry.index) != (start.term <= entry.term);

@@ -6,7 +6,7 @@
 namespace quorate::link {
 namespace {
 
-// Failures further apart than this are unrelated. Longer than the pause between two attempts.
+// Failures further apart than this are unrelated. It exceeds the pause between two attempts.
 constexpr std::chrono::seconds kUnrelatedAfter{30};
 constexpr std::size_t kDistinctTextsMax = 16;
 
@@ -18,7 +18,7 @@ std::optional<LogLevel> FailureLog::note(const std::string& text, bool urgent, T
     last_ = now;
     if (!urgent && now - *began_ < grace_) return LogLevel::Debug;
     const bool fresh = texts_.size() < kDistinctTextsMax && texts_.insert(text).second;
-    // Another cause, such as the next pod of a rollout, gets its own time to pass.
+    // A new cause, such as the next pod of a rollout, restarts the wait before the warning.
     if (fresh) first_ = now;
     if (fresh && urgent) return LogLevel::Warn;
     if (now - first_ >= warn_after_ && !std::exchange(warned_, true)) return LogLevel::Warn;

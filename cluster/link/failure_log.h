@@ -27,26 +27,26 @@ class FailureLog {
     explicit FailureLog(std::chrono::milliseconds warn_after, std::chrono::milliseconds grace = {})
         : warn_after_(warn_after), grace_(std::min(grace, warn_after)) {}
 
-    // The level at which this failure is to be logged; nothing for a repetition. `urgent`: it will
-    // not pass by itself.
+    // Returns the level at which to log this failure, or nothing for a repetition. `urgent` means
+    // that the failure will not pass by itself.
     [[nodiscard]] std::optional<LogLevel> note(const std::string& text, bool urgent, TimePoint now);
-    // The failures are over.
+    // Forgets the failures. Call it when they have ended.
     void clear();
 
   private:
     std::chrono::milliseconds warn_after_;
     std::chrono::milliseconds grace_;
-    std::optional<TimePoint> began_;  // the first failure of any text
-    TimePoint first_{};               // that of the newest text
+    std::optional<TimePoint> began_;  // when the first failure occurred
+    TimePoint first_{};               // when the newest text first occurred
     TimePoint last_{};
     bool warned_ = false;
     std::set<std::string> texts_;
 };
 
-// Info for a refusal that occurs while members or addresses change; otherwise Warn.
+// Returns Info for a refusal that is normal while members or addresses change, and otherwise Warn.
 [[nodiscard]] LogLevel level_of(LinkRefusal refusal);
 
-// Does nothing without a level.
+// Does nothing if `level` is empty.
 void log_at(const Log& log, std::optional<LogLevel> level, LogMessage message,
             std::initializer_list<LogField> fields);
 

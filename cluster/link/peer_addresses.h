@@ -22,14 +22,14 @@ class PeerAddresses {
     // Returns whether the candidates have changed.
     bool add_hint(const std::string& address);
 
-    // A stream is up at that address, which replaces all hints.
+    // Records that a stream is up at this address, which replaces all hints.
     void confirm(const std::string& address) { hints_ = {address}; }
     void clear_hints() { hints_.clear(); }
 
     [[nodiscard]] bool resolved() const { return !resolved_.empty(); }
-    // Empty: there is none.
+    // Returns an empty string if there is no hint.
     [[nodiscard]] std::string newest_hint() const { return hints_.empty() ? "" : hints_.front(); }
-    // The most likely first, without repetitions.
+    // Returns the addresses to try, the most likely first and without duplicates.
     [[nodiscard]] std::vector<std::string> candidates() const;
 
   private:

@@ -1,10 +1,10 @@
 // Limits how often a node writes to its peers in one class of traffic.
 //
-// Every thread writes to every peer at the end of its turn, so without a limit the messages grow
-// with threads and peers while the batches shrink. The gate allows one write to each peer in an
-// interval, on average. A node that writes less never waits, and one that has paused may write
-// kBurstIntervals times as much, so that the steps of a lone message pass at once. No write waits
-// for longer than one interval.
+// Every thread writes to every peer at the end of its iteration. Without a limit, the number of
+// messages would grow with threads and peers while the batches shrink. The gate allows one write to
+// each peer per interval, on average. A node that writes less never waits. One that has paused may
+// write kBurstIntervals times as much, so that the steps of a lone message pass at once. No write
+// waits for longer than one interval.
 //
 // Pure. Thread: one at a time; time is an argument. Owner: the LinkCore. Errors: none.
 #pragma once
@@ -20,8 +20,8 @@ struct WritePace {
     // The automatic interval allows 10,000 writes a second, whatever the number of peers.
     static constexpr std::chrono::microseconds kPerPeer{100};
 
-    std::chrono::nanoseconds interval{0};       // zero: kPerPeer for each peer
-    std::chrono::nanoseconds automatic_max{0};  // bounds that; zero: nothing waits
+    std::chrono::nanoseconds interval{0};       // zero: automatic, kPerPeer for each peer
+    std::chrono::nanoseconds automatic_max{0};  // caps the automatic interval; zero: no waiting
 
     [[nodiscard]] std::chrono::nanoseconds interval_for(std::size_t peers) const {
         if (interval.count() > 0) return interval;

@@ -1,7 +1,7 @@
-// A thread that makes the writes which had to wait. The deadlines of gRPC's completion queue count
-// whole milliseconds, and moving one would wake a link thread.
+// A thread that makes the writes which had to wait. gRPC's completion queue cannot serve as the
+// timer: its deadlines count whole milliseconds, and moving one would wake a link thread.
 //
-// Thread: call_at() any. Owner: the LinkCore. Errors: none.
+// Thread: any thread may use call_at(). Owner: the LinkCore. Errors: none.
 #pragma once
 
 #include <chrono>
@@ -16,7 +16,7 @@ namespace quorate::link {
 
 class WriteTimer {
   public:
-    using Time = std::chrono::nanoseconds;  // of the steady clock
+    using Time = std::chrono::nanoseconds;  // since the steady clock's epoch
 
     explicit WriteTimer(std::function<void()> due);
     ~WriteTimer() { stop(); }
@@ -27,7 +27,7 @@ class WriteTimer {
 
     // `due` is called once, at the earliest time that was asked for since its last call.
     void call_at(Time at);
-    // Waits for a call that is under way. None follows.
+    // Waits for a running call of `due`. No further call follows.
     void stop();
 
   private:

@@ -19,7 +19,7 @@ constexpr std::size_t kAddressCacheBytesMax = std::size_t{128} << 10U;
 
 CachedAddresses parse_address_cache(std::string_view text) {
     CachedAddresses out;
-    // A last line without its end may be cut short.
+    // A last line without a newline may be truncated, so it is ignored.
     for (std::size_t end = text.find('\n'); end != std::string_view::npos; end = text.find('\n')) {
         const std::string_view line = text.substr(0, end);
         text.remove_prefix(end + 1);

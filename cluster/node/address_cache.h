@@ -1,6 +1,6 @@
-// The file `peers` of the data directory: the numeric address at which each member was
-// reached last. A node that restarts tries it first, because DNS may still give the
-// addresses from before a rolling restart. One that has lost `meta` finds its cluster by it.
+// The file `peers` of the data directory holds the numeric address at which each member was last
+// reached. A node that restarts tries that address first, because DNS may still give those from
+// before a rolling restart. A node that has lost `meta` uses the file to find its cluster.
 //
 // One line per member: `NODE HOST:PORT`. The file is a hint only: it is not synced, and lines that
 // cannot be read are skipped.
@@ -32,12 +32,12 @@ class AddressCache {
     [[nodiscard]] const CachedAddresses& addresses() const { return addresses_; }
     // Sets Member::last_address.
     void fill_in(std::vector<link::Member>& members) const;
-    // Writes the file if an address has changed. Members without a link keep theirs.
+    // Writes the file if an address has changed. A member whose link is down keeps its old address.
     [[nodiscard]] Status update(const std::vector<link::LinkState>& links);
 
   private:
     std::string path_;
-    CachedAddresses addresses_;  // as in the file
+    CachedAddresses addresses_;  // the contents of the file
 };
 
 }  // namespace quorate::cluster

@@ -24,7 +24,7 @@ bool NameReconciler::pending(const MetaState& meta, NodeId self) const {
 NameReconciler::Obstacle NameReconciler::obstacle_in(const MetaState& meta, NodeId self) const {
     if (!allows(meta.cluster().feature_level, Feature::RenameNode)) return Obstacle::FeatureLevel;
     if (meta.node_named(name_) != NodeId()) return Obstacle::NameTaken;
-    // The other nodes would refuse every new link of this one.
+    // If the certificate lacks the new name, the other nodes would refuse this node's new links.
     if (tls_ && !link::certificate_names(*tls_, link_cluster_id(meta.cluster_id()), self, name_))
         return Obstacle::Certificate;
     return Obstacle::None;

@@ -1,11 +1,11 @@
 // Makes `meta` record this node under its configured name.
 //
-// The recorded name decides whom a node with an empty disk replaces, and which certificate the
-// other nodes accept. It differs from the configured one after node.name was changed, and in data
-// directories below feature level 5 that ran alone or were restored (`node-1`).
+// The recorded name decides which member a node with an empty disk replaces, and which certificate
+// the other nodes accept. It differs from the configured name after node.name was changed, and in
+// data directories below feature level 5 that ran standalone or were restored (`node-1`).
 //
-// Thread: step(): that of NodeControl; pending(): any. Owner: NodeControl; outlives the workers.
-// Errors: logged once for each cause; the node keeps its recorded name and tries again.
+// Thread: NodeControl's for step(), any for pending(). Owner: NodeControl; it outlives the workers.
+// Errors: each cause is logged once; the node keeps its recorded name and tries again.
 #pragma once
 
 #include <atomic>
@@ -22,13 +22,13 @@ namespace quorate::cluster {
 
 class NameReconciler {
   public:
-    // `tls`: this node's files for the links, if they use TLS.
+    // `tls` names this node's files for the links, if they use TLS.
     NameReconciler(std::string name, std::optional<link::LinkTlsFiles> tls, MetaAsker& asker,
                    const Log& log);
 
-    // Requires: `meta` has applied this start of the node.
+    // Requires: the local `meta` has applied this incarnation's StartNode.
     void step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now);
-    // The recorded name is about to change.
+    // Returns true if the recorded name differs from the configured one, and no obstacle is known.
     [[nodiscard]] bool pending(const MetaState& meta, NodeId self) const;
 
   private:

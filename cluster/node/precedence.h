@@ -1,6 +1,7 @@
-// Which of two clusters goes on when one is a seed of the other. Only a sole member ever yields.
+// Decides which of two clusters continues when a node of one is a seed of the other. Only a cluster
+// with a single member ever yields.
 //
-// Pure. Thread: any. Errors: decoding gives nothing for other bytes. Spec: docs/membership.md.
+// Pure. Thread: any. Errors: decode() returns nothing for invalid bytes. Spec: docs/membership.md.
 #pragma once
 
 #include <cstdint>
@@ -13,11 +14,11 @@
 
 namespace quorate::cluster {
 
-// What a cluster would lose by yielding, ascending. The values cross links.
+// What a cluster would lose by yielding, in ascending order. The values are sent between nodes.
 enum class Stake : uint8_t {
     Nothing = 0,  // a sole member without client data, users, ACL lists or connectors
-    Data = 1,     // a sole member with some
-    Settled = 2,  // it never yields: it has more members, or no seeds
+    Data = 1,     // a sole member that has any of those
+    Settled = 2,  // a cluster that never yields: it has more members, or no seeds
 };
 
 struct Precedence {

@@ -1,4 +1,4 @@
-// What `/readyz` says while a node copies what the one before it held.
+// Builds the text of `/readyz` while a node copies the replicas of the node that it replaces.
 //
 // Pure. Thread: any. Errors: none.
 #pragma once
@@ -9,8 +9,8 @@
 
 namespace quorate::cluster {
 
-// Names the first of awaited_groups(); empty if there are none. The overview looks for the first
-// word.
+// Returns a text that names the first few of awaited_groups(), or "" if there are none. The cluster
+// overview and the broker's start recognize it by its first word, "replacing".
 [[nodiscard]] std::string replacing_text(const MetaState& meta, NodeId self,
                                          const LeaderlessFor& leaderless_for);
 

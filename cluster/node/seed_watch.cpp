@@ -12,7 +12,8 @@ namespace {
 
 constexpr std::chrono::seconds kSeedDeadline{1};
 constexpr std::chrono::seconds kSeedPeriod{2};
-constexpr int kRivalLooksMax = 15;  // after which a rival is taken not to know of this node
+// A rival that has not yielded after this many polls is assumed not to know of this node.
+constexpr int kRivalLooksMax = 15;
 
 // Calls `start(key, reply)` for all keys at once. Returns the replies that came within `limit`.
 template <typename Value, typename Keys, typename Start>
@@ -79,7 +80,8 @@ std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) const {
         if (!seed.ok() || seed->cluster_id == 0 || seed->cluster_id == options_.abandoned ||
             seed->self.id == self_.candidate)
             continue;
-        if (seed->cluster_id == self_.cluster_id) return std::nullopt;  // so it is no sole member
+        // not a sole member after all
+        if (seed->cluster_id == self_.cluster_id) return std::nullopt;
         foreign.insert(address);
         clusters[address] = seed->cluster_id;
     }
@@ -97,6 +99,7 @@ std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) const {
         }
         if (!other || (best && other->below(best->precedence))) continue;
         const bool outranks = own.below(*other);
+        // A lower cluster that is still starting ought to yield, and is no rival until it serves.
         if (!outranks && !other->serving) continue;
         best = {address, *other, describe_foreign_seed(own.cluster_id, address, other->cluster_id),
                 outranks};

@@ -1,7 +1,7 @@
-// Finds the cluster among the seeds of a sole member to which that member has to yield.
+// Polls the seeds of a cluster's sole member for another cluster to which that member must yield.
 //
-// Thread: look() and start() on the main thread, then one of its own. Owner: ClusterNodes.
-// Errors: none; a seed that does not answer counts for nothing. Spec: docs/membership.md.
+// Thread: the main thread calls look() and start(); start() creates the thread `seed-watch`.
+// Owner: ClusterNodes. Errors: none; a silent seed is ignored. Spec: docs/membership.md.
 #pragma once
 
 #include <condition_variable>
@@ -28,25 +28,26 @@ class SeedWatch {
     struct Rival {
         std::string address;
         Precedence precedence;
-        std::string what;       // for the operator
-        bool outranks = false;  // otherwise it serves, and ought to yield
+        std::string what;       // a description for the operator
+        bool outranks = false;  // false: the rival ought to yield, but is serving
     };
 
-    // `own` tells the stake, and whether this node serves.
+    // `own` returns this node's stake, and whether it serves.
     SeedWatch(link::LinkHost& links, BootstrapOptions options, BootstrapRecord self,
               std::function<Precedence()> own)
         : links_(links),
           options_(std::move(options)),
           self_(std::move(self)),
           own_(std::move(own)) {}
-    // Stop the links first, or this waits for the seeds.
+    // Stop the links first, or the destructor waits for the seeds' answers.
     ~SeedWatch();
     SeedWatch(const SeedWatch&) = delete;
     SeedWatch& operator=(const SeedWatch&) = delete;
 
-    // Asks every seed once. `patient`: it also waits for slow DNS.
+    // Asks every seed once, and returns the highest rival. With `patient`, it waits for slow DNS.
     [[nodiscard]] std::optional<Rival> look(bool patient) const;
-    // Repeats that until the cluster is settled, or a rival outranks it or fails to yield.
+    // Repeats look() until this node's stake is Settled, or until a rival outranks this node or
+    // fails to yield. In the last two cases it calls `found`.
     void start(std::function<void(const Rival&)> found);
 
   private:
@@ -55,7 +56,7 @@ class SeedWatch {
     [[nodiscard]] std::set<std::string> addresses(bool patient) const;
     [[nodiscard]] Answers ask(const std::set<std::string>& addresses, link::QuestionKind kind,
                               const std::string& bytes) const;
-    // False: it is being destroyed.
+    // Waits for one period. Returns false if the SeedWatch is being destroyed.
     [[nodiscard]] bool pause();
 
     link::LinkHost& links_;

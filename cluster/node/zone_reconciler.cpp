@@ -6,7 +6,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::seconds kSetZoneEvery{2};
-// A new cluster is below the level until its last founder has started.
+// A new cluster lacks Feature::Zones until its last founder has started, so the log line waits.
 constexpr std::chrono::seconds kReportDeferralAfter{10};
 
 }  // namespace

@@ -1,8 +1,7 @@
-// Makes `meta` record this node's configured zone. Without one, the record stays as it is, so a
-// start at which the zone could not be found out moves no replica.
+// Makes `meta` record this node's configured zone. If none is configured, the record stays as it
+// is, so a start at which the zone could not be determined moves no replica.
 //
-// Thread: that of NodeControl. Owner: NodeControl. Errors: it asks again until the zone is
-// recorded.
+// Thread: NodeControl's. Owner: NodeControl. Errors: none; it retries until the zone is recorded.
 #pragma once
 
 #include <chrono>
@@ -19,7 +18,7 @@ class ZoneReconciler {
   public:
     ZoneReconciler(std::string zone, MetaAsker& asker, const Log& log);
 
-    // Requires: `meta` has applied this start of the node.
+    // Requires: the local `meta` has applied this incarnation's StartNode.
     void step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now);
 
   private:

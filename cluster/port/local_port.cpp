@@ -24,7 +24,8 @@ bool LocalPort::take_credit(std::size_t bytes) {
     return true;
 }
 
-// Answers come roughly in the order of the publishes; which one is paid back first does not matter.
+// Returns the credit of the oldest publish. Answers come roughly in the order of the publishes, and
+// it does not matter whose bytes are returned first.
 void LocalPort::return_credit() {
     if (outstanding_.empty()) return;
     at_workers_.answered({1, outstanding_.front()});
@@ -43,7 +44,7 @@ bool LocalPort::publish_in_order(WorkerId via, Ticket ticket, const mqtt::Messag
     if (!take_credit(message.payload.size() + message.topic.size())) return false;
     const uint8_t skip = skip_loops ? WorkerParcel::kSkipLoops : 0;
     outbound_.worker(via).owned.add(ticket, WorkerParcel::kInOrder | skip, message);
-    // The publisher's previous message may be in this turn's parcel for another worker.
+    // The publisher's previous message may be in this iteration's parcel for another worker.
     if (!skip_loops) outbound_.post_atomically();
     return true;
 }
@@ -123,7 +124,7 @@ void LocalPort::send_routes() {
     Exchange& exchange = context_.exchange;
     auto parcel = std::make_unique<LoopParcel>();
     parcel->from = local_port(outbound_.self());
-    std::erase(route_tokens_, uint64_t{0});  // nobody waits for those
+    std::erase(route_tokens_, uint64_t{0});  // token 0 asks for no answer
     parcel->shown = std::exchange(route_tokens_, {});
     context_.directory.change(std::exchange(route_ops_, {}), [&exchange, loop = context_.loop,
                                                               held = std::move(parcel)]() mutable {

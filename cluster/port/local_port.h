@@ -1,10 +1,10 @@
-// LoopPort of a loop on a standalone node: the loop matches its publishes itself, and sends them
-// straight to the workers and the other loops.
+// The LoopPort of an event loop on a standalone node. The loop matches its publishes itself, and
+// sends them straight to the workers and the other loops.
 //
-// Credits: a loop may have so many publishes and bytes unanswered at owners, and so many at
-// each other loop; beyond that `publish_to_owner`, `publish_to_group` and `loops_ready` refuse and
-// the front-end stops taking PUBLISH from that socket. `LoopSink::on_credit` follows when half of
-// it is free again.
+// Credit: LoopCredit limits the publishes and bytes that a loop has unanswered at the
+// workers, and at each other loop. Beyond that, `publish_to_owner`, `publish_to_group` and
+// `loops_ready` refuse, and the front-end stops taking PUBLISH from that socket.
+// `LoopSink::on_credit` follows when half of the credit is free again.
 #pragma once
 
 #include <deque>
@@ -42,12 +42,13 @@ class LocalPort final : public PortBase {
     [[nodiscard]] bool take_credit(std::size_t bytes);
     void return_credit();
     void return_loop_credit(LoopId loop, std::size_t answers);
-    // At most half of every credit is in use.
+    // Returns true if at most half of every credit is in use.
     [[nodiscard]] bool relaxed() const;
 
-    Credit at_workers_;                    // of publishes,
-    std::deque<std::size_t> outstanding_;  // and their bytes, in the order they were taken
-    // What another loop has of this one and has not answered. Its bytes are paid back by shares.
+    Credit at_workers_;                    // for publishes that the workers have not answered
+    std::deque<std::size_t> outstanding_;  // the sizes of those publishes, oldest first
+    // For each loop, the publishes from this loop that it has not answered. An answer returns the
+    // average size of those publishes.
     std::vector<Credit> at_loops_;
 };
 

@@ -118,7 +118,7 @@ void PortBase::keep_answered(PublishBatch& batch) {
 bool PortBase::give_messages(Waiting& waiting, std::chrono::nanoseconds now) {
     LoopParcel& parcel = *waiting.parcel;
     if (now - waiting.since > context_.qos0_wait) {
-        waiting.since = std::chrono::nanoseconds::max();  // once
+        waiting.since = std::chrono::nanoseconds::max();  // so that this runs once per parcel
         const uint64_t bytes = parcel.message_bytes();
         keep_answered(parcel.publishes);
         context_.exchange.done(outbound_.self(), bytes - parcel.message_bytes());
@@ -138,7 +138,7 @@ bool PortBase::give_messages(Waiting& waiting, std::chrono::nanoseconds now) {
 void PortBase::give_answers(const LoopParcel& parcel) {
     for (const GroupAnswer& answer : parcel.answers)
         on_answer(answer);
-    // After the answers: a connection that was attached in the same turn is known by then.
+    // These follow the answers, so that a connection attached in the same iteration is known.
     for (const LetGoRequest& request : parcel.let_go)
         sink_.on_let_go(request);
     for (const BacklogNotice& notice : parcel.backlogs)
@@ -156,13 +156,14 @@ void PortBase::on_answer(const GroupAnswer& routed) {
     if (!shard || shard->value() >= lanes_.size()) return;
     LaneClient& client = lane(*shard);
     if (routed.answer.code == AnswerCode::Gap) {
+        // A shard that expects a command which it had answered has lost committed entries.
         if (client.forgotten(routed.answer.number, routed.answer.expected))
             context_.exchange.note_rollback(routed.group);
         client.gap(routed.answer.number, outbound_.commands(routed.group));
         return;
     }
-    // Nothing was applied, and nothing of this start will be: told "committed", a PUBREL would
-    // leave for what the next connection is sent again.
+    // This incarnation is down, so the command will never be applied. The sink must not take it for
+    // committed: it would send PUBREL for a message that the next connection gets again.
     if (routed.answer.code == AnswerCode::Fenced) return;
     const bool was_full = client.full();
     const bool was_crowded = client.crowded();

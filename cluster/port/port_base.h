@@ -1,9 +1,9 @@
-// What the LoopPort of a loop does alike on a standalone node (LocalPort) and in a cluster
-// (NodeLoopPort): commands in its lanes, its route table, and the parcels that come for its sink.
+// What an event loop's LoopPort does both on a standalone node (LocalPort) and in a cluster
+// (NodeLoopPort): it keeps the command lanes, reads the route table, and gives parcels to the sink.
 //
-// QoS 0 has no answers and no credit: Outbound::admit drops it. So does the port when the loop has
-// not got to it in qos0_wait: what came behind it waits as well, answers to CONNECT among it, and a
-// flood that fits into memory may be the work of minutes.
+// QoS 0 has no answers and no credit, so Outbound::admit drops it under overload. The port also
+// drops it if the loop has not handled it within qos0_wait. Everything behind it waits too,
+// including answers to CONNECT, and a flood that fits into memory may take minutes to deliver.
 #pragma once
 
 #include <atomic>
@@ -23,10 +23,10 @@ namespace quorate::cluster {
 
 struct LoopCredit {
     uint32_t publishes_max = 16'384;       // unanswered at owners and groups
-    uint64_t bytes_max = 64ULL << 20;      // of them; one may be larger when it is alone
+    uint64_t bytes_max = 64ULL << 20;      // their bytes; a lone publish may be larger
     uint32_t loop_publishes_max = 16'384;  // unanswered at one other loop
     uint64_t loop_bytes_max = 32ULL << 20;
-    LaneWindow lane{};  // of the commands for each shard
+    LaneWindow lane{};  // limits the unanswered commands to each shard
 };
 
 class PortBase : public LoopPort {
@@ -39,11 +39,11 @@ class PortBase : public LoopPort {
         Incarnation incarnation;
         uint32_t workers = 1;
         LoopCredit credit;
-        std::span<const std::atomic<uint64_t>> retained_in{};  // messages, by shard
-        const OtherNodes* others = nullptr;  // outlives the port; null: there are none
-        std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
+        std::span<const std::atomic<uint64_t>> retained_in{};  // retained messages, by shard
+        const OtherNodes* others = nullptr;  // outlives the port; null on a standalone node
+        std::chrono::milliseconds publish_timeout{10'000};  // used only in a cluster
         std::chrono::milliseconds qos0_wait{1'000};
-        uint32_t feature_level = kFeatureLevel;  // of a node that is alone
+        uint32_t feature_level = kFeatureLevel;  // used only on a standalone node
     };
     // `sink` outlives the port.
     PortBase(const Context& context, LoopSink& sink);
@@ -69,19 +69,20 @@ class PortBase : public LoopPort {
     const ShardLayout& layout() const final { return context_.layout; }
 
   protected:
-    // What this loop is not done with, and since when it could be.
+    // A parcel that this loop has not finished, and the time from which it could have handled it.
     struct Waiting {
         std::unique_ptr<LoopParcel> parcel;
         std::chrono::nanoseconds since{0};
     };
 
-    // Moves the mailbox into arrived_, and returns the time after that.
+    // Moves the mailbox's parcels into arrived_, and returns the time after doing so.
     std::chrono::nanoseconds take_mail(const Clock& clock);
-    // False when the sink has no time for the rest of it.
+    // Gives the parcel's messages to the sink. Returns false if the sink has run out of time for
+    // this iteration; call it again later with the same parcel.
     [[nodiscard]] bool give_messages(Waiting& waiting, std::chrono::nanoseconds now);
-    // Drops and counts the others: QoS 0, which nobody asks about.
+    // Keeps the publishes that need an answer. Drops and counts the others, which are QoS 0.
     void keep_answered(PublishBatch& batch);
-    // The sections from LoopParcel::answers to LoopParcel::outbox_reports.
+    // Gives the sink the lists from LoopParcel::answers to LoopParcel::outbox_reports.
     void give_answers(const LoopParcel& parcel);
     virtual void on_shared(const SharedDelivery& delivery) { sink_.on_shared(delivery); }
 
@@ -90,16 +91,17 @@ class PortBase : public LoopPort {
     Outbound outbound_;
     Directory::Tables::Reader reader_;
     std::vector<std::unique_ptr<LaneClient>> lanes_;  // by shard
-    std::deque<Waiting> arrived_;                     // the first may be given in part
+    std::deque<Waiting> arrived_;                     // the first may be partly delivered
     std::vector<DirectoryOp> route_ops_;
-    std::vector<uint64_t> route_tokens_;  // one for each op
+    std::vector<uint64_t> route_tokens_;  // one for each of route_ops_
+    // A publish was refused for lack of credit, so the sink is due a call of on_credit().
     bool refused_ = false;
 
   private:
     LaneClient& lane(ShardId shard);
     void on_answer(const GroupAnswer& routed);
 
-    std::vector<std::unique_ptr<LoopParcel>> mail_;  // of this turn
+    std::vector<std::unique_ptr<LoopParcel>> mail_;  // a buffer for take_mail()
 };
 
 }  // namespace quorate::cluster

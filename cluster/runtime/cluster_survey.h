@@ -1,7 +1,7 @@
 // Asks all running nodes for their replicas and their impairments, as control/safety.h needs them.
-// It uses the questions that brokers ask each other, which nodes of every release answer.
+// It uses the admin requests between brokers, which nodes of every release answer.
 //
-// Thread: any that may block for some seconds. Errors: a node that does not answer is impaired.
+// Thread: any that may block for some seconds. Errors: none; a silent node counts as impaired.
 #pragma once
 
 #include <set>
@@ -18,11 +18,12 @@ class ReplicaListReply;
 
 namespace quorate::cluster {
 
-// The answer of the node `self` to the question for its replicas.
+// Fills `reply` with the answer that the node `self` gives to a request for its replicas.
 void list_replicas(const std::vector<ReplicaLook>& replicas, const std::set<GroupId>& damaged,
                    NodeId self, v1::ReplicaListReply& reply);
 
-// This node is not asked, since its broker may be waiting for a repair.
+// This node's own part of a survey. It is passed in and not requested, because this node's broker
+// may be waiting for a repair.
 struct OwnSurvey {
     NodeId node;
     std::vector<ReplicaLook> replicas;

@@ -9,7 +9,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::seconds kRescanAfter{60};
-// A store that cannot take writes any more does not wait longer for the other nodes.
+// A node whose store cannot take writes waits this long for a grant, then repairs without one.
 constexpr std::chrono::seconds kUrgentWait{20};
 constexpr std::chrono::seconds kStuckWrite{2};
 
@@ -65,6 +65,7 @@ bool DamageWatch::found_at_start() {
 bool DamageWatch::repair_due(std::chrono::nanoseconds now) {
     const auto lately = [now](const auto& time) { return time && now - *time < kRescanAfter; };
     const storage::ScrubState scrub = scrubber_.state();
+    // A failed read is only a suspicion. A scan finds out whether a file is damaged.
     if (failed_reads() != explained_reads_ && !scrub.running && !lately(scanned_at_)) {
         explained_reads_ = failed_reads();
         scanned_at_ = now;
@@ -76,15 +77,16 @@ bool DamageWatch::repair_due(std::chrono::nanoseconds now) {
     const bool damaged = is_blocked || !scrub.damaged.empty();
     const bool had_waited = awaits_repair_.exchange(damaged && others_can_rebuild(options_) &&
                                                     has_spare_voters(nodes_.summary()));
-    // The repair takes out every damaged file, so its grant has to name the cost of all of them.
+    // The repair removes every damaged file, so its grant must name all groups that this costs. The
+    // grant is therefore requested only after a full scan.
     const bool begins = awaits_repair_ && !had_waited;
     if (begins && !scrub.running) scrubber_.request();
     granted_ = grants_.may_restart(awaits_repair_ && !begins && !scrub.running);
     if (!awaits_repair_) {
         urgent_since_.reset();
         if (has_copies_ && !damaged) delete_copies(nodes_.summary());
-        // A node with the only copies serves what it can, until its store would stop taking writes.
-        // A repair that loses nothing need not wait for that.
+        // A node with the only copies serves what it can, until a blocked compaction would stop its
+        // store's writes. A repair that loses no replica need not wait for that.
         return is_blocked || (scrub.wrong_bytes && scrub.damaged_groups.empty());
     }
     const bool stuck = is_blocked && (host_.engine().state().congested() ||
@@ -99,13 +101,15 @@ RepairOrder DamageWatch::order() const {
             granted_.value_or(std::set<GroupId>()), scrub.damaged};
 }
 
-// Until every group is whole again, they may hold the last copy of something.
+// Deletes damaged/. Until every group is whole again, it may hold the last copy of some data.
 void DamageWatch::delete_copies(const ClusterSummary& summary) {
     const auto sound = [](const GroupReport& each) { return each.health == GroupHealth::Sound; };
-    // A leader shows that a majority is sound, and the rebuild may need the space.
+    // A full disk cannot wait for that, as the rebuild may need the space. It is then enough that
+    // every group has a leader, which shows that a majority is undamaged.
     const bool in_the_way = host_.disk_state() != storage::DiskState::Ample && !summary.stale &&
                             summary.leaderless == 0;
-    // Twice: a replica is sound from the start of its rebuild, which this summary may not show.
+    // The condition must hold in two calls in a row: a replica reports Sound from the start of its
+    // rebuild, and this summary may not show that rebuild yet.
     const bool was_sound = std::exchange(
         all_sound_,
         in_the_way || (is_whole(summary) && std::ranges::all_of(host_.reports(), sound)));

@@ -1,7 +1,7 @@
 // Logs what this node's shards could not store. The client may be on another node, and one that
 // publishes at QoS 0 is never told, so these lines may be the only trace.
 //
-// Thread: one at a time. Owner: the Cluster. Bounded: a line a minute of each kind, with a count.
+// Thread: one at a time. Owner: the Cluster. Bounded: one line a minute per kind, with a count.
 #pragma once
 
 #include <chrono>
@@ -18,7 +18,7 @@ namespace quorate::cluster {
 
 class RefusalLog {
   public:
-    // With each report of a worker, and its previous one.
+    // Call with each report of a worker. `before` is that worker's previous report.
     void note(const Log& log, std::chrono::nanoseconds now, const WorkerCounts& before,
               const WorkerCounts& after) {
         const uint64_t retained = after.not_retained_disk - before.not_retained_disk;
@@ -38,7 +38,7 @@ class RefusalLog {
         }
     }
 
-    // `total`: the worker's Owner::cut_off().
+    // `total` is the worker's Owner::cut_off().
     void note_cut_off(const Log& log, std::chrono::nanoseconds now, WorkerId worker,
                       uint64_t total) {
         if (const uint64_t count =
@@ -51,7 +51,7 @@ class RefusalLog {
 
   private:
     struct Episode {
-        // How many to report now.
+        // Adds to the count. Returns the number to log now, or 0 if no line is due.
         uint64_t due(std::chrono::nanoseconds now, uint64_t added) {
             unreported += added;
             if (unreported == 0 || now < quiet_until) return 0;

@@ -14,7 +14,8 @@ namespace {
 constexpr std::chrono::seconds kAskForGrantEvery{1};
 constexpr std::chrono::seconds kGrantWithin{2};
 constexpr std::chrono::minutes kLogWaitingEvery{1};
-// Without grants in `meta`, nodes that find damage together wait so long for each lower node ID.
+// Below Feature::RepairGrants, a node waits this long for each running node with a lower ID, so
+// that nodes which find damage together do not restart together.
 constexpr std::chrono::seconds kRepairTurn{4};
 constexpr const char* kOtherRestarts = "another node is about to restart for its repair";
 
@@ -119,7 +120,7 @@ RepairGrants::Verdict RepairGrants::check(NodeId node, const std::set<GroupId>& 
     for (const GroupId id : groups) {
         const MetaGroup* group = meta.group(id);
         if (group == nullptr) continue;
-        // The check is repeated for a holder, which may have waited long since its grant.
+        // A node that already holds a grant is checked again, because the grant may be old.
         if (const std::string why = why_needed(node, id, *group, survey); why.empty()) {
             verdict.grant.groups.push_back({id, group->version});
         } else if (verdict.objection.empty()) {
@@ -144,7 +145,7 @@ std::string RepairGrants::ask_to_replace(const std::set<GroupId>& lost, const Me
     if (verdict.grant.groups.empty()) return verdict.objection;
     if (std::string refusal = commit(verdict.grant, meta); !refusal.empty()) return refusal;
     const std::lock_guard lock(mutex_);
-    // With grants, `meta` shows them.
+    // With Feature::RepairGrants, the caller of may_replace() finds the grants in `meta` instead.
     for (std::size_t at = 0; !has_grants(meta) && at < verdict.grant.groups.size(); ++at)
         replaceable_.insert(verdict.grant.groups[at].group);
     return verdict.objection;
@@ -154,10 +155,12 @@ std::string RepairGrants::ask_to_restart(const MetaState& meta, const ClusterSur
     const NodeId node = node_of(self_);
     std::set<GroupId> damaged = context_.scrubber.state().damaged_groups;
     Verdict verdict = check(node, damaged, meta, survey);
-    // It may have answered the survey, and be gone before this node's command is committed.
+    // A node that is about to restart may have answered the survey, and be gone before this node's
+    // command is committed.
     const Incarnation other = meta.cluster().restarting;
     if (verdict.objection.empty() && other != Incarnation() && other != self_ && !meta.down(other))
         verdict.objection = kOtherRestarts;
+    // The restart takes all of this node's replicas away briefly, so every group must bear that.
     for (const auto& [id, group] : meta.groups()) {
         const std::string why = why_needed(node, id, group, survey, Absence::Brief);
         if (verdict.objection.empty() && !why.empty())
@@ -193,6 +196,7 @@ void RepairGrants::end_grants(const MetaState& meta, bool restart) {
     const NodeId node = node_of(self_);
     const auto holds = [node](const auto& each) { return each.second.repairs_on(node); };
     const bool has_turn = meta.cluster().restarting == self_;
+    // Nothing ends if this node still needs its turn to restart, or holds neither turn nor grant.
     if (has_turn ? restart : std::ranges::none_of(meta.groups(), holds)) return;
     if (const std::lock_guard lock(mutex_); restart_granted_) return;
     // Grants also end while another repair waits, or two nodes could block each other for ever.

@@ -6,9 +6,9 @@
 // Below Feature::RepairGrants the check alone decides. A node whose stores do not open has no
 // `meta` to check with, so it asks another node to do all of this for it (kRepairQuestion).
 //
-// Thread: any; it works on one of its own. Owner: the Cluster, which stops it before the links.
-// Errors: what is refused is asked again each second, and waits_for() says why.
-// Bounded: kQuestionsMax of other nodes. Spec: R-8.
+// Thread: any; the work runs on the thread `repair`. Owner: the DamageWatch; the Cluster stops it
+// before the links. Errors: a refused request is repeated each second, and waits_for() says why.
+// Bounded: at most kQuestionsMax requests of other nodes wait. Spec: R-8.
 #pragma once
 
 #include <chrono>
@@ -28,14 +28,14 @@
 
 namespace quorate::cluster {
 
-// Its bytes are those of a GrantRepair without versions. An empty answer grants it.
+// The request is an encoded GrantRepair without versions. An empty answer grants the repair.
 inline constexpr link::QuestionKind kRepairQuestion{9};
 
 class RepairGrants {
   public:
     static constexpr std::size_t kQuestionsMax = 8;
 
-    // All of them outlive it.
+    // Everything that the Context refers to outlives the RepairGrants.
     struct Context {
         Membership& nodes;
         GroupHost& host;
@@ -51,13 +51,14 @@ class RepairGrants {
     void start(Incarnation self);
     void stop();
 
-    // These groups have lost replicas here, for which `meta` shows no grant. Answers those that may
-    // be replaced without one, each once.
+    // Sets the groups whose replicas here are lost and have no grant in `meta`. Returns those that
+    // may be replaced without one (below Feature::RepairGrants), each only once.
     [[nodiscard]] std::set<GroupId> may_replace(std::set<GroupId> lost);
-    // Whether damaged files call for a restart. Answers the groups that it may cost, once granted.
+    // Sets whether damaged files require a restart. Once that is granted, returns the groups whose
+    // replicas the repair may discard.
     [[nodiscard]] std::optional<std::set<GroupId>> may_restart(bool wanted);
     void on_question(NodeId from, std::string_view bytes, BrokerReply reply);
-    // Why a repair of this node is not granted; empty: none waits.
+    // Returns why this node's repair is not granted, or "" if no repair is waiting.
     [[nodiscard]] std::string waits_for() const;
 
   private:
@@ -66,7 +67,7 @@ class RepairGrants {
         std::set<GroupId> groups;
         BrokerReply reply;
     };
-    // What may be asked of `meta`, and why the rest may not.
+    // `grant` lists the groups that are safe without the node; `objection` says why another is not.
     struct Verdict {
         GrantRepair grant;
         std::string objection{};
@@ -81,7 +82,7 @@ class RepairGrants {
     void end_grants(const MetaState& meta, bool restart);
     [[nodiscard]] static Verdict check(NodeId node, const std::set<GroupId>& groups,
                                        const MetaState& meta, const ClusterSurvey& survey);
-    // Why it is not granted; empty: it is.
+    // Commits the grant in `meta`. Returns why it was refused, or "" if it is granted.
     [[nodiscard]] std::string commit(const GrantRepair& grant, const MetaState& meta);
     void note_waiting(std::string objection);
 
@@ -89,8 +90,9 @@ class RepairGrants {
     const Log log_;
     const SystemClock clock_{};
     Incarnation self_;
-    std::optional<std::chrono::nanoseconds> safe_since_;  // a restart, below the feature level
-    std::optional<std::chrono::nanoseconds> logged_at_;   // that it waits
+    // Since when a restart has been safe. Used only below Feature::RepairGrants.
+    std::optional<std::chrono::nanoseconds> safe_since_;
+    std::optional<std::chrono::nanoseconds> logged_at_;  // when the wait was last logged
 
     mutable std::mutex mutex_;  // guards the rest
     std::condition_variable changed_;

@@ -31,7 +31,7 @@ Result<ShardLayout> StandaloneNode::enter(GroupHost& host, Machine machine, Here
 }
 
 Status StandaloneNode::add_groups() {
-    // What the only node obeys is made.
+    // There is no other node, so a change is made as soon as this node obeys it.
     meta_.answer_when_made([this](LogIndex index) { meta_.made(index); }, options_.rights_changed);
     asker_ = std::make_unique<MetaAsker>(*host_, meta_);
     const auto add = [this](GroupId group, StateMachine& machine) {
@@ -54,7 +54,7 @@ Status StandaloneNode::add_groups() {
 }
 
 Result<Incarnation> StandaloneNode::join(Exchange& /*exchange*/, Directory& directory) {
-    // The only replica of each group is here: without it nothing could ever serve.
+    // This node has the only replica of each group, so a damaged one can never be rebuilt.
     if (const std::string unsound = unsound_groups(); !unsound.empty()) {
         return Error{ErrorCode::Corrupt,
                      "the data directory is damaged, and no other node has a replica: " + unsound +
@@ -66,7 +66,7 @@ Result<Incarnation> StandaloneNode::join(Exchange& /*exchange*/, Directory& dire
         options_.node.name, options_.node.feature_level, kIncarnationLimit);
     if (!incarnation.ok()) return incarnation;
     self_ = node_of(*incarnation);
-    // Groups exist from now on; their runners learn of them on their own threads.
+    // The groups exist at this point. Each runner gets its group on its own worker.
     on_each_runner(
         [this](GroupRunnerBase& runner) { runner.set_group(host_->group(runner.group_id())); });
     if (Status status = show_tables(directory); !status.ok()) return status.error();
@@ -84,8 +84,9 @@ void StandaloneNode::on_each_runner(const std::function<void(GroupRunnerBase&)>&
     done.wait();
 }
 
-// Before anything is owed or accepted, every route that is committed must be in the table: a
-// message matched against less would be done without having reached its subscribers.
+// Waits until every committed route is in the route table. That must precede all publishing: a
+// message matched against an incomplete table would be acknowledged without reaching its
+// subscribers.
 Status StandaloneNode::show_tables(Directory& directory) {
     const auto deadline = std::chrono::steady_clock::now() + kStartLimit;
     std::atomic<uint32_t> unled{1};
@@ -101,6 +102,7 @@ Status StandaloneNode::show_tables(Directory& directory) {
         if (unled.load() > 0) std::this_thread::sleep_for(kStartPoll);
     }
     std::promise<void> shown;
+    // The initial 1 keeps the count above zero until every runner has submitted its routes.
     std::atomic<uint32_t> waiting{1};
     const auto arrived = [&shown, &waiting] {
         if (--waiting == 0) shown.set_value();
@@ -124,9 +126,9 @@ std::string StandaloneNode::unsound_groups() {
 }
 
 ClusterSummary StandaloneNode::summary() const {
-    // A lone voter leads whatever it has.
+    // The only voter leads every group.
     ClusterSummary out = summarize(*meta_.view().state, [this](GroupId) { return self_; });
-    // It is recorded when the node becomes a cluster.
+    // `meta` records the zone only when the node becomes a cluster, so show the configured one.
     for (NodeSummary& node : out.nodes) {
         if (node.node == self_ && !options_.node.zone.empty()) node.zone = options_.node.zone;
     }

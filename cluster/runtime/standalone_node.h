@@ -1,4 +1,4 @@
-// The Membership of a process that runs alone: the only voter of every group.
+// The Membership of a standalone node, which is the only voter of every group.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@ namespace quorate::cluster {
 
 class StandaloneNode final : public Membership {
   public:
-    // `options` outlive it. `readiness` is Cluster::not_ready.
+    // `options` must outlive the StandaloneNode. `readiness` is Cluster::not_ready.
     StandaloneNode(const ClusterOptions& options, const Log& log,
                    std::function<std::string()> readiness)
         : options_(options), readiness_(std::move(readiness)), meta_(log.as("meta")) {}
@@ -36,7 +36,7 @@ class StandaloneNode final : public Membership {
 
   private:
     MetaAsker& asker() override { return *asker_; }
-    // Each on its worker; returns when all are done.
+    // Calls `work` for each runner on that runner's worker, and returns when all calls are done.
     void on_each_runner(const std::function<void(GroupRunnerBase&)>& work);
     Status show_tables(Directory& directory);
     std::string unsound_groups();
@@ -45,7 +45,7 @@ class StandaloneNode final : public Membership {
     std::function<std::string()> readiness_;
     GroupHost* host_ = nullptr;
     Machine machine_;
-    std::vector<GroupId> groups_;  // all but `meta`
+    std::vector<GroupId> groups_;  // all groups except `meta`
     MetaRunner meta_;
     std::unique_ptr<MetaAsker> asker_;
     NodeId self_;

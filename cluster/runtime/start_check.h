@@ -1,7 +1,8 @@
-// What Cluster::open() would refuse of a data directory, as far as that shows without opening it.
+// Finds the reasons for which Cluster::open() would refuse a data directory, as far as they show
+// without opening its stores.
 //
-// Thread: any. It changes nothing and takes no lock, so a node may be running. Errors: those of
-// Cluster::open().
+// Thread: any. check_data_directory() changes nothing and takes no lock, so a node may be running.
+// Errors: those of Cluster::open().
 #pragma once
 
 #include <string>
@@ -12,15 +13,17 @@
 
 namespace quorate::cluster {
 
-// The node that the directory belongs to; 0 if it is of no cluster yet.
+// Returns the ID of the node that the directory belongs to, or 0 if it is in no cluster yet.
 [[nodiscard]] Result<NodeId> check_data_directory(const ClusterOptions& options);
 
-// Makes every later start refuse the directory, in which a replica has diverged. Answers why.
+// Makes every later start refuse the directory, because a replica in it has diverged. Returns
+// the explanation for the operator.
 [[nodiscard]] std::string mark_diverged(const std::string& data_dir, const std::string& what);
-// Its data is gone.
+// Removes that mark. Call it when the directory holds no data any more.
 void unmark_diverged(const std::string& data_dir);
 
-// Of an error of a start, for the operator: an unusable directory may hold the last copy.
+// Returns the operator's text for a failed start. For Corrupt and Io it points to the recovery
+// guide, because an unusable directory may hold the last copy of the data.
 [[nodiscard]] std::string refusal_text(const Error& error);
 
 }  // namespace quorate::cluster

@@ -19,10 +19,10 @@
 namespace quorate::cluster {
 namespace {
 
-// A survey and a command of `meta`.
+// This leaves the peer time for a survey and for a command to `meta`.
 constexpr std::chrono::seconds kPeerGrantsWithin{8};
 
-// For links that only ask.
+// A handler for a LinkHost that only sends requests, and ignores whatever arrives.
 class NoStreams final : public link::LinkHandler {
   public:
     void on_up(const link::StreamId& /*stream*/) noexcept override {}
@@ -33,7 +33,8 @@ class NoStreams final : public link::LinkHandler {
                      link::AnswerDoor /*answer*/) noexcept override {}
 };
 
-// Why these replicas may not be discarded; empty: they may.
+// Asks a peer to obtain a grant for discarding this node's replicas of `groups`. Returns why that
+// was refused, or "" if it is granted.
 std::string ask_peers_for_grant(const ClusterOptions& options, const std::set<GroupId>& groups) {
     const std::string& directory = options.host.storage.data_dir;
     const auto record = NodeFile(directory).read();
@@ -76,6 +77,7 @@ bool others_can_rebuild(const ClusterOptions& options) {
     const std::optional<NodeRecord> record = read.ok() ? *read : std::nullopt;
     if (!options.node.clustered || !record || options.node.replication_factor < 3) return false;
     const BootstrapRecord& self = record->bootstrap;
+    // Each of these shows that the cluster has had at least three nodes.
     return self.node > NodeId(2) || (self.accepted && self.accepted->members.size() > 2) ||
            AddressCache(directory).addresses().size() >= 2;
 }
@@ -100,7 +102,7 @@ Status repair_data_directory(const ClusterOptions& options, const RepairOrder& o
         if (!order.read_errors_last || std::ranges::includes(order.granted, report.lost)) return {};
         const std::string objection = ask_peers_for_grant(options, report.lost);
         if (objection.empty()) return {};
-        // By this text the start is tried again: see storage::is_read_error.
+        // The text of EIO in the message makes the start try again: see storage::is_read_error.
         return Error{ErrorCode::Io,
                      fmt::format("reads keep failing ({}): {}; it is not repaired because {}",
                                  std::generic_category().message(EIO),

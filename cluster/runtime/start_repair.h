@@ -1,10 +1,11 @@
-// The repair of the files of a data directory, before a start opens them.
+// Repairs the files of a data directory before a start opens them.
 //
 // Wrong bytes and missing files are set aside at once: the node could not use them, and their
 // originals stay until every group is whole again. Files that merely cannot be read may be sound,
 // so their replicas are given up only with a grant, which another node obtains for this one.
 //
-// Thread: main. Errors: as storage::repair_stores; Io, with the cause, while a grant is refused.
+// Thread: the main thread. Errors: those of storage::repair_stores; Io, with the cause, while a
+// grant is refused.
 #pragma once
 
 #include <vector>
@@ -13,9 +14,9 @@
 
 namespace quorate::cluster {
 
-// Whether its groups have three replicas or more, as far as that shows without its stores.
+// Returns whether the node's groups have three or more replicas, judged without opening its stores.
 [[nodiscard]] bool others_can_rebuild(const ClusterOptions& options);
-// Of a cluster with so many shards.
+// Returns `meta`, `wildcards` and the group of every shard.
 [[nodiscard]] std::vector<GroupId> all_groups(const ShardLayout& layout);
 [[nodiscard]] Status repair_data_directory(const ClusterOptions& options, const RepairOrder& order,
                                            const Log& log);

@@ -39,7 +39,7 @@ Status check_writable(const std::string& directory) {
     return {};
 }
 
-// The last one in the log; nothing if it cannot be read.
+// Returns the last configuration in the log, or nothing if it cannot be read.
 std::optional<raft::Configuration> last_configuration(const Result<storage::GroupLog>& log) {
     if (!log.ok() || !log->exists) return std::nullopt;
     return raft::decode_configuration(log->noted.empty() ? log->meta.configuration
@@ -57,17 +57,17 @@ class StartSurvey {
                 const ShardLayout& layout)
         : options_(options), engine_(engine), layout_(layout) {}
 
-    // `member`: as the node file has it; 0: there is none.
+    // Returns why the start must be refused. `member` is the ID in the node file, or 0 without one.
     Status judge(NodeId member);
     Stake stake(NodeId member);
-    // After judge().
+    // Requires: judge() has been called.
     [[nodiscard]] bool member_seed() const { return member_seed_; }
 
   private:
-    // Calls `visit` with the state after the whole log, unless that cannot be read.
+    // Applies the group's whole log in memory and calls `visit`, unless something is unreadable.
     void read_newest(GroupId id, const std::function<void(OfflineMachine&)>& visit);
     bool has_state_without_log(GroupId id);
-    // Why a start would stop this replica; empty: it is sound.
+    // Returns why a start would stop this replica, or "" if it is undamaged.
     std::string damage_of(GroupId id);
     Status check_only_replicas(const std::vector<GroupId>& groups);
     Status check_meta(const storage::GroupLog& log, NodeId member);
@@ -79,7 +79,7 @@ class StartSurvey {
     bool member_seed_ = false;
 };
 
-// The start would begin an empty replica, and delete this state as left over.
+// A start would create an empty replica for such a group, and delete its state as a leftover.
 bool StartSurvey::has_state_without_log(GroupId id) {
     const auto meta = engine_.log().meta(id);
     if (meta.ok() || meta.error().code != ErrorCode::NotFound) return false;
@@ -118,6 +118,7 @@ Status StartSurvey::check_only_replicas(const std::vector<GroupId>& groups) {
     for (std::thread& helper : helpers)
         helper.join();
 
+    // A failed read is not damage. It is returned as Io, so that the start is tried again.
     for (const std::string& each : damage) {
         if (Error error{ErrorCode::Io, each}; storage::is_read_error(error)) return error;
     }
@@ -143,7 +144,7 @@ Error StartSurvey::lost_node_file() const {
                      "node"};
 }
 
-// What `meta` will answer to this start, as far as the replica here has seen it committed.
+// Predicts whether `meta` will refuse this start, from the committed entries of the local replica.
 Status StartSurvey::check_meta(const storage::GroupLog& log, NodeId member) {
     const storage::StateView stored(engine_.state(),
                                     storage::state_prefix(kMetaGroup, log.meta.generation));
@@ -151,6 +152,7 @@ Status StartSurvey::check_meta(const storage::GroupLog& log, NodeId member) {
     OfflineMachine machine(kMetaGroup, layout_, options_.shard);
     const Result<EntryId> applied = last_entry_of(state);
     if (!applied.ok() || !machine.load(state, applied->index, {}).ok()) return {};
+    // A node without a node file is the only voter, so all of its log will be committed.
     const LogIndex end = member == NodeId() ? log.last.index : log.hard_state.commit;
     replay_tail({engine_.log(), kMetaGroup, *applied, end}, machine, state)
         .stopped.ignore_because("the entries before it hold all the same");
@@ -186,7 +188,7 @@ Stake StartSurvey::stake(NodeId member) {
         stake = stake_of(options_.node, machine.meta(), std::max(member, NodeId(1)));
     });
     for (uint32_t shard = 0; stake == Stake::Nothing && shard < layout_.shards; ++shard) {
-        stake = Stake::Data;  // also if it is unreadable
+        stake = Stake::Data;  // an unreadable shard counts as holding data
         read_newest(group_of(ShardId(shard)), [&stake](OfflineMachine& machine) {
             if (!holds_client_data(machine.shard().counts())) stake = Stake::Nothing;
         });
@@ -200,7 +202,8 @@ Status StartSurvey::judge(NodeId member) {
     const bool lone_voter =
         last && !last->joint() && last->voters == std::vector{log->meta.replica};
     if (member == NodeId() && last && !lone_voter) return lost_node_file();
-    // A node that stopped soon after it was ready has not yet noted that it had this replica.
+    // A node that stopped soon after it became ready has not yet noted in its node file that it had
+    // this replica, so only the remaining state shows the loss.
     if (member != NodeId() && has_state_without_log(kMetaGroup)) {
         return Error{ErrorCode::Corrupt,
                      fmt::format("the data directory belongs to node {}, but its replica of the "
@@ -211,7 +214,8 @@ Status StartSurvey::judge(NodeId member) {
     if (log.ok() && log->exists) {
         if (Status accepted = check_meta(*log, member); !accepted.ok()) return accepted;
     }
-    // A log that was set back may not know of the nodes that its seeds lead to.
+    // Only replicas that no other node can rebuild are loaded here. A member that seems alone but
+    // has other seeds is not checked: its log may have been set back to before those nodes joined.
     const bool has_seeds = has_other_seeds(options_.node);
     const bool alone = lone_voter && last->learners.empty();
     if (member != NodeId() && (!lone_voter || (alone && has_seeds))) return {};

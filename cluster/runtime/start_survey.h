@@ -1,9 +1,9 @@
 // Judges a data directory before a start changes anything in it.
 //
-// A node whose replicas others can rebuild is refused only for what concerns the whole directory.
-// One that has the only replicas loads all of them here, and again when it starts.
+// A node whose replicas other nodes can rebuild is refused only for faults of the whole directory.
+// A node that has the only replicas loads all of them here, and again when it starts.
 //
-// Thread: main, and as many of its own as the node has workers.
+// Thread: the main thread, with helper threads up to the number of the node's workers.
 // Errors: those of Cluster::open() and Cluster::start(), with text for the operator.
 #pragma once
 
@@ -16,14 +16,14 @@
 namespace quorate::cluster {
 
 struct SurveyedDisk {
-    std::optional<FoundDisk> found;  // nothing: the directory belongs to no cluster yet
+    std::optional<FoundDisk> found;  // empty if the directory belongs to no cluster yet
     Stake stake = Stake::Settled;
-    bool member_seed = false;  // a seed has the address of one of its members
+    bool member_seed = false;  // a seed has the address of a member of this node's cluster
 };
 
 [[nodiscard]] Result<SurveyedDisk> survey_data_directory(const ClusterOptions& options);
 
-// Of the node `self`, apart from what its shards hold.
+// Returns the stake of the node `self` according to `meta` alone, without its shards' data.
 [[nodiscard]] Stake stake_of(const NodeOptions& options, const MetaState& meta, NodeId self);
 [[nodiscard]] bool holds_client_data(const ShardCounts& counts);
 

@@ -12,7 +12,7 @@ namespace quorate::link {
 
 class CorkedSocket {
   public:
-    // Owns the descriptor, which may be negative.
+    // Takes ownership of the descriptor. A negative one means that there is no socket.
     explicit CorkedSocket(int socket);
     ~CorkedSocket();
     CorkedSocket(const CorkedSocket&) = delete;

@@ -41,7 +41,7 @@ Reassembler::Step Reassembler::add(std::string_view fragment, const Admit& admit
         reset();
         size_ = size;
         admitted_ = admit(size);
-        // Only address space until the bytes arrive, and no copy as the item grows.
+        // Reserving takes only address space until the bytes arrive, and avoids copies on growth.
         if (admitted_) item_.reserve(size);
     }
     if (admitted_) item_.append(bytes);

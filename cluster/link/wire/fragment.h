@@ -20,14 +20,14 @@ namespace quorate::link {
 // The first byte of a fragment. No other item may begin with it.
 inline constexpr uint8_t kFragment = 6;
 inline constexpr std::size_t kFragmentBytes = std::size_t{256} << 10U;
-// MQTT's largest packet, and what shares a batch or a Raft message with it.
+// This has room for MQTT's largest packet, plus whatever shares a batch or a Raft message with it.
 inline constexpr std::size_t kLargeItemBytesMax = std::size_t{260} << 20U;
 
-// `head` followed by `tail`, which the items for several peers can share.
+// An item that consists of `head` followed by `tail`. Items for several peers can share the tail.
 struct LargeItem {
     std::string head;
     SharedBytes tail{};
-    uint64_t key = 0;  // equal for an item and its retransmissions; 0: it has none
+    uint64_t key = 0;  // equal for an item and its retransmissions; 0: no key
 
     [[nodiscard]] std::size_t size() const { return head.size() + tail.size(); }
 };
@@ -48,16 +48,16 @@ class Fragmenter {
     std::size_t offset_ = 0;
 };
 
-// Of one stream. Holds at most one incomplete item.
+// Joins the fragments of one stream. It holds at most one incomplete item.
 class Reassembler {
   public:
     enum class Step : uint8_t {
         More,       // fragments are missing
-        Complete,   // take() has the item
-        Skipped,    // the last fragment of an item that was not admitted
-        Malformed,  // or out of sequence, or too large; the incomplete item is discarded
+        Complete,   // take() returns the item
+        Skipped,    // this was the last fragment of an item that was not admitted
+        Malformed,  // invalid, out of sequence or too large; the incomplete item is discarded
     };
-    // Whether there is memory for an item of this size; asked at its first fragment.
+    // Returns whether there is memory for an item of this size. Called at its first fragment.
     using Admit = std::function<bool(std::size_t bytes)>;
 
     [[nodiscard]] Step add(std::string_view fragment, const Admit& admit);
