@@ -17,7 +17,7 @@ quorate_batches(${cold} LEVEL 1 DEPS broker_dependencies)
 quorate_inline_more(broker_frontend)
 quorate_profiled(broker_frontend broker_net broker_event_loop)
 
-foreach(folder net auth hook tracing mqtt access audit config content history queues security
+foreach(folder net http auth hook tracing mqtt access audit config content history queues security
                tenants metrics frontend connector edge admin console import inspect admin_types
                server ctl)
     add_subdirectory(${folder})

@@ -6,7 +6,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <optional>
 #include <string>
 
 #include "proto/base/result.h"
@@ -25,15 +24,6 @@ struct JwksSource {
     std::string section = "auth.jwt";  // of the options that errors name
 };
 
-struct HttpTarget {
-    bool secure = false;
-    bool loopback = false;
-    std::string origin{};  // scheme, host and port
-};
-
-// By the parser that makes requests. Nothing: no http or https URL, or one with credentials.
-[[nodiscard]] std::optional<HttpTarget> http_target(const std::string& url);
-
 // For JwksSource::ca. The file must hold at least one certificate, and no damaged one.
 [[nodiscard]] Result<std::string> read_jwks_ca(const std::string& file);
 
@@ -47,6 +37,7 @@ struct HttpTarget {
 [[nodiscard]] const char* redirect_fault(const std::string& from, const std::string& to);
 
 // The body of the response. Gives up soon after `stops` is set.
-[[nodiscard]] Result<std::string> download_jwks(const JwksSource& source, std::atomic<bool>& stops);
+[[nodiscard]] Result<std::string> download_jwks(const JwksSource& source,
+                                                const std::atomic<bool>& stops);
 
 }  // namespace quorate::broker

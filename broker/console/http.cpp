@@ -2,12 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <limits>
 #include <utility>
 #include <vector>
 
-#include <boost/beast/http/empty_body.hpp>
-#include <boost/beast/http/parser.hpp>
 #include <fmt/format.h>
 
 #include "broker/console/json_text.h"
@@ -15,9 +12,6 @@
 namespace quorate::broker::console {
 namespace {
 
-namespace http = boost::beast::http;
-
-constexpr std::string_view kHeadEnd = "\r\n\r\n";
 // With the policy no-referrer, browsers may send `Origin: null` to the page's own server.
 constexpr std::string_view kSecurityHeaders =
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
@@ -39,84 +33,73 @@ constexpr auto kReadHeaders = std::to_array<std::pair<const char*, std::string R
      {"X-Requested-With", &Request::requested_with},
      {"If-None-Match", &Request::if_none_match}});
 
-std::string copy_of(boost::beast::string_view text) {
-    return {text.data(), text.size()};
-}
-
 std::string head_lines(const Response& response, bool keep_alive) {
     return fmt::format(
         "HTTP/1.1 {} {}\r\n{}Content-Type: {}\r\nCache-Control: {}\r\nConnection: {}\r\n{}",
-        response.status, copy_of(http::obsolete_reason(static_cast<http::status>(response.status))),
-        kSecurityHeaders, response.type, response.cache_control,
-        keep_alive ? "keep-alive" : "close", response.headers);
+        response.status, http_reason_phrase(response.status), kSecurityHeaders, response.type,
+        response.cache_control, keep_alive ? "keep-alive" : "close", response.headers);
 }
 
 }  // namespace
 
 bool RequestReader::append(std::string_view bytes) {
-    if (input_.size() > kHeaderBytesMax + std::max(kBodyBytesMax, body_bytes_)) return false;
-    input_.append(bytes);
+    const std::size_t held = parser_.unread().size() + parser_.body_bytes();
+    if (held > kHeaderBytesMax + std::max(kBodyBytesMax, body_bytes_)) return false;
+    parser_.append(bytes);
     return true;
 }
 
 RequestReader::Next RequestReader::next() {
+    using Progress = HttpRequestParser::Progress;
     if (!head_) {
-        const std::string_view text = std::string_view(input_).substr(0, kHeaderBytesMax);
-        if (text.starts_with('\x16'))
+        if (parser_.unread().starts_with('\x16'))
             return Failure{Code::InvalidArgument, "this port does not use TLS; use http://"};
-        const std::size_t end = text.find(kHeadEnd);
-        if (end == std::string_view::npos) {
-            if (text.size() < kHeaderBytesMax) return {};
+        const Progress progress = parser_.read_head();
+        if (progress == Progress::Incomplete) return {};
+        if (progress == Progress::TooLarge) {
             return Failure{Code::InvalidArgument,
                            fmt::format("the header is larger than {} bytes", kHeaderBytesMax), 431};
         }
-        if (auto failure = read_head(text.substr(0, end + kHeadEnd.size()))) return *failure;
-        input_.erase(0, end + kHeadEnd.size());
+        if (progress == Progress::Malformed)
+            return Failure{Code::InvalidArgument, "malformed HTTP/1.1 request"};
+        if (auto failure = take_head()) return *failure;
     }
-    if (!head_ || input_.size() < body_bytes_) return {};
+    // The body is not chunked and its size has been checked, so it can only be incomplete.
+    if (!head_ || parser_.read_body(body_bytes_) != Progress::Complete) return {};
     Request request = std::move(*head_);
     head_.reset();
-    request.body = input_.substr(0, body_bytes_);
-    input_.erase(0, std::exchange(body_bytes_, 0));
-    if (input_.empty()) input_.shrink_to_fit();
+    request.body = parser_.finish();
+    body_bytes_ = 0;
     return request;
 }
 
-std::optional<Failure> RequestReader::read_head(std::string_view text) {
-    http::request_parser<http::empty_body> parser;
-    parser.header_limit(kHeaderBytesMax);
-    parser.body_limit(std::numeric_limits<uint64_t>::max());
-    boost::beast::error_code error;
-    const std::size_t used = parser.put(boost::asio::buffer(text.data(), text.size()), error);
-    if (error || !parser.is_header_done() || used != text.size())
-        return Failure{Code::InvalidArgument, "malformed HTTP/1.1 request"};
-    const auto& head = parser.get();
-    if (head.version() != 11) return Failure{Code::InvalidArgument, "expected HTTP/1.1", 505};
-    if (head.count(http::field::transfer_encoding) != 0) {
+std::optional<Failure> RequestReader::take_head() {
+    if (!parser_.is_http_1_1()) return Failure{Code::InvalidArgument, "expected HTTP/1.1", 505};
+    if (parser_.count("Transfer-Encoding") != 0) {
         return Failure{Code::InvalidArgument,
                        "Transfer-Encoding is not supported; send Content-Length", 411};
     }
-    Request request{.method = copy_of(head.method_string()),
-                    .target = copy_of(head.target()),
-                    .keep_alive = head.keep_alive()};
+    Request request{.method = std::string(parser_.method()),
+                    .target = std::string(parser_.target()),
+                    .keep_alive = parser_.keep_alive()};
     std::vector wanted(kReadHeaders.begin(), kReadHeaders.end());
     if (!options_.jwt_header.empty())
         wanted.emplace_back(options_.jwt_header.c_str(), &Request::proxy_token);
     for (const auto& [name, member] : wanted) {
-        if (head.count(name) > 1) {
+        if (parser_.count(name) > 1) {
             return Failure{Code::InvalidArgument,
                            fmt::format("expected at most one {} header", name)};
         }
-        request.*member = copy_of(head[name]);
+        request.*member = parser_.header(name);
     }
-    if (options_.proxies != nullptr) request.forwarded = options_.proxies->value_in(head);
-    const std::size_t bytes = parser.content_length().value_or(0);
+    if (options_.proxies != nullptr) request.forwarded = parser_.forwarded(*options_.proxies);
+    const std::size_t bytes = parser_.content_length();
     if (bytes > kBodyBytesMax) {
         if (!options_.check_size) return body_too_large(kBodyBytesMax);
         if (auto refused = options_.check_size(request, bytes)) return refused;
     }
     body_bytes_ = bytes;
-    continue_ = boost::beast::iequals(head[http::field::expect], "100-continue");
+    continue_ = parser_.expects_continue();
     head_ = std::move(request);
     return std::nullopt;
 }

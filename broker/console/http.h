@@ -12,6 +12,7 @@
 #include <variant>
 
 #include "broker/console/failure.h"
+#include "broker/http/request_parser.h"
 #include "broker/net/trusted_proxies.h"
 
 namespace quorate::broker::console {
@@ -72,15 +73,15 @@ class RequestReader {
     // Nothing: more bytes are needed. After a Failure the connection must be closed.
     [[nodiscard]] Next next();
     // A part of a request has arrived.
-    [[nodiscard]] bool begun() const { return head_ || !input_.empty(); }
+    [[nodiscard]] bool begun() const { return head_ || !parser_.unread().empty(); }
     // True once for a request whose sender waits for kContinue.
     [[nodiscard]] bool take_continue() { return std::exchange(continue_, false) && head_; }
 
   private:
-    [[nodiscard]] std::optional<Failure> read_head(std::string_view text);
+    [[nodiscard]] std::optional<Failure> take_head();
 
     Options options_;
-    std::string input_;
+    HttpRequestParser parser_{kHeaderBytesMax};
     std::optional<Request> head_;  // while its body is incomplete
     std::size_t body_bytes_ = 0;
     bool continue_ = false;

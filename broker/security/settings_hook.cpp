@@ -4,6 +4,7 @@
 
 #include "broker/auth/jwks_download.h"
 #include "broker/hook/hook_requests.h"
+#include "broker/http/url.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 

@@ -34,8 +34,8 @@ BELOW_WORKER = (*CLUSTER_CORE, "cluster/routes", "cluster/exchange")
 # Without broker/admin: the path of a message does not depend on the admin API.
 BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin_types",
                 "broker/audit", "broker/auth", "broker/config", "broker/content", "broker/hook",
-                "broker/history", "broker/mqtt", "broker/net", "broker/queues", "broker/tenants",
-                "broker/tracing")
+                "broker/history", "broker/http", "broker/mqtt", "broker/net", "broker/queues",
+                "broker/tenants", "broker/tracing")
 # What each folder may include besides itself; `name.h` allows one header of a folder. Everything
 # may include proto/base. The longest folder that fits a file decides.
 MAY_INCLUDE = {
@@ -96,10 +96,11 @@ MAY_INCLUDE = {
                         "cluster/mutants.h"),
     "cluster": (),
     "broker/net": ("proto/mqtt", "proto/pem", "broker/mqtt/channel.h"),
+    "broker/http": ("proto/pem", "broker/net/trusted_proxies.h"),
     "broker/mqtt": ("proto/mqtt",),
     "broker/tenants": (*CLUSTER_PUBLIC, "proto/mqtt"),
     "broker/auth": ("proto/mqtt/topic.h", "proto/mqtt/utf8.h", "proto/mqtt/mount.h",
-                    "broker/net/address.h",
+                    "broker/http", "broker/net/address.h",
                     "broker/net/stages/tls_context.h", "broker/access/client_rules.h",
                     "broker/config/mosquitto/dynamic_security.h"),
     "broker/access": ("proto/mqtt", "broker/auth/principal.h", "broker/config/rule_list.h",
@@ -113,7 +114,7 @@ MAY_INCLUDE = {
                        "broker/config/units.h"),
     "broker/history": ("proto/mqtt", "broker/auth/principal.h", "broker/config/units.h",
                        "cluster/history/history_query.h"),
-    "broker/hook": ("proto/pem", "proto/mqtt/topic.h", "proto/mqtt/utf8.h",
+    "broker/hook": ("proto/pem", "proto/mqtt/topic.h", "proto/mqtt/utf8.h", "broker/http",
                     "broker/auth/principal.h", "broker/auth/secret.h",
                     "broker/access/client_rules.h"),
     "broker/queues": ("proto/mqtt", "broker/auth/principal.h", "broker/access",
@@ -133,14 +134,14 @@ MAY_INCLUDE = {
                         "broker/security", "broker/metrics"),
     "broker/connector": ("proto/mqtt", "broker/config/units.h", "broker/config/yaml_document.h",
                          "cluster/sessions/queue_limits.h", "proto/pem", "proto/sparkplug",
-                         "broker/history/history_directory.h"),
+                         "broker/history/history_directory.h", "broker/http"),
     "broker/connector/runtime": (*BROKER_PARTS, "broker/connector", "broker/metrics",
                                  "broker/frontend"),
     "broker/edge/quic": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp/udp_host.h"),
     "broker/edge/publish": (*BROKER_PARTS, "broker/frontend"),
     "broker/edge/mqttsn": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp"),
     "broker/edge/udp": (*BROKER_PARTS, "broker/frontend"),
-    "broker/console": ("broker/admin", "broker/net"),
+    "broker/console": ("broker/admin", "broker/http", "broker/net"),
     "broker/import": (*BROKER_PARTS, "broker/security"),
     "broker/inspect": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                        "broker/connector", "storage/disk_watch.h", "proto/pem",

@@ -1,6 +1,6 @@
 option(QUORATE_HTTP_CONNECTOR "Build the HTTP and InfluxDB connector (libcurl)" ON)
 # OAuth needs these for Kafka too.
-target_sources(connector_sinks PRIVATE curl_client.cpp proxy.cpp)
+target_sources(connector_sinks PRIVATE http_sender.cpp proxy.cpp)
 if(NOT QUORATE_HTTP_CONNECTOR)
     return()
 endif()

@@ -4,8 +4,9 @@
 #include <array>
 #include <set>
 
-#include "broker/connector/http/curl_client.h"
+#include "broker/connector/http/http_sender.h"
 #include "broker/connector/http/request_encoder.h"
+#include "broker/http/url.h"
 #include "proto/base/ascii.h"
 #include "proto/base/number.h"
 #include "proto/mqtt/utf8.h"

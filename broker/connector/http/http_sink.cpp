@@ -34,12 +34,12 @@ void add_url_secrets(std::string_view path, bool from_file, std::vector<std::str
 }
 
 // InfluxDB 2 and proxies answer an unknown path with 200 and their start page.
-bool is_web_page(const CurlClient::Response& response) {
+bool is_web_page(const HttpResponse& response) {
     return !response.body.empty() && lower_case(response.content_type).starts_with("text/html");
 }
 
 // As InfluxDB 2.0 and 3 answer, once they have checked the rest of the request.
-bool misses_only_points(const CurlClient::Response& response) {
+bool misses_only_points(const HttpResponse& response) {
     return response.status == 400 && (response.body.find("requires points") != std::string::npos ||
                                       response.body.find("write was empty") != std::string::npos);
 }
@@ -52,8 +52,8 @@ Result<std::string> HttpSink::read_secret(const std::string& file) {
     return secret;
 }
 
-Result<CurlClient::Headers> HttpSink::read_secret_headers() {
-    CurlClient::Headers headers;
+Result<HttpSender::Headers> HttpSink::read_secret_headers() {
+    HttpSender::Headers headers;
     for (const auto& [name, file] : settings_.header_files) {
         const Result<std::string> value = read_secret(file);
         if (!value) return value.error();
@@ -88,14 +88,14 @@ Status HttpSink::read_url() {
 Status HttpSink::prepare() {
     hidden_.clear();
     if (Status read = read_url(); !read) return read;
-    Result<CurlClient::Headers> headers = read_secret_headers();
+    Result<HttpSender::Headers> headers = read_secret_headers();
     if (!headers) return headers.error();
     TlsFiles tls = settings_.tls;
     client_.reset();
     if (Status read = secrets_.prepare(tls, mirror_.emplace()); !read) return read;
-    Result<CurlClient::Proxy> proxy = settings_.proxy.prepare(secrets_, *mirror_, hidden_);
+    Result<HttpProxy> proxy = settings_.proxy.prepare(secrets_, *mirror_, hidden_);
     if (!proxy) return proxy.error();
-    client_.emplace(CurlClient::Options{std::move(tls), std::move(*headers), settings_.put,
+    client_.emplace(HttpSender::Options{std::move(tls), std::move(*headers), settings_.put,
                                         settings_.connect_timeout, settings_.timeout,
                                         settings_.response_bytes_max, std::move(*proxy)},
                     interrupt_);
@@ -137,15 +137,15 @@ void HttpSink::disconnect() {
     stuck_ = true;
 }
 
-CurlClient::Response HttpSink::send(const RequestRoute& route, std::string_view body) {
-    CurlClient::Response response;
+HttpResponse HttpSink::send(const RequestRoute& route, std::string_view body) {
+    HttpResponse response;
     for (const bool repeats : {false, true}) {
         if (const Status renewed = renew_token(); !renewed) {
             response.cause = (repeats ? describe(response) + "; " : "") + renewed.error().message;
-            response.failure = CurlClient::Failure::NotSent;
+            response.failure = HttpFailure::NotSent;
             break;
         }
-        CurlClient::Headers headers = route.headers;
+        HttpSender::Headers headers = route.headers;
         if (tokens_) headers.emplace_back("Authorization", "Bearer " + token_);
         response = client_->send(route.url, headers, body);
         if (response.failure) response.cause = with_host(response.cause);
@@ -157,9 +157,9 @@ CurlClient::Response HttpSink::send(const RequestRoute& route, std::string_view 
     return response;
 }
 
-std::optional<WriteResult::Kind> HttpSink::failure_of(const CurlClient::Response& response) const {
-    if (response.failure == CurlClient::Failure::NotSent) return WriteResult::Kind::Retry;
-    if (response.failure == CurlClient::Failure::TimedOut) return WriteResult::Kind::TimedOut;
+std::optional<WriteResult::Kind> HttpSink::failure_of(const HttpResponse& response) const {
+    if (response.failure == HttpFailure::NotSent) return WriteResult::Kind::Retry;
+    if (response.failure == HttpFailure::TimedOut) return WriteResult::Kind::TimedOut;
     if (response.failure) return WriteResult::Kind::Failed;
     if (response.status / 100 != 2) {
         const WriteResult::Kind kind = kind_of_response(settings_, response);
@@ -174,19 +174,19 @@ std::optional<WriteResult::Kind> HttpSink::failure_of(const CurlClient::Response
     return std::nullopt;
 }
 
-bool HttpSink::may_name_lines(const CurlClient::Response& response) const {
+bool HttpSink::may_name_lines(const HttpResponse& response) const {
     // A published response stands for one whole request.
     return settings_.format == HttpSinkSettings::Format::Influx &&
            settings_.response_topic.empty() && !response.failure &&
            (response.status == 400 || response.status == 422);
 }
 
-std::vector<std::size_t> HttpSink::sift(const EncodedRequest& request,
-                                        CurlClient::Response& response, BatchProgress& progress) {
+std::vector<std::size_t> HttpSink::sift(const EncodedRequest& request, HttpResponse& response,
+                                        BatchProgress& progress) {
     const long status = response.status;
     LineSieve sieve(request);
     for (bool more = sieve.on_refused(response.body); more;) {
-        CurlClient::Response next = send(request.route, sieve.body());
+        HttpResponse next = send(request.route, sieve.body());
         if (failure_of(next)) {
             response = std::move(next);
             more = may_name_lines(response) && sieve.on_refused(response.body);
@@ -221,7 +221,7 @@ WriteResult HttpSink::write(std::span<const Message> batch) {
             return result;
         }
         if (request.members.empty()) continue;
-        CurlClient::Response response = send(request.route, request.body);
+        HttpResponse response = send(request.route, request.body);
         std::vector<std::size_t> open =
             may_name_lines(response) ? sift(request, response, progress) : request.members;
         if (open.empty()) continue;
@@ -244,7 +244,7 @@ WriteResult HttpSink::write(std::span<const Message> batch) {
 }
 
 Status HttpSink::respond(const EncodedRequest& request, std::span<const Message> batch,
-                         CurlClient::Response response) {
+                         HttpResponse response) {
     if (request.route.response_topic.empty() || response.body.empty()) return {};
     if (response.truncated)
         return Error{ErrorCode::LimitExceeded, "the response is larger than response.max_size"};
@@ -268,7 +268,7 @@ std::string HttpSink::describe_status(long status, std::string_view words) const
                      quoted);
 }
 
-std::string HttpSink::describe(const CurlClient::Response& response) const {
+std::string HttpSink::describe(const HttpResponse& response) const {
     if (response.failure) return response.cause;
     const std::string status = "HTTP status " + std::to_string(response.status);
     if (response.status / 100 == 3) return with_host(status + "; redirects are not followed");
@@ -283,7 +283,7 @@ Result<std::string> HttpSink::try_empty_write() {
     Fields fields(none, {});
     const Result<RequestRoute> route = route_of(settings_, fields);
     if (!route) return route.error();
-    const CurlClient::Response response = send(*route, {});
+    const HttpResponse response = send(*route, {});
     if (failure_of(response) && !misses_only_points(response))
         return Error{ErrorCode::Unavailable, describe(response)};
     return "an empty write got " + describe(response);

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/connector/http/curl_client.h"
+#include "broker/connector/http/http_sender.h"
 #include "broker/connector/http/request_encoder.h"
 #include "broker/connector/http/response_link.h"
 
@@ -38,25 +38,23 @@ class HttpSink final : public Sink {
     // Reads the files, and makes a new client.
     [[nodiscard]] Status prepare();
     [[nodiscard]] Status read_url();
-    [[nodiscard]] Result<CurlClient::Headers> read_secret_headers();
+    [[nodiscard]] Result<HttpSender::Headers> read_secret_headers();
     [[nodiscard]] Result<std::string> read_secret(const std::string& file);
     [[nodiscard]] Status probe_server(std::chrono::milliseconds listen);
     [[nodiscard]] Status renew_token();
     // With the token of `oauth`, and after status 401 once more with a new one.
-    [[nodiscard]] CurlClient::Response send(const RequestRoute& route, std::string_view body);
-    [[nodiscard]] bool may_name_lines(const CurlClient::Response& response) const;
+    [[nodiscard]] HttpResponse send(const RequestRoute& route, std::string_view body);
+    [[nodiscard]] bool may_name_lines(const HttpResponse& response) const;
     // Goes on with a request whose `response` may name lines, and returns the messages that are
     // left open. `response` is then the last failure.
     [[nodiscard]] std::vector<std::size_t> sift(const EncodedRequest& request,
-                                                CurlClient::Response& response,
-                                                BatchProgress& progress);
+                                                HttpResponse& response, BatchProgress& progress);
     [[nodiscard]] Status respond(const EncodedRequest& request, std::span<const Message> batch,
-                                 CurlClient::Response response);
+                                 HttpResponse response);
     // None: the server has taken the request.
-    [[nodiscard]] std::optional<WriteResult::Kind> failure_of(
-        const CurlClient::Response& response) const;
+    [[nodiscard]] std::optional<WriteResult::Kind> failure_of(const HttpResponse& response) const;
     [[nodiscard]] Result<std::string> try_empty_write();
-    [[nodiscard]] std::string describe(const CurlClient::Response& response) const;
+    [[nodiscard]] std::string describe(const HttpResponse& response) const;
     [[nodiscard]] std::string describe_status(long status, std::string_view words) const;
     [[nodiscard]] std::string with_host(const std::string& cause) const;
 
@@ -66,7 +64,7 @@ class HttpSink final : public Sink {
     ResponseLink* session_;
     Reporter* reporter_;
     std::optional<pem::Mirror> mirror_;  // libcurl reads its files for each connection
-    std::optional<CurlClient> client_;
+    std::optional<HttpSender> client_;
     std::vector<std::string> hidden_;  // secrets, which a server may quote in an error
     std::optional<TokenSource> tokens_;
     std::string token_;

@@ -6,11 +6,11 @@
 
 namespace quorate::broker::connector {
 
-Result<CurlClient::Proxy> ProxySettings::prepare(const Secrets& secrets, pem::Mirror& mirror,
-                                                 std::vector<std::string>& hidden) const {
+Result<HttpProxy> ProxySettings::prepare(const Secrets& secrets, pem::Mirror& mirror,
+                                         std::vector<std::string>& hidden) const {
     TlsFiles tls{ca, {}, {}};
     if (const Status read = secrets.prepare(tls, mirror); !read) return read.error();
-    CurlClient::Proxy proxy{url, username, {}, std::move(tls.ca)};
+    HttpProxy proxy{url, username, {}, std::move(tls.ca)};
     if (username.empty()) return proxy;
     Result<std::string> password = read_credential(secrets, password_file);
     if (!password) return password.error();

@@ -8,7 +8,7 @@
 
 #include "broker/connector/api/secrets.h"
 #include "broker/connector/definition/section.h"
-#include "broker/connector/http/curl_client.h"
+#include "broker/connector/http/http_sender.h"
 
 namespace quorate::broker::connector {
 
@@ -24,8 +24,8 @@ struct ProxySettings {
     }
     // Reads the files. The result lasts as long as `mirror`. Adds to `hidden` what no error may
     // quote.
-    [[nodiscard]] Result<CurlClient::Proxy> prepare(const Secrets& secrets, pem::Mirror& mirror,
-                                                    std::vector<std::string>& hidden) const;
+    [[nodiscard]] Result<HttpProxy> prepare(const Secrets& secrets, pem::Mirror& mirror,
+                                            std::vector<std::string>& hidden) const;
 };
 
 // Reads the key `proxy` of `parent`, which may lack it.

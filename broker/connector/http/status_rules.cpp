@@ -53,8 +53,7 @@ WriteResult::Kind kind_of_status(const HttpSinkSettings& settings, long status) 
     return status < 500 ? Refused : Failed;
 }
 
-WriteResult::Kind kind_of_response(const HttpSinkSettings& settings,
-                                   const CurlClient::Response& response) {
+WriteResult::Kind kind_of_response(const HttpSinkSettings& settings, const HttpResponse& response) {
     const long status = response.status;
     // Without Retry-After, 409 is also how a server refuses a duplicate, which never passes.
     const bool passes =

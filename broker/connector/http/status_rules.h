@@ -3,7 +3,7 @@
 // Pure.
 #pragma once
 
-#include "broker/connector/http/curl_client.h"
+#include "broker/connector/http/http_sender.h"
 #include "broker/connector/http/http_settings.h"
 #include "broker/connector/sink/write_result.h"
 
@@ -14,6 +14,6 @@ namespace quorate::broker::connector {
 [[nodiscard]] WriteResult::Kind kind_of_status(const HttpSinkSettings& settings, long status);
 // The same for a complete response, whose headers and body may tell of a passing state.
 [[nodiscard]] WriteResult::Kind kind_of_response(const HttpSinkSettings& settings,
-                                                 const CurlClient::Response& response);
+                                                 const HttpResponse& response);
 
 }  // namespace quorate::broker::connector

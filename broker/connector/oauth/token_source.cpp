@@ -98,7 +98,7 @@ Result<AccessToken> TokenSource::fetch() const {
     const std::string basic = encode_base64(id + ":" + encoded, Base64::Padded);
     std::vector<std::string> hidden{*secret, encoded, basic};
 
-    CurlClient::Headers headers{{"Content-Type", "application/x-www-form-urlencoded"},
+    HttpSender::Headers headers{{"Content-Type", "application/x-www-form-urlencoded"},
                                 {"Accept", "application/json"}};
     std::string form = "grant_type=client_credentials";
     if (settings_.secret_in_body) {
@@ -112,12 +112,12 @@ Result<AccessToken> TokenSource::fetch() const {
     pem::Mirror mirror;
     TlsFiles tls = settings_.tls;
     if (const Status read = secrets_.prepare(tls, mirror); !read) return read.error();
-    Result<CurlClient::Proxy> proxy = settings_.proxy.prepare(secrets_, mirror, hidden);
+    Result<HttpProxy> proxy = settings_.proxy.prepare(secrets_, mirror, hidden);
     if (!proxy) return proxy.error();
-    CurlClient client({std::move(tls), std::move(headers), false, settings_.timeout,
+    HttpSender client({std::move(tls), std::move(headers), false, settings_.timeout,
                        settings_.timeout, kTokenAnswerBytesMax, std::move(*proxy)},
                       interrupt_);
-    const CurlClient::Response response = client.send(settings_.token_url, {}, form);
+    const HttpResponse response = client.send(settings_.token_url, {}, form);
     if (response.failure) return Error{ErrorCode::Unavailable, response.cause};
     if (response.truncated && response.status / 100 == 2)
         return Error{ErrorCode::Unavailable, "the answer is larger than 64 KiB"};

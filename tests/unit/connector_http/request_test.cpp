@@ -313,7 +313,7 @@ TEST_CASE("a response that tells of a passing state blames no message") {
     const HttpSinkSettings settings =
         http_settings("url: 'http://127.0.0.1/', format: influx, measurement: m, fields: {v: '1'}")
             .value();
-    CurlClient::Response response;
+    HttpResponse response;
     response.status = 500;
     response.body = R"json({"error":"engine: cache-max-memory-size exceeded: (9/8)"})json";
     CHECK(kind_of_response(settings, response) == WriteResult::Kind::Deferred);
