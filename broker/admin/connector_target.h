@@ -44,7 +44,8 @@ struct ConnectorEntry {
     std::vector<std::string> allowed_nodes;
     std::string error;
     bool makes_records = false;  // it is a sink or a rule
-    bool can_browse = false;
+    bool gateway = false;
+    std::string why_not_browsable{};  // It is empty if the kind can be browsed, or is unknown.
     std::string dead_letter_topic{};
     std::string redacted_text{};  // without what may be a key
     std::optional<HistoryDefinition> history{};

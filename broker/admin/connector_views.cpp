@@ -105,6 +105,7 @@ bool runs_smoothly(const v1::ConnectorPartition& partition) {
 void describe_record(const ConnectorEntry& entry, v1::Connector& out) {
     out.set_name(entry.name);
     out.set_kind(entry.kind);
+    out.set_gateway(entry.gateway);
     out.set_target(entry.target);
     out.set_revision(entry.version.revision);
     out.set_partitions(entry.partitions);

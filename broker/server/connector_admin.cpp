@@ -20,6 +20,19 @@ namespace {
 
 using ConnectorState = connector::Record::State;
 
+void add_role(ConnectorEntry& out) {
+    std::string browsable;
+    connector::Role role = connector::Role::Other;
+    for (const connector::Kind& kind : connector::all_kinds()) {
+        if (kind.key == out.kind) role = kind.role;
+        if (kind.role == connector::Role::BrowsableGateway)
+            browsable.append(browsable.empty() ? "" : " and ").append(kind.key);
+    }
+    out.gateway = role != connector::Role::Other;
+    if (role != connector::Role::BrowsableGateway)
+        out.why_not_browsable = "only " + browsable + " can be browsed";
+}
+
 void add_definition(const connector::Definition& definition, ConnectorEntry& out) {
     out.kind = definition.kind;
     out.redacted_text =
@@ -29,7 +42,7 @@ void add_definition(const connector::Definition& definition, ConnectorEntry& out
     for (const std::string& node : definition.settings.nodes)
         out.allowed_nodes.push_back(readable(node));
     out.makes_records = definition.driver->makes_records();
-    out.can_browse = definition.driver->can_browse();
+    add_role(out);
     out.dead_letter_topic = definition.settings.dead_letter;
     if (definition.driver->history_readers() == nullptr) return;
     const cluster::QueueLimits& limits = definition.settings.queue;

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Checks docs/sizing.md and docs/limits.md against the bounds and defaults in the sources."""
+"""Checks docs/sizing.md and docs/limits.md against the bounds and defaults in the sources, and
+the console's lists of connector kinds against the server's."""
 
 import ast
 import math
@@ -275,6 +276,16 @@ class Limits(unittest.TestCase):
         self.assertEqual(numbers(text), constants(META, "kNodesMax") + constants(
             RECORDS, "kUsersMax", "kOtherNamesMax", "kAclListsMax", "kAclListBytesMax",
             "kMetaTextMax"))
+
+
+class ConnectorKinds(unittest.TestCase):
+    def test_the_console_knows_every_kind_and_those_that_can_be_browsed(self):
+        kinds = dict(re.findall(r'Kind\{"(\w+)"(.*?)\}', read("broker/connector/kinds/kinds.cpp"),
+                                re.DOTALL))
+        page = "broker/console/web/pages/connector_parts.js"
+        self.assertCountEqual(re.findall(r'\["(\w+)"', find(page, r"const KINDS = (.*?);")), kinds)
+        self.assertCountEqual(re.findall(r"\w+", find(page, r"BROWSED_KINDS = (.*?);")),
+                              [key for key, row in kinds.items() if "BrowsableGateway" in row])
 
 
 if __name__ == "__main__":

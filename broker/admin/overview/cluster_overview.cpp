@@ -436,8 +436,7 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
         return each.saturated_seconds() >= kConnectorSaturatedSeconds;
     });
     // A gateway has no partitions.
-    const bool gateway = sum.kind() == "modbus" || sum.kind() == "opcua" || sum.kind() == "bacnet";
-    if (saturated > 0 && !gateway) {
+    if (saturated > 0 && !sum.gateway()) {
         add(ProblemKind::ConnectorSaturated,
             fmt::format("cannot keep up although its remote system takes messages: the backlog "
                         "of {} does not shrink",

@@ -44,10 +44,10 @@ grpc::Status BrowseCalls::browse(const grpc::ServerContext& context, const Conne
                                  const v1::ConnectorBrowseRequest& request,
                                  v1::ConnectorBrowseReply& reply) {
     // A node that cannot read a stored definition leaves the verdict to the one that runs it.
-    if (!entry.can_browse && entry.error.empty()) {
+    if (!entry.why_not_browsable.empty()) {
         return {grpc::StatusCode::INVALID_ARGUMENT,
-                fmt::format("connector {} is of the kind {}; only opcua and bacnet can be browsed",
-                            entry.name, entry.kind)};
+                fmt::format("connector {} is of the kind {}; {}", entry.name, entry.kind,
+                            entry.why_not_browsable)};
     }
     const auto summary = target_.summary();
     if (!summary.ok()) return status_of(summary.error());

@@ -31,7 +31,6 @@ class BacnetDriver final : public Driver {
                                            const Interrupt& interrupt) const override {
         return check_site(site_, interrupt);
     }
-    [[nodiscard]] bool can_browse() const override { return true; }
     [[nodiscard]] Status browse(const BrowseContext& context, Listing& listing) const override {
         return browse_site(site_, context, listing);
     }

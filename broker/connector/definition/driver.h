@@ -144,13 +144,12 @@ class Driver {
                                                  const Interrupt& interrupt) const {
         return {test(secrets, interrupt)};
     }
-    // Only if this holds does it implement browse().
-    [[nodiscard]] virtual bool can_browse() const { return false; }
     // Adds what the far side offers to `listing`, until that is full or its time is up. It writes
     // nothing, and returns within a second of the interrupt. InvalidArgument: `from` is malformed.
+    // A kind that implements it says so in Kind::role.
     [[nodiscard]] virtual Status browse(const BrowseContext& /*context*/,
                                         Listing& /*listing*/) const {
-        return Error{ErrorCode::InvalidArgument, "only OPC UA and BACnet can be browsed"};
+        return Error{ErrorCode::InvalidArgument, "this kind of connector cannot be browsed"};
     }
 };
 
@@ -170,6 +169,9 @@ enum class Queues : uint8_t {
     Log,  // nothing: it is a history, and its own key has `age` and `bytes`
 };
 
+// A gateway reads the points of devices and has no partitions. Some can list what a device offers.
+enum class Role : uint8_t { Other, Gateway, BrowsableGateway };
+
 struct Kind {
     std::string_view key;          // such as "postgres"
     Queues queues = Queues::Data;  // before `read`, so that a row without it does not compile
@@ -178,6 +180,7 @@ struct Kind {
     std::unique_ptr<Driver> (*read)(Section& connector, const Settings& settings) = nullptr;
     std::string_view build_option;
     std::string_view remedy{};  // how to get a build that has it, if the option is not enough
+    Role role = Role::Other;
 };
 
 }  // namespace quorate::broker::connector

@@ -124,7 +124,6 @@ class OpcuaDriver final : public Driver {
                                          const Interrupt& interrupt) const override {
         return check_server(settings_, secrets, interrupt);
     }
-    [[nodiscard]] bool can_browse() const override { return true; }
     [[nodiscard]] Status browse(const BrowseContext& context, Listing& listing) const override {
         return list_server(settings_, context, listing);
     }

@@ -25,14 +25,9 @@ bool is_history(const v1::Connector& connector) {
     return connector.kind() == "history";
 }
 
-bool is_gateway(const v1::Connector& connector) {
-    return connector.kind() == "modbus" || connector.kind() == "opcua" ||
-           connector.kind() == "bacnet";
-}
-
 // Whether a field means something for the connector's kind. `name` may have spaces for underscores.
 bool applies_to(const v1::Connector& connector, std::string_view name) {
-    if (name.starts_with("points") || name.starts_with("late")) return is_gateway(connector);
+    if (name.starts_with("points") || name.starts_with("late")) return connector.gateway();
     if (name == "lag" || name == "age_seconds") return !is_history(connector);
     if (name == "remote messages lost") return connector.kind() == "postgres";
     return name != "outputs" || is_rule(connector);
@@ -74,7 +69,7 @@ Answer<ExitCode> list_connectors(AdminClient& client, const Request& request) {
     const bool table = request.output == OutputForm::Table;
     if (table && std::ranges::any_of(reply.connectors(), is_rule))
         columns.insert(columns.end() - 1, "outputs");
-    if (table && std::ranges::any_of(reply.connectors(), is_gateway))
+    if (table && std::ranges::any_of(reply.connectors(), &v1::Connector::gateway))
         columns.insert(columns.end() - 1,
                        {"points_good", "points_uncertain", "points_bad", "late_cycles"});
     Rows rows = status_rows(reply, reply.connectors(), columns, request.output);
@@ -92,8 +87,8 @@ Rows connector_fields(const v1::Connector& connector, const Output& form) {
     Rows rows = fields_of(connector, form);
     if (!form.for_people()) return rows;
     std::erase_if(rows.rows, [&connector](const std::vector<std::string>& row) {
-        return row.front() == "lag known" || row.front().starts_with("recorded") ||
-               !applies_to(connector, row.front());
+        return row.front() == "lag known" || row.front() == "gateway" ||
+               row.front().starts_with("recorded") || !applies_to(connector, row.front());
     });
     for (std::vector<std::string>& row : rows.rows) {
         const std::string& label = row.front();

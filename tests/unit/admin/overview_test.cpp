@@ -537,10 +537,8 @@ TEST_CASE("a connector that is saturated for a minute is advised more partitions
     CHECK(reply.problems(0).text().find("1 of its 2 partitions") != std::string::npos);
     CHECK(reply.problems(0).advice().find("show history --definition") != std::string::npos);
     reply.Clear();
-    for (const char* gateway : {"modbus", "opcua", "bacnet"}) {
-        view.mutable_connector()->set_kind(gateway);
-        add_connector_problems(view, reply);
-    }
+    view.mutable_connector()->set_gateway(true);
+    add_connector_problems(view, reply);
     CHECK(reply.problems().empty());
 }
 

@@ -8,11 +8,11 @@ import { href } from "../lib/page.js";
 import { badge, card, facts, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
 import { muted } from "./client_parts.js";
 import { editButton, pauseButton, removeButton, testButton } from "./connector_actions.js";
-import { BROWSED_KINDS, BrowseBox } from "./connector_browse.js";
+import { BrowseBox } from "./connector_browse.js";
 import { historyFigures } from "./connector_history.js";
 import { LETTERS_SHOWN, lettersCard, skipButton } from "./connector_letters.js";
-import { age, connectorState, isFailing, isGateway, isHistory, kindName, lag, lastError, queueFigure,
-  untrustedCertificates } from "./connector_parts.js";
+import { BROWSED_KINDS, age, connectorState, isFailing, isHistory, kindName, lag, lastError,
+  queueFigure, untrustedCertificates } from "./connector_parts.js";
 import { TryBox } from "./connector_try.js";
 import { HistoryView } from "./history_view.js";
 import { ifFound, liveRegion } from "./live_region.js";
@@ -27,7 +27,7 @@ function notices(connector, rows) {
   const advice = (/** @type {string} */ alert) =>
     h("a", { href: href("runbook", { alert }) }, "What to do");
   const stopped = state === "stopped";
-  const saturated = !isGateway(connector) &&
+  const saturated = !connector.gateway &&
     rows.some((row) => Number(row.saturated_seconds) >= SATURATED_SECONDS);
   return [
     stopped && notice("critical", "No node runs this connector, or one of its partitions. ",
@@ -64,9 +64,9 @@ function figures(connector, partial) {
           stat("Received", total(connector.received), "from the remote system")]),
     card({ title: "Counters" }, facts([
       ["Retries", total(connector.retries)],
-      isGateway(connector) && ["Points", `${count(connector.points_good)} good, ` +
+      connector.gateway && ["Points", `${count(connector.points_good)} good, ` +
         `${count(connector.points_uncertain)} uncertain, ${count(connector.points_bad)} bad`],
-      isGateway(connector) && ["Late cycles", total(connector.late_cycles)],
+      connector.gateway && ["Late cycles", total(connector.late_cycles)],
       ["Filtered out", total(connector.filtered)],
       ["Unreadable, taken as null", total(connector.unreadable)],
       ["Dead letters", total(connector.dead_letters)],

@@ -7,9 +7,9 @@ import { quoratectl, withInput } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { field, notice } from "../lib/widgets.js";
-import { BROWSED_KINDS, BrowseBox } from "./connector_browse.js";
+import { BrowseBox } from "./connector_browse.js";
 import { EXAMPLE, EXAMPLES } from "./connector_examples.js";
-import { untrustedCertificates } from "./connector_parts.js";
+import { BROWSED_KINDS, untrustedCertificates } from "./connector_parts.js";
 import { TryBox } from "./connector_try.js";
 
 /** Puts a starting text into the editor. @param {HTMLTextAreaElement} yaml */

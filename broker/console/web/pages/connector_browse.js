@@ -8,8 +8,6 @@ import { TickedPoints } from "./browse_points.js";
 import { BrowseTree } from "./browse_tree.js";
 import { copyableBlock } from "./connector_parts.js";
 
-export const BROWSED_KINDS = ["opcua", "bacnet"];
-
 /** It is no form, since it also stands in that of a definition. */
 export class BrowseBox {
   #listed = h("div", { class: "stack" });

@@ -15,6 +15,8 @@ const TONES = new Map([["running", "ok"], ["starting", "info"], ["connecting", "
 const KINDS = new Map([["mqtt", "MQTT bridge"], ["postgres", "PostgreSQL"], ["kafka", "Kafka"],
   ["http", "HTTP"], ["modbus", "Modbus TCP"], ["opcua", "OPC UA"], ["bacnet", "BACnet/IP"],
   ["republish", "Rule"], ["history", "History"]]);
+// The editor needs these before a definition is stored. A test compares them with kinds.cpp.
+export const BROWSED_KINDS = ["opcua", "bacnet"];
 
 /** @param {Reported} reported */
 export function connectorState({ state }) {
@@ -24,11 +26,6 @@ export function connectorState({ state }) {
 /** It has no queue and no far side. @param {Reported} reported */
 export function isHistory(reported) {
   return "kind" in reported && reported.kind === "history";
-}
-
-/** It has no partitions. @param {v1.Connector} connector */
-export function isGateway({ kind }) {
-  return ["modbus", "opcua", "bacnet"].includes(kind);
 }
 
 /** @param {v1.Connector} connector */
