@@ -26,6 +26,7 @@
 
 #include "proto/base/ascii.h"
 #include "proto/pem/pem_file.h"
+#include "proto/pem/validity.h"
 
 namespace quorate::ctl {
 namespace {
@@ -184,7 +185,7 @@ bool add_extensions(const CertificateRequest& request, X509* certificate, X509* 
 
 // Unique, so that people and TLS libraries can tell a CA from its successor.
 std::string new_ca_name() {
-    return fmt::format("Quorate CA {:08x}", std::random_device()());
+    return fmt::format("{}{:08x}", pem::kOwnCaName, std::random_device()());
 }
 
 bool set_subject(const CertificateRequest& request, X509* certificate) {

@@ -1,6 +1,7 @@
 #include "proto/pem/validity.h"
 
 #include <algorithm>
+#include <array>
 #include <ctime>
 #include <memory>
 
@@ -101,6 +102,13 @@ Status check_period(const X509& certificate, const std::string& file) {
     if (fault.empty()) return {};
     return Error{ErrorCode::InvalidArgument,
                  fmt::format("the certificate in \"{}\" {}", file, fault)};
+}
+
+bool is_issued_by_own_ca(const X509& certificate) {
+    std::array<char, 64> name{};
+    return X509_NAME_get_text_by_NID(X509_get_issuer_name(&certificate), NID_commonName,
+                                     name.data(), static_cast<int>(name.size())) > 0 &&
+           std::string_view(name.data()).starts_with(kOwnCaName);
 }
 
 bool is_self_signed(X509& certificate) {

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "proto/pem/pem_file.h"
@@ -48,5 +49,9 @@ enum class Ending : uint8_t { No = 0, Warning = 1, Critical = 2 };  // a metric 
 // there. The pointers are those of `authorities`.
 [[nodiscard]] std::vector<x509_st*> issuers_of(x509_st& leaf, const Bundle& authorities);
 [[nodiscard]] bool is_self_signed(x509_st& certificate);
+
+// `quoratectl` begins the name of each CA with this, and all of its CAs are roots.
+inline constexpr std::string_view kOwnCaName = "Quorate CA ";
+[[nodiscard]] bool is_issued_by_own_ca(const x509_st& certificate);
 
 }  // namespace quorate::pem

@@ -38,6 +38,7 @@ class ClusterInit(unittest.TestCase):
             for node in made["nodes"]:
                 checked = command_line("--config", node["config"], "--check-config")
                 self.assertEqual(checked.returncode, 0, checked.stdout)
+                self.assertNotIn("intermediate", str(checked.stdout) + str(checked.stderr))
             saved = json.loads(self.contexts.read_text())
             self.assertEqual((saved["current"], saved["contexts"][folder]["servers"]),
                              (folder, servers))

@@ -77,7 +77,8 @@ Status TlsIdentity::load(const TlsIdentityFiles& files) {
                                               : SSL_CTX_add1_chain_cert(context_, each.get()) == 1;
         if (!taken) return unusable_file("certificate", files.certificate_file);
     }
-    lacks_issuer_ = chain->certificates.size() == 1 && !pem::is_self_signed(*leaf);
+    lacks_issuer_ = chain->certificates.size() == 1 && !pem::is_self_signed(*leaf) &&
+                    !pem::is_issued_by_own_ca(*leaf);
     const auto key = pem::read_private_key(files.key_file, files.key_password_file, nullptr);
     if (!key) return tls_error(key.error());
     if (X509_check_private_key(leaf, key->get()) != 1) {
