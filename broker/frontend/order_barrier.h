@@ -6,8 +6,8 @@
 //   SUBSCRIBE  waits for the connection's retained messages.
 //
 // A packet waits unconsumed in the channel's input, so it takes no memory or credit here, and the
-// transport keeps it when the client closes. On a single node no PUBLISH waits for another: this
-// class only remembers which worker's Sequencer the connection uses.
+// transport keeps it when the client closes. On a single node the order comes from a worker's
+// Sequencer, and a PUBLISH waits for another only until its connection can use the direct path.
 //
 // Thread: the event loop's. Owner: the front-end. Errors: a wait for another node times out.
 // Bounded: a connection awaits at most kInTurnMax receipts for ordered topics, and every receipt

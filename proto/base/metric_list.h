@@ -522,7 +522,7 @@
     METRIC(RebalancePending, GaugeSet, None, "quorate_rebalance_pending_groups", NoLabel, \
            "Raft groups whose replicas are not yet on their target nodes.") \
     METRIC(RaftProposals, Counter, None, "quorate_raft_proposals_total", NoLabel, \
-           "Entries proposed.") \
+           "Entries written to this node's Raft logs, as a leader or a follower.") \
     METRIC(RaftProposalsFailed, Counter, None, "quorate_raft_proposals_failed_total", NoLabel, \
            "Proposed entries that were refused, or lost in a leader change.") \
     METRIC(RaftProposalsPending, Gauge, None, "quorate_raft_proposals_pending", NoLabel, \

@@ -2,6 +2,9 @@
 
 #include <atomic>
 #include <future>
+#include <string>
+
+#include <pthread.h>
 
 #include "tests/unit/catch.h"
 
@@ -50,6 +53,17 @@ TEST_CASE("A stopped pool ends what it does, drops what waits and takes nothing"
     stopper.join();
     CHECK(done == 1);
     CHECK(pool.waiting() == 0);
+}
+
+TEST_CASE("The threads of a pool have the pool's name", "[auth]") {
+    std::promise<std::string> seen;
+    WorkPool pool("inspector", 1, 1);
+    REQUIRE(pool.submit([&seen] {
+        std::string name(16, '\0');
+        ::pthread_getname_np(::pthread_self(), name.data(), name.size());
+        seen.set_value(name.substr(0, name.find('\0')));
+    }));
+    CHECK(seen.get_future().get() == "inspector");
 }
 
 }  // namespace quorate::broker::test
