@@ -7,6 +7,7 @@ from lib import fixture_case
 from lib.broker import BINARY
 from lib.case import quorate_only
 from lib.feature_level import level_of_build, level_of_cluster
+from lib.fixture_apply import ApplyChecks
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
@@ -14,6 +15,8 @@ from lib.fixture_gateways import GatewayChecks
 from lib.fixture_history import HistoryChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
+from lib.fixture_tenants import TenantChecks
+from lib.fixture_waiting import WaitingChecks
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
 from lib.wait import wait_until
 
@@ -109,6 +112,10 @@ class ThreeNodesOfLevel16(ThreeNodesOfLevel15):
 
 class ThreeNodesOfEarlyLevel17(ThreeNodesOfLevel15):
     release = "level17-early"
+
+
+class ThreeNodesOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, ThreeNodesOfLevel16):
+    release = "level17"
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from lib import fixture_case
 from lib.broker import Broker
 from lib.build_options import without_opcua
 from lib.case import quorate_only
+from lib.fixture_apply import ApplyChecks
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
@@ -15,6 +16,8 @@ from lib.fixture_gateways import GatewayChecks
 from lib.fixture_history import HistoryChecks
 from lib.fixture_scale_out import ScaleOutChecks
 from lib.fixture_state import OPTIONS, ask
+from lib.fixture_tenants import TenantChecks
+from lib.fixture_waiting import WaitingChecks
 from lib.nodes import CTL
 
 
@@ -58,26 +61,12 @@ class Backup(fixture_case.FixtureCase):
         cls.nodes = [node.start()]
 
 
-class OneNodeOfLevel8(EdgeChecks, ConnectorChecks, OneNode):
-    release = "level8"
-
-
 class BackupOfLevel8(EdgeChecks, ConnectorChecks, Backup):
     release = "level8"
 
 
-class OneNodeOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, OneNode):
-    release = "level12"
-    spread = False
-
-
 class BackupOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, Backup):
     release = "level12"
-
-
-class OneNodeOfLevel15(GatewayChecks, HistoryChecks, EventChecks, OneNodeOfLevel12):
-    release = "level15"
-    has_origins = True
 
 
 class BackupOfLevel16(GatewayChecks, HistoryChecks, EventChecks, BackupOfLevel12):
@@ -94,8 +83,19 @@ class BackupOfLevel15WithoutOpcUa(BackupOfLevel16):
         node.binary = without_opcua()
 
 
-class OneNodeOfLevel16(OneNodeOfLevel15):
+class OneNodeOfLevel16(GatewayChecks, HistoryChecks, EventChecks, EdgeChecks, ConnectorChecks,
+                       DeadLetterChecks, ScaleOutChecks, OneNode):
     release = "level16"
+    has_origins = True
+    spread = False
+
+
+class OneNodeOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, OneNodeOfLevel16):
+    release = "level17"
+
+
+class BackupOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, BackupOfLevel16):
+    release = "level17"
 
 
 if __name__ == "__main__":

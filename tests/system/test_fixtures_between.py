@@ -1,12 +1,15 @@
 #!/usr/bin/python3
-"""The files of the feature levels between the releases open whole on one node."""
+"""The files of the feature levels between the releases, and the data directories of older releases,
+open whole on one node."""
 
 import unittest
 
 import test_fixtures
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
+from lib.fixture_edge import EdgeChecks
 from lib.fixture_events import EventChecks
 from lib.fixture_history import HistoryChecks
+from lib.fixture_scale_out import ScaleOutChecks
 
 
 class OneNodeOfLevel4(test_fixtures.OneNode):
@@ -41,7 +44,11 @@ class BackupOfLevel7(ConnectorChecks, test_fixtures.Backup):
     release = "level7"
 
 
-class OneNodeOfLevel9(test_fixtures.OneNodeOfLevel8):
+class OneNodeOfLevel8(EdgeChecks, ConnectorChecks, test_fixtures.OneNode):
+    release = "level8"
+
+
+class OneNodeOfLevel9(OneNodeOfLevel8):
     release = "level9"
 
 
@@ -49,7 +56,7 @@ class BackupOfLevel9(test_fixtures.BackupOfLevel8):
     release = "level9"
 
 
-class OneNodeOfLevel10(test_fixtures.OneNodeOfLevel8):
+class OneNodeOfLevel10(OneNodeOfLevel8):
     release = "level10"
 
 
@@ -57,7 +64,7 @@ class BackupOfLevel10(test_fixtures.BackupOfLevel8):
     release = "level10"
 
 
-class OneNodeOfLevel11(DeadLetterChecks, test_fixtures.OneNodeOfLevel8):
+class OneNodeOfLevel11(DeadLetterChecks, OneNodeOfLevel8):
     release = "level11"
 
 
@@ -65,7 +72,13 @@ class BackupOfLevel11(DeadLetterChecks, test_fixtures.BackupOfLevel8):
     release = "level11"
 
 
-class OneNodeOfLevel13(EventChecks, test_fixtures.OneNodeOfLevel12):
+class OneNodeOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks,
+                       test_fixtures.OneNode):
+    release = "level12"
+    spread = False
+
+
+class OneNodeOfLevel13(EventChecks, OneNodeOfLevel12):
     release = "level13"
     has_origins = True
 
@@ -75,7 +88,7 @@ class BackupOfLevel13(EventChecks, test_fixtures.BackupOfLevel12):
     has_origins = True
 
 
-class OneNodeOfLevel14(HistoryChecks, EventChecks, test_fixtures.OneNodeOfLevel12):
+class OneNodeOfLevel14(HistoryChecks, EventChecks, OneNodeOfLevel12):
     release = "level14"
     has_origins = True
 
@@ -83,6 +96,10 @@ class OneNodeOfLevel14(HistoryChecks, EventChecks, test_fixtures.OneNodeOfLevel1
 class BackupOfLevel14(HistoryChecks, EventChecks, test_fixtures.BackupOfLevel12):
     release = "level14"
     has_origins = True
+
+
+class OneNodeOfLevel15(test_fixtures.OneNodeOfLevel16):
+    release = "level15"
 
 
 class OneNodeOfEarlyLevel16(test_fixtures.OneNodeOfLevel16):

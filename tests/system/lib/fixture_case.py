@@ -34,6 +34,7 @@ class FixtureCase(unittest.TestCase):
     restored = False  # which frees the packet IDs of QoS 2 publishes
     has_origins = False  # from level 13 on, messages are stored with their time and sender
     more_retained: tuple[str, ...] = ()  # topics beside those of fixture_state.py
+    more_users: tuple[str, ...] = ()  # users beside PARTS
 
     @staticmethod
     def configure(node: Broker) -> None:
@@ -199,7 +200,8 @@ class FixtureCase(unittest.TestCase):
                 self.assert_properties(packet)
 
     def test_users_have_their_passwords_and_removed_users_stay_removed(self) -> None:
-        self.assertCountEqual([each["name"] for each in self.ask("user", "list")["users"]], PARTS)
+        self.assertCountEqual([each["name"] for each in self.ask("user", "list")["users"]],
+                              [*PARTS, *self.more_users])
         for node in self.nodes:
             for part in PARTS:
                 right = state.password(part)
