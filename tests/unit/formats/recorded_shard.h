@@ -33,7 +33,7 @@ class RecordedShard {
         storage::StateBatch batch;
         actions.clear();
         state.begin_entry(wall_ms);
-        REQUIRE(state.apply(ClusterTime(1000), bytes, batch, actions).ok());
+        REQUIRE(state.apply(now, bytes, batch, actions).ok());
         state.end_entry(batch);
         REQUIRE(store.write(batch).ok());
     }
@@ -53,6 +53,7 @@ class RecordedShard {
     GoldenLines lines;
     Actions actions;
     std::optional<uint64_t> wall_ms;  // of the entries
+    ClusterTime now{1000};
 
   private:
     uint64_t number_ = 0;
