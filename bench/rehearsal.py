@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The dress rehearsal of a release: a fleet on three nodes goes through ten events.
+"""The dress rehearsal of a release: a fleet on three nodes goes through twelve events.
 
     sudo bench/rehearsal.py build-release/quorate-*-linux-*.tar.gz
 

@@ -3,18 +3,23 @@ whole again."""
 
 import contextlib
 import dataclasses
+import json
 import shutil
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from lib.login_fleet import fast_line
 from lib.sick_disks import flip_bit
-from lib.wait import let_pass
-from rehearsal_load import WORKERS, Load
+from lib.wait import let_pass, wait_until
+from rehearsal_load import Load
 from rehearsal_plant import PATIENCE, Plant, await_condition
 from rehearsal_record import Fault, Record
 
 SLOW_WRITES_PER_SECOND = 20
+UNREADABLE_SECONDS = 15  # After 30 s, a file would count as damaged.
+MOVES_PER_SECOND, SHARE_TOLERANCE = 200, 0.1
+STAGED_USERS = 200_000
 
 
 @dataclasses.dataclass
@@ -65,7 +70,7 @@ def devices_return(scene: Scene) -> None:
 def workers_redeployed(scene: Scene) -> None:
     scene.load.stop_workers()
     scene.last(20)
-    scene.load.start_workers(scene.load.pool.readers[WORKERS:])
+    scene.load.start_workers("b")
 
 
 def database_down(scene: Scene) -> None:
@@ -86,6 +91,55 @@ def slow_disk(scene: Scene) -> None:
     finally:
         host.disk.throttle(host.volume.path, 0)
     scene.plant.await_end_of("disk_slow")
+
+
+def read_errors(scene: Scene) -> None:
+    """No byte is damaged, so no node may start a repair or disconnect a client."""
+    plant = scene.plant
+    repairs = [host.times_logged("storage_repair") for host in plant.nodes]
+    try:
+        for host in plant.nodes:
+            host.fail_reads("*.sst")
+        flush = plant.launch("raft", "snapshot", "--timeout", f"{PATIENCE}s")
+        await_condition(lambda: all(host.failed_reads() for host in plant.nodes), "reads fail")
+        scene.last(UNREADABLE_SECONDS)
+    finally:
+        for host in plant.nodes:
+            host.heal_reads()
+    flush.wait(PATIENCE)  # It may have given up on a node, so only the next one has to succeed.
+    plant.run("raft", "snapshot", "--timeout", f"{PATIENCE}s")
+    plant.await_cluster("healthy")
+    if repairs != [host.times_logged("storage_repair") for host in plant.nodes]:
+        raise AssertionError("a node has repaired a store that was not damaged")
+
+
+def cancelled_apply(scene: Scene) -> None:
+    """Its ACL list would lock out the fleet, so the ledger would notice even a part of it."""
+    plant = scene.plant
+    folder = plant.home / "apply"
+    folder.mkdir()
+    (folder / "plant.yaml").write_text("rules: [{deny: all}]\n")
+    (folder / "new.users").write_text("".join(fast_line(f"new{n}") for n in range(STAGED_USERS)))
+
+    def has_user(name: str) -> bool:
+        request = json.dumps({"name": name})
+        return not plant.attempt("api", "call", "Admin.UserShow", "--data", request)[0]
+
+    def rights() -> tuple[object, ...]:
+        return (json.loads(plant.run("-o", "json", "acl", "list"))["lists"],
+                has_user("new0"), has_user(f"new{STAGED_USERS - 1}"))
+    before, staged = rights(), plant.admin_calls("ApplyStage")
+    command = plant.launch("apply", "-f", str(folder), "--owner", "ci")
+    wait_until(lambda: plant.admin_calls("ApplyStage") > staged + 2, "parts are staged", PATIENCE)
+    command.terminate()
+    command.wait(PATIENCE)
+    if rights() != before:
+        raise AssertionError("the cancelled apply has changed users or ACL lists")
+    # The abandoned stage must not block the next run.
+    (folder / "plant.yaml").unlink()
+    (folder / "new.users").write_text(fast_line("new0"))
+    plant.run("apply", "-f", str(folder), "--owner", "ci")
+    await_condition(lambda: has_user("new0"), "the next apply has added its user")
 
 
 def flipped_bit(scene: Scene) -> None:
@@ -113,12 +167,20 @@ def fourth_node(scene: Scene) -> None:
     plant.await_cluster("members=4", "settled")
     plant.nodes = plant.hosts
     plant.list_targets()
+    fleet = scene.load.fleet
+    fleet.least_connections = True
+    with scene.outage():
+        plant.run("cluster", "rebalance", "--rate", str(MOVES_PER_SECOND))
+    if abs(fleet.connections[host] * 4 / len(fleet.meters) - 1) > SHARE_TOLERANCE:
+        raise AssertionError(f"the rebalance has left {fleet.connections[host]} devices on n4")
     scene.last(30)
-    plant.run("node", "remove", host.name, "--wait", "--yes")
-    host.await_exit()
-    plant.nodes = plant.hosts[:3]
-    plant.list_targets()
-    plant.await_cluster("settled")
+    with scene.outage():
+        plant.nodes = plant.hosts[:3]
+        plant.run("node", "remove", host.name, "--wait", "--yes")
+        host.await_exit()
+        plant.list_targets()
+        plant.await_cluster("settled")
+    fleet.least_connections = False
 
 
 def certificates_renewed(scene: Scene) -> None:
@@ -143,7 +205,6 @@ def rolling_restart(scene: Scene) -> None:
 def backup_and_restore(scene: Scene) -> None:
     """Workers and devices stay away, so that only the backup can hold their queue and states."""
     plant, load, (first, *others) = scene.plant, scene.load, scene.plant.nodes
-    workers = tuple(each.spec for each in load.workers)
     load.stop_workers()
     scene.last(20)
     plant.history.backed_up = time.monotonic()
@@ -166,7 +227,7 @@ def backup_and_restore(scene: Scene) -> None:
             host.start()
         plant.await_cluster("members=3", "settled")
         load.read_states("census-restored")
-        load.start_workers(workers)
+        load.start_workers(load.release)
         load.fleet.powered = True
 
 
@@ -184,8 +245,10 @@ EVENTS = {
     "workers": Event("workers redeployed", workers_redeployed),
     "database": Event("database down", database_down),
     "disk": Event("slow disk", slow_disk),
+    "reads": Event("read errors", read_errors, ("QuorateStorageErrors",)),
+    "apply": Event("apply cancelled", cancelled_apply),
     "bit": Event("flipped bit", flipped_bit, ("QuorateStorageRepaired", "QuorateErrorsLogged")),
-    "fourth": Event("fourth node", fourth_node),
+    "fourth": Event("fourth node, rebalance", fourth_node),
     "certificates": Event("certificates renewed", certificates_renewed),
     "rolling": Event("rolling restart", rolling_restart, restarts_all=True),
     # It is the third start of the node that was killed.

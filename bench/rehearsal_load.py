@@ -1,4 +1,5 @@
-"""The clients of the dress rehearsal: devices, workers, and what reads the three connectors."""
+"""The clients of the dress rehearsal: devices, workers, tenants, and what reads the three
+connectors."""
 
 import time
 from typing import Any
@@ -8,13 +9,15 @@ from lib.workload.actor import TICK, Pace
 from lib.workload.checker import some
 from lib.workload.connectors import HistoryReader, RuleReader, put_connectors
 from lib.workload.driver import Workload
+from lib.workload.history import NEVER
 from lib.workload.meters import Census, Meters
 from lib.workload.readers import MqttReader
 from lib.workload.receivers import StandingReader
-from lib.workload.specs import Reader, Source, Subscription, shared
-from rehearsal_plant import BACKEND, PATIENCE, Plant, await_condition
+from lib.workload.specs import Reader, Source, Subscription, shared, single
+from rehearsal_plant import BACKEND, PATIENCE, TENANTS, Plant, await_condition
 
 FLOW, PERIOD, WORKERS = "devices", 60, 6
+BILLING, BILLING_WORKERS = "billing", 2
 QUEUE = {"bytes": "256MiB"}
 
 
@@ -72,12 +75,20 @@ class Load(Workload):
         self.pool = shared("workers", FLOW, [
             Reader(f"worker-{release}-{number}", durable=True, qos=1, window=32, node=number + 1)
             for release in "ab" for number in range(WORKERS)])
-        self.history.subscriptions.append(self.pool)
+        # These have clean sessions, so only the declared queue keeps their backlog.
+        self.billing = Subscription(BILLING, FLOW, "shared-declared", tuple(
+            Reader(f"billing-{release}-{number}", qos=1, window=32, node=number + 1)
+            for release in "ab" for number in range(BILLING_WORKERS)), levels=("+/state",))
+        self.history.subscriptions += [self.pool, self.billing]
         self.history.strict_order = False
         self.workers: list[MqttReader] = []
+        self.release = ""  # of the workers that run
 
     def start(self, devices: list[str]) -> None:
-        self.start_workers(self.pool.readers[:WORKERS])
+        self.site.run("queue", "create", BILLING, *self.billing.filters)
+        self.start_workers("a")
+        for tenant in TENANTS:
+            self.start_tenant(f"{tenant}~", devices[0])
         self.subscribe(of_states("ruled", "rule"), kind=Rule)
         self.subscribe(of_states("recent", "history"), kind=History)
         self.subscribe(of_states("readings", "connector"), kind=Table)
@@ -85,8 +96,18 @@ class Load(Workload):
         self.add(self.fleet)
         self.await_fleet()
 
-    def start_workers(self, specs: tuple[Reader, ...]) -> None:
-        self.workers = self.add(*(MqttReader(each, self.pool, self.site) for each in specs))
+    def start_tenant(self, scope: str, device: str) -> None:
+        """Its client IDs, topics and group have the names that the others use too."""
+        flow, worker = scope + FLOW, scope + self.pool.readers[0].name
+        self.subscribe(single(f"{scope}archive", flow, qos=1, node=2),
+                       shared(scope + self.pool.name, flow, [Reader(worker, True, qos=1, node=3)]))
+        self.publish(Source(scope + device, flow, topics=8, retained=4))
+
+    def start_workers(self, release: str) -> None:
+        self.release = release
+        self.workers = self.add(*(MqttReader(each, group, self.site)
+                                  for group in (self.pool, self.billing)
+                                  for each in group.readers if f"-{release}-" in each.name))
         self.await_all(self.workers, MqttReader.settled, "subscribe")
 
     def stop_workers(self) -> None:
@@ -102,7 +123,8 @@ class Load(Workload):
             if self.history.faults:
                 raise AssertionError("\n".join(self.history.faults))
             return self.fleet.online == len(self.fleet.meters) and all(
-                each.settled() for each in self.readers + self.workers)
+                each.settled() for each in self.readers + self.workers) and all(
+                each.stay and each.stay.accepted != NEVER for each in self.publishers)
         await_condition(connected, "all clients are connected")
 
     def read_states(self, name: str) -> None:

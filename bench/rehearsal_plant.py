@@ -8,6 +8,7 @@ import re
 import shutil
 import ssl
 import subprocess
+import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 
@@ -17,15 +18,17 @@ import lib.network as network
 from lib.cgroup import DiskCgroup, MemoryCgroup
 from lib.postgres import PASSWORD, Postgres
 from lib.prometheus import Prometheus
+from lib.read_faults import ReadFaults, library
 from lib.transport import Stream, open_tls
 from lib.volume import Volume
 from lib.wait import let_pass, wait_until
 from lib.workload.site import Site
+from lib.workload.specs import scope_of
 
 MEMORY_BYTES, VOLUME_BYTES = 2 << 30, 10 << 30
 MQTT_PORT, METRICS_PORT = 8883, 9641
 PATIENCE = 300  # seconds for each step
-BACKEND = "backend"
+BACKEND, TENANTS = "backend", ("acme", "bolt")
 ACL = """rules:
   - {allow: publish, topic: "devices/${username}/#", group: devices}
   - {allow: subscribe, topic: "commands/${username}", group: devices}
@@ -42,7 +45,7 @@ def await_condition(condition: Callable[[], object], what: str) -> None:
     wait_until(reached, what, PATIENCE)
 
 
-class Host:
+class Host(ReadFaults):
     """A machine: a network namespace, a memory limit, a volume and one node."""
 
     def __init__(self, plant: "Plant", number: int) -> None:
@@ -51,6 +54,7 @@ class Host:
         self.home = plant.home / "cluster" / self.name
         self.config, self.log = self.home / "quorate.yaml", plant.home / f"{self.name}.log"
         self.volume = plant.resources.enter_context(Volume(VOLUME_BYTES, "ext4"))
+        self.data_dir = self.volume.data_dir
         self.memory = plant.resources.enter_context(MemoryCgroup(MEMORY_BYTES))
         self.disk = DiskCgroup()
         plant.resources.callback(self.disk.remove)
@@ -67,7 +71,9 @@ class Host:
         self.config.write_text(yaml.safe_dump(config))
 
     def start(self) -> None:
-        command = [str(self.plant.release / "bin/quorate"), "--config", str(self.config)]
+        command = ["env", f"LD_PRELOAD={library(tables_only=True)}",
+                   f"QUORATE_READ_FAULTS={self.home}",
+                   str(self.plant.release / "bin/quorate"), "--config", str(self.config)]
         command = self.plant.network.inside(self.number, command)
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(self.disk.command(self.memory.command(command)),
@@ -152,6 +158,25 @@ class Plant(Site):
             raise AssertionError(f"quoratectl {' '.join(arguments)} exited with {code}: {errors}")
         return out
 
+    def launch(self, *arguments: str) -> "subprocess.Popen[bytes]":
+        """Starts quoratectl without waiting for it."""
+        command = self.resources.enter_context(subprocess.Popen(
+            [self.release / "bin/quoratectl", *arguments], cwd=self.home, env=self.environment,
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.resources.callback(command.kill)
+        return command
+
+    def admin_calls(self, method: str) -> float:
+        """Reads the nodes themselves, because Prometheus is seconds behind."""
+        row = re.compile(rf'^quorate_admin_requests_total{{.*method="{method}".*}} (\S+)', re.M)
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        total = 0.0
+        for host in self.nodes:
+            url = f"http://{host.address[0]}:{METRICS_PORT}/metrics"
+            with direct.open(url, timeout=30) as page:
+                total += sum(map(float, row.findall(page.read().decode())))
+        return total
+
     def problems(self) -> list[str] | None:
         """The codes in the overview; None if no node answers."""
         out = self.attempt("-o", "json", "cluster", "overview")[1]
@@ -172,13 +197,19 @@ class Plant(Site):
 
     def provision(self, devices: list[str]) -> None:
         self.run("acl", "put", "plant", text=ACL)
-        for group, names in ("devices", devices), ("services", [BACKEND]):
-            made = self.run("user", "generate", "--groups", group, "-o", "csv",
-                            text="\n".join(names))
-            self.passwords.update((row[0], row[-1]) for row in csv.reader(made.splitlines()[1:]))
+        self.generate_users(devices, "--groups", "devices")
+        self.generate_users([BACKEND], "--groups", "services")
+        for tenant in TENANTS:
+            self.run("tenant", "create", tenant, "--max-connections", "100",
+                     "--max-queued-bytes", "256MiB")
+            self.generate_users([tenant], "--tenant", tenant)
+
+    def generate_users(self, names: list[str], *options: str) -> None:
+        made = self.run("user", "generate", *options, "-o", "csv", text="\n".join(names))
+        self.passwords.update((row[0], row[-1]) for row in csv.reader(made.splitlines()[1:]))
 
     def credentials_of(self, client_id: str) -> dict[str, str]:
-        user = client_id if client_id in self.passwords else BACKEND
+        user = scope_of(client_id)[:-1] or (client_id if client_id in self.passwords else BACKEND)
         return {"username": user, "password": self.passwords[user]}
 
     def start_database(self) -> Postgres:

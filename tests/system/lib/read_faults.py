@@ -69,28 +69,33 @@ static bool fails(FILE* stream) {
         static const auto next = (type(*) parameters)dlsym(RTLD_NEXT, #name); \
         return fails(source) ? failure : next arguments; \
     }
-WRAP(ssize_t, read, fd, -1, (int fd, void* to, size_t n), (fd, to, n))
 WRAP(ssize_t, pread, fd, -1, (int fd, void* to, size_t n, off_t at), (fd, to, n, at))
 WRAP(ssize_t, pread64, fd, -1, (int fd, void* to, size_t n, off_t at), (fd, to, n, at))
 WRAP(ssize_t, readahead, fd, -1, (int fd, off_t at, size_t n), (fd, at, n))
+#ifndef TABLES_ONLY
+WRAP(ssize_t, read, fd, -1, (int fd, void* to, size_t n), (fd, to, n))
 WRAP(ssize_t, sendfile, fd, -1, (int to, int fd, off_t* at, size_t n), (to, fd, at, n))
 WRAP(size_t, fread, in, 0, (void* to, size_t size, size_t n, FILE* in), (to, size, n, in))
 WRAP(size_t, fread_unlocked, in, 0, (void* to, size_t size, size_t n, FILE* in), (to, size, n, in))
+#endif
 """
 
 
 @functools.cache
-def library():
+def library(tables_only=False):
+    """With `tables_only` it leaves read() alone, so that sockets do not become slower."""
     folder = tempfile.mkdtemp(prefix="quorate-test-")
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     path = os.path.join(folder, "read_faults.so")
     subprocess.run(["g++", "-shared", "-fPIC", "-fno-exceptions", "-fno-threadsafe-statics",
-                    "-x", "c++", "-", "-o", path], input=LIBRARY, text=True, check=True)
+                    *["-DTABLES_ONLY"] * tables_only, "-x", "c++", "-", "-o", path],
+                   input=LIBRARY, text=True, check=True)
     return path
 
 
-class UnreadableNode(DefaultNode):
-    """A fault holds until it is healed: across restarts, and for `recovery.offline_ctl`."""
+class ReadFaults:
+    """For a node with `home` and `data_dir`. A fault holds until it is healed: across restarts,
+    and for `recovery.offline_ctl`."""
 
     def fail_reads(self, *patterns):
         """Globs below the data directory, such as "state/*.sst". They replace earlier ones."""
@@ -107,6 +112,8 @@ class UnreadableNode(DefaultNode):
         tally = pathlib.Path(self.home, "failed-reads")
         return tally.stat().st_size if tally.exists() else 0
 
+
+class UnreadableNode(ReadFaults, DefaultNode):
     def command(self):
         # ASan refuses to run behind another library unless told so.
         sanitizer = os.environ.get("ASAN_OPTIONS", "") + " verify_asan_link_order=0"

@@ -48,9 +48,10 @@ class Ledger:
 
     def _unbroken_since(self):
         """Since when the subscription has always had a session."""
+        declared = self.subscription.kind == "shared-declared"  # it outlives its members (G18)
         since = min((stay.subscribed for reader in self.readers
                      for stay in self.history.stays[reader.name]
-                     if reader.durable or stay.ended == NEVER), default=NEVER)
+                     if declared or reader.durable or stay.ended == NEVER), default=NEVER)
         for stay in sorted(self.stays, key=self.surely_until, reverse=True):
             if self.surely_until(stay) > since:
                 since = min(since, stay.subscribed)

@@ -28,7 +28,7 @@ class Meter:
     def __init__(self, fleet, name):
         self.fleet, self.history, self.name = fleet, fleet.history, name
         self.topic = f"{fleet.spec.flow}/{name}/state"
-        self.sock = self.stay = self.proceed = None
+        self.node = self.sock = self.stay = self.proceed = None
         self.buffer, self.open = b"", {}  # messages by packet identifier, in the order sent
         self.made = self.attempts = self.failures = self.phase = 0
         self.subscribed, self.waits_since = False, NEVER
@@ -37,8 +37,8 @@ class Meter:
         return self.stay is not None and self.stay.accepted != NEVER
 
     def dial(self):
-        site = self.fleet.site
-        self.node = self.fleet.random.choice(site.serving())
+        self.node = self.fleet.choose_node()
+        self.fleet.connections[self.node] += 1
         plain = socket.socket()
         plain.setblocking(False)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -143,12 +143,16 @@ class Meter:
         if self.sock:
             self.fleet.selector.unregister(self.sock)
             self.sock.close()
+        if self.node:
+            self.fleet.connections[self.node] -= 1
+        self.node = None
         self.sock, self.stay, self.buffer, self.waits_since = None, None, b"", NEVER
 
 
 class Meters(Actor):
     """Each of `names` publishes on FLOW/NAME/state once in `period` seconds, and has its will on
-    FLOW/NAME/will. They first connect within one period. Other threads may set `powered`."""
+    FLOW/NAME/will. They first connect within one period. Other threads may set `powered`, and
+    `least_connections` for a load balancer that does not choose at random."""
 
     def __init__(self, spec, site, names, period):
         super().__init__(spec, site)
@@ -158,6 +162,7 @@ class Meters(Actor):
         self.acknowledged, self.failures = [], collections.Counter()  # by cause
         self.online, self.powered, self.was_powered = 0, True, True
         self.connecting, self.waiting = set(), collections.deque()
+        self.least_connections, self.connections = False, collections.Counter()  # by node
         self.timers, self.serial = [], 0
         for number, meter in enumerate(self.meters):
             self.after(period * number / len(names), self.dial, meter)
@@ -168,6 +173,11 @@ class Meters(Actor):
     def after(self, seconds, action, meter):
         self.serial += 1
         heapq.heappush(self.timers, (time.monotonic() + seconds, self.serial, action, meter))
+
+    def choose_node(self):
+        nodes = self.site.serving()
+        return (min(nodes, key=self.connections.__getitem__) if self.least_connections
+                else self.random.choice(nodes))
 
     def settled(self):
         return all(each.connected() and each.waits_since == NEVER for each in self.meters)
