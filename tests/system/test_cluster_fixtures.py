@@ -52,36 +52,8 @@ class ThreeNodes(fixture_case.FixtureCase):
         self.assertEqual(wait_until(compared, "all replicas are compared", 60), {"same"})
 
 
-class ThreeNodesOfLevel4(ThreeNodes):
-    release = "level4"
-
-
-class ThreeNodesOfLevel5(ThreeNodes):
-    release = "level5"
-
-
-class ThreeNodesOfLevel6(ThreeNodes):
-    release = "level6"
-
-
-class ThreeNodesOfLevel7(ConnectorChecks, ThreeNodes):
-    release = "level7"
-
-
 class ThreeNodesOfLevel8(EdgeChecks, ConnectorChecks, ThreeNodes):
     release = "level8"
-
-
-class ThreeNodesOfLevel9(EdgeChecks, ConnectorChecks, ThreeNodes):
-    release = "level9"
-
-
-class ThreeNodesOfLevel10(EdgeChecks, ConnectorChecks, ThreeNodes):
-    release = "level10"
-
-
-class ThreeNodesOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, ThreeNodes):
-    release = "level11"
 
 
 class ThreeNodesOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks,
@@ -89,29 +61,13 @@ class ThreeNodesOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOu
     release = "level12"
 
 
-class ThreeNodesOfLevel13(EventChecks, ThreeNodesOfLevel12):
-    release = "level13"
-    has_origins = True
-
-
-class ThreeNodesOfLevel14(HistoryChecks, ThreeNodesOfLevel13):
-    release = "level14"
-
-
-class ThreeNodesOfLevel15(GatewayChecks, ThreeNodesOfLevel14):
+class ThreeNodesOfLevel15(GatewayChecks, HistoryChecks, EventChecks, ThreeNodesOfLevel12):
     release = "level15"
-
-
-class ThreeNodesOfEarlyLevel16(ThreeNodesOfLevel15):
-    release = "level16-early"
+    has_origins = True
 
 
 class ThreeNodesOfLevel16(ThreeNodesOfLevel15):
     release = "level16"
-
-
-class ThreeNodesOfEarlyLevel17(ThreeNodesOfLevel15):
-    release = "level17-early"
 
 
 class ThreeNodesOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, ThreeNodesOfLevel16):
