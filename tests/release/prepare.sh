@@ -22,6 +22,9 @@ artifacts() {
     deploy/install-deps.sh --release
     if ! buildah inspect --type image "$base" >/dev/null 2>&1; then
         bare_root trixie
+        # The root uses this machine's mirror, so it follows this machine's policy for a mirror
+        # that is a snapshot. Signatures are verified either way.
+        apt-config dump Acquire::Check-Valid-Until >"$work/root/etc/apt/apt.conf.d/50snapshot"
         container=$(buildah from scratch)
         buildah add "$container" "$work/root" /
         buildah config --env PATH=/usr/sbin:/usr/bin "$container"
