@@ -152,7 +152,7 @@ class ThreeNodes(SalvageCase):
         old = self.nodes(3, {"cluster.shards": 4}).start()
         behind, ahead, _ = old
         early = queue_messages(self, ahead, "early", 10)
-        queue_messages(self, behind, "later", 40)
+        old.await_replicated()
         behind.freeze()
         late = queue_messages(self, ahead, "late", 10)
         for node in old:
@@ -229,6 +229,7 @@ class FiveNodes(SalvageCase):
         self.publish_to_all(old[1], "old")
         wait_until(lambda: sum(node.metric("quorate_queued_messages") for node in old) >=
                    2 * len(self.names), "the outboxes have delivered everything")
+        old.await_replicated()
         for node in old:
             node.kill()
         report, said = self.salvage(old[0], PARTIAL)

@@ -100,6 +100,7 @@ class Restore(FailureCase):
         self.ctl(self.nodes[0], "backup", "create", "--to", folder)
         [backup] = glob.glob(f"{folder}/*")
         self.ctl(self.nodes[0], "cluster", "wait", "--for", "settled")
+        self.nodes.await_replicated()
         for node in self.nodes:
             node.kill()
         os.mkdir(f"{folder}/salvage")

@@ -160,6 +160,15 @@ class Nodes:
                        for each in groups if each["name"].startswith("shard"))
         wait_until(balanced, "leaders are balanced", FORM_DEADLINE)
 
+    def await_replicated(self):
+        """Until every replica has all committed entries on disk; a commit needs only a majority."""
+        def replicated():
+            replicas = json.loads(self[0].ctl("-o", "json", "raft", "status")[1])["replicas"]
+            return ({each["group"] for each in replicas} ==
+                    {each["group"] for each in replicas
+                     if each["role"] == "leader" and not each["lag"]})
+        wait_until(replicated, "no follower lags", MOVE_DEADLINE)
+
     def why_not(self, nodes=None):
         told = [f"n{node.number}: {node.readiness()[1]}; " + " | ".join(node.lines[-5:])
                 for node in (nodes or self.nodes)]
