@@ -14,8 +14,8 @@ class OneNode(Refusals, PostgresCase):
             self.publish(value + 10)
             self.assert_dead_letters(dead, {"x": "22P02"})
             self.await_rows(2 * value + 2)
-            self.publish("y")
-            self.assert_dead_letters(dead, {"y": "22P02"})
+            self.publish("z")
+            self.assert_dead_letters(dead, {"z": "22P02"})
         self.await_values(0, 10, 1, 11)
 
     def test_a_lone_refused_row_waits_until_a_later_one_is_taken(self):
