@@ -145,9 +145,11 @@ def tls(testbed):
         give_certificate(release, "links", authority, links)
         give_certificate(release, "listeners", authority, first)
         release.tls = ssl.create_default_context(cafile=authority[0])
+        # The root signed the certificate directly. Without that root, the pods cannot tell this
+        # from a missing intermediate certificate, and they warn.
         release.install("cluster.tls.secretName=links", "tls.secretName=listeners",
-                        "listeners.mqtts.enabled=true", "listeners.wss.enabled=true",
-                        "listeners.mqtt.enabled=false")
+                        "tls.caSecret=listeners", "listeners.mqtts.enabled=true",
+                        "listeners.wss.enabled=true", "listeners.mqtt.enabled=false")
         release.await_settled()
         with testbed.load():
             host = release.pod(0).addresses[0]
