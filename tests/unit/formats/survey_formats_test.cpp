@@ -18,7 +18,7 @@ TEST_CASE("Surveys of retained messages and the kinds of query keep their bytes"
     for (const RetainedQuery::Kind kind : {SmallPage, RouteCheck, End}) {
         RetainedQuery& query = queries.retained.emplace_back();
         query.filter = "a/#";
-        query.durable.emplace();
+        query.durable = RetainedQuery::Durable{};
         query.kind = kind;
     }
 

@@ -44,7 +44,7 @@ TEST_CASE("A query that only a durable session's shard can answer is no parcel o
     RetainedQuery& query = parcel.retained.emplace_back();
     query.kind = GENERATE(RetainedQuery::Kind::RouteCheck, RetainedQuery::Kind::End);
     CHECK_FALSE(crosses_link(parcel));
-    query.durable.emplace();
+    query.durable = RetainedQuery::Durable{};
     CHECK(crosses_link(parcel));
     query.room = 1;
     CHECK_FALSE(crosses_link(parcel));
