@@ -8,6 +8,7 @@ import struct
 import tempfile
 import time
 import unittest
+from unittest import mock
 
 from lib import mqtt_wire as wire
 from lib import transport
@@ -172,7 +173,10 @@ class LinkPort(AttackCase):
         cls.options = {"cluster.listen": f"127.0.0.1:{cls.port}", "cluster.shards": 4,
                        "node.name": "n1", "cluster.tls.cert": cert, "cluster.tls.key": key,
                        "cluster.tls.ca": authority[0]}
-        super().setUpClass()
+        # At thousands of connections a second, the freed pages that jemalloc keeps for reuse exceed
+        # the bound. The broker returns those under pressure, so only memory in use counts here.
+        with mock.patch.dict(os.environ, MALLOC_CONF="dirty_decay_ms:0,muzzy_decay_ms:0"):
+            super().setUpClass()
 
     @counted("tls_handshake_failures", reason="protocol")
     def test_streams_that_are_opened_and_reset_and_nonsense_harm_nobody(self):
