@@ -38,6 +38,7 @@ from lib import npm
 from lib.broker import BINARY
 from lib.client import Closed
 from lib.transport import Timeout
+from lib.wait import wait_until
 
 DRIVERS = Path(__file__).resolve().parent / "drivers"
 GOPATH = "/usr/share/gocode"
@@ -146,7 +147,7 @@ class Driver(End):
 
     def __init__(self, command, patience):
         super().__init__(patience)
-        self.connections, self.grants, self.errors = [], [], []
+        self.connections, self.grants, self.errors, self.pids = [], [], [], []
         self.losses = self.confirmed = 0
         self.changed, self.ended = threading.Condition(), False
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -169,6 +170,8 @@ class Driver(End):
                         self.losses += 1
                     case ["granted", *codes]:
                         self.grants.append(codes)
+                    case ["pid", number]:
+                        self.pids.append(int(number))
                     case ["error" | "message", *_]:
                         self.errors.append(line.strip()[:200])
                     case _:
@@ -208,6 +211,15 @@ class Driver(End):
 
     def await_confirmed(self, count):
         self.wait("confirmations", lambda: self.confirmed, count)
+
+    def await_idle_tool(self):
+        """Until mosquitto_sub waits for its socket, so that it has answered all that it got."""
+        count = len(self.pids) + 1
+        self.tell("pid")
+        self.wait("process IDs", lambda: len(self.pids), count)
+        stat = Path(f"/proc/{self.pids[-1]}/stat")
+        wait_until(lambda: stat.read_text(encoding="utf-8").rpartition(")")[2].split()[0] == "S",
+                   "mosquitto_sub is idle", self.patience)
 
     def stop(self):
         try:

@@ -83,8 +83,14 @@ class Run:
             connection.mute()
             for side in connection.near, connection.far:
                 side.shutdown(socket.SHUT_WR)
-        # mosquitto_sub gives up if a TLS stream ends without its closing alert.
-        self.relay.for_each(Connection.reset if self.cell.client == "tools" else end)
+        if self.cell.client == "tools":
+            # mosquitto_sub gives up if a TLS stream ends without its closing alert. A reset that
+            # hits one of its writes looks the same to its next read.
+            self.relay.for_each(Connection.mute)
+            self.client.await_idle_tool()
+            self.relay.for_each(Connection.reset)
+        else:
+            self.relay.for_each(end)
         self.client.await_connections(2)
 
 

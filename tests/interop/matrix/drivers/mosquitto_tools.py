@@ -1,5 +1,8 @@
 """The driver of mosquitto_pub and mosquitto_sub. Each command is one process with its own
-connection, so only a further connection of the same process is reported."""
+connection, so only a further connection of the same process is reported.
+
+It alone also answers the line `pid` with `pid NUMBER`, the ID of its newest process.
+"""
 
 import concurrent.futures
 import os
@@ -67,6 +70,8 @@ def main():
                     *(word for each in filters for word in ("-t", each))))
             case ["publish", *arguments]:
                 worker.submit(publish, *arguments)
+            case ["pid"]:
+                say(f"pid {PROCESSES[-1].pid}")
     worker.shutdown(wait=False, cancel_futures=True)
     for process in PROCESSES:
         process.kill()
