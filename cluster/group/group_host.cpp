@@ -53,11 +53,8 @@ class GroupHost::Impl {
 
     [[nodiscard]] uint32_t workers() const { return options_.workers; }
     Worker& worker(WorkerId id) { return *workers_.at(id.value()); }
-    Worker& worker_of(GroupId id) {
-        const auto planned = plan_.find(id);
-        if (planned != plan_.end()) return worker(planned->second.worker);
-        return *workers_[id.value() % workers_.size()];
-    }
+    // It must not read `plan_`, because a link's thread calls it while groups are still added.
+    Worker& worker_of(GroupId id) { return *workers_[id.value() % workers_.size()]; }
     Group* group(GroupId id) { return worker_of(id).group(id); }
     [[nodiscard]] const std::vector<DiskGroup>& on_disk() const { return found_.groups; }
     [[nodiscard]] const std::string& cluster_id() const {
@@ -81,7 +78,6 @@ class GroupHost::Impl {
     struct Plan {
         GroupOptions options;
         StateMachine* machine = nullptr;
-        WorkerId worker;
     };
 
     void failed(const Error& error);
@@ -234,8 +230,7 @@ void GroupHost::Impl::failed(const Error& error) {
 
 Status GroupHost::Impl::add_group(const GroupOptions& options, StateMachine& machine) {
     ASSERT(!running_, "groups are added before the start");
-    const WorkerId worker(static_cast<uint16_t>(options.id.value() % workers()));
-    if (!plan_.emplace(options.id, Plan{options, &machine, worker}).second) {
+    if (!plan_.emplace(options.id, Plan{options, &machine}).second) {
         return Error{ErrorCode::AlreadyExists,
                      "group " + std::to_string(options.id.value()) + " was already added"};
     }
@@ -272,7 +267,7 @@ Status GroupHost::Impl::load_groups() {
     std::latch left(count);
     const auto load = [&](uint16_t at) {
         for (const auto& [id, plan] : plan_) {
-            if (plan.worker.value() != at) continue;
+            if (&worker_of(id) != workers_[at].get()) continue;
             const Result<Group*> group = workers_[at]->runner().add(plan.options, *plan.machine);
             const std::lock_guard lock(mutex);
             if (group) {

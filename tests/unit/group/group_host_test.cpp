@@ -186,6 +186,22 @@ TEST_CASE("with an interval between syncs commands are applied without waiting f
     CHECK(node.on_worker(0, [](Group&, ToyMachine& m) { return m.number(7); }) == 200);
 }
 
+// A link's thread does so when a lease arrives during a restart. TSan judges the accesses.
+TEST_CASE("another thread finds a group's worker while groups are added") {
+    const test::TempDir dir;
+    ToyMachine machine;
+    Node node(dir.path(), 1, 2);
+    GroupOptions group;
+    group.id = Node::id(1);
+    const cluster::Worker* found = nullptr;
+    std::thread link([&] { found = &node.host().worker_of(group.id); });
+    const bool added = node.host().add_group(group, machine).ok();
+    link.join();
+    REQUIRE(added);
+    CHECK(found == &node.host().worker_of(group.id));
+    CHECK(found != &node.host().worker_of(Node::id(0)));
+}
+
 TEST_CASE("timers run on the worker, once, and not after they were cancelled") {
     const test::TempDir dir;
     Node node(dir.path());
