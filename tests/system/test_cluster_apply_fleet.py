@@ -7,13 +7,15 @@ import time
 import unittest
 
 from lib.apply_cases import ApplyCase, republisher
+from lib.broker import SANITIZED
 from lib.case import quorate_only
 from lib.login_fleet import fast_line
 from lib.neighbours import Bystander
 from lib.rights_cases import USERS, rules
 from lib.wait import wait_until
 
-FLEET = int(os.environ.get("QUORATE_APPLY_USERS", "200000"))
+# Under a sanitizer, the full size keeps the meta group busy until a node is marked down.
+FLEET = int(os.environ.get("QUORATE_APPLY_USERS", "40000" if SANITIZED else "200000"))
 
 
 @quorate_only

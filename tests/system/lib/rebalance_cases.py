@@ -71,8 +71,9 @@ class RebalanceCase(ClusterCase):
                          ("planned", clients * 2 // 5, 0))
 
         sent = [0]
+        # A new node may get too many clients, but does not move a session that expires so soon.
         with self.nodes[0].ctl_process("cluster", "rebalance", "--rate", str(rate)) as command, \
-                self.client(self.nodes[4]) as publisher:
+                self.durable(self.nodes[4], expiry=10) as publisher:
             def ended():
                 self.assertTrue(all(node.readiness()[0] for node in self.nodes))
                 # To devices that are away, which is where a message could be lost.

@@ -27,7 +27,11 @@ class SpreadCase(ClusterCase):
                    lambda: f"{count} drops as {reason}, not {self.dropped(reason)}")
 
     def build_backlog(self, group, count, **options):
-        """All members leave, and `count` messages by each of three publishers go to the parts."""
+        """All members leave, and `count` messages by each of three publishers go to the parts.
+
+        The first window may go to the home, because its sender does not know yet that every part
+        has stalled. So the window must be well below `count`."""
+        options.setdefault("window", min(100, count // 4))
         group.await_delivery()
         group.leave(group.members)
         group.publish(count, **options)
