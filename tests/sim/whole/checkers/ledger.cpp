@@ -52,6 +52,15 @@ bool Ledger::may_have_timed_out(const Message& message) const {
     });
 }
 
+// A node does not count a time-out on a connection that was taken over, so the times must tell.
+bool Ledger::was_due_before(const Message& message, const Message& newer) {
+    return std::ranges::any_of(message.attempts, [&](const auto& attempt) {
+        const Micros due = attempt.second + kPublishTimeout_us;
+        return attempt.second <= newer.sent && newer.sent < due && due <= newer.came &&
+               due <= message.sent_again;
+    });
+}
+
 // Whether a topic may retain it after `newer`: its publisher, who does not know that it arrived,
 // has sent it again since.
 bool Ledger::may_follow(MessageNo number, MessageNo newer) const {
@@ -61,7 +70,7 @@ bool Ledger::may_follow(MessageNo number, MessageNo newer) const {
 void Ledger::forbid(MessageNo number) {
     Message& message = messages_[number - 1];
     message.forbidden = true;
-    if (message.came) forbidden_came(number);
+    if (message.came != 0) forbidden_came(number);
 }
 
 void Ledger::forbidden_came(MessageNo number) {
@@ -199,7 +208,7 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     Session& session = sessions_[client];
     stage_.mix(number << 8U ^ client);
     note_known(number);
-    message.came = true;
+    if (message.came == 0) message.came = stage_.now();
     if (message.forbidden) forbidden_came(number);
     if (message.will && !session.had.contains(number)) ++stage_.counts[Count::Wills];
     if (retained) return read_retained(client, session, number, dup);
@@ -276,7 +285,7 @@ void Ledger::check_order(uint32_t client, Session& session, MessageNo number,
     }
     const bool late =
         message.qos == mqtt::QoS::AtMostOnce && message.connection < messages_[last - 1].connection;
-    if (late) return;
+    if (late || was_due_before(message, messages_[last - 1])) return;
     stage_.violate(
         fmt::format("M3: client {} gets {} after {}", client, text_of(number), text_of(last)));
 }

@@ -116,7 +116,7 @@ class Ledger {
         bool given_up = false;
         std::map<uint32_t, Micros> attempts;  // if it was sent again: the first time, by node
         bool forbidden = false;               // it must not come
-        bool came = false;                    // to anybody
+        Micros came = 0;                      // to anybody, the first time; 0: never
         std::optional<uint32_t> member{};     // of the shared group, the last that got it
     };
     struct Subscription {
@@ -139,6 +139,7 @@ class Ledger {
     };
     [[nodiscard]] Subscription* newest(uint32_t client, const std::string& filter);
     [[nodiscard]] bool may_have_timed_out(const Message& message) const;
+    [[nodiscard]] static bool was_due_before(const Message& message, const Message& newer);
     void read_retained(uint32_t client, Session& session, MessageNo number, bool dup);
     void read_shared(uint32_t client, MessageNo number);
     [[nodiscard]] bool lacks(const Session& session, const Subscription& by,
