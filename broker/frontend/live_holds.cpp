@@ -55,6 +55,7 @@ uint64_t LiveHolds::begin(Client& client, std::string_view filter) {
 void LiveHolds::end(Client& client, uint64_t ticket) {
     Hold* of = find(client);
     if (of == nullptr || !of->replays.contains(ticket)) return;
+    if (of->replays.at(ticket).uncounted) of->copies_until = loop_.now + kAnnouncedWait;
     // Repeated SUBSCRIBEs of a client that does not acknowledge must not pile up.
     if (of->ended.size() > kFiltersMatched) {
         of->replays.erase(ticket);
@@ -167,6 +168,14 @@ void LiveHolds::on_page(const Client& client, const cluster::ReplayOutput& outpu
     of->copies_due += output.live_copies;
 }
 
+void LiveHolds::on_page_lost(const Client& client) {
+    Hold* of = find(client);
+    if (of == nullptr || !client.session.durable) return;
+    // All replays share one count, so the lost page's copies can pass for those of any other.
+    for (auto& [ticket, replay] : of->replays)
+        replay.uncounted = true;
+}
+
 void LiveHolds::before_queued(Client& client, std::string_view topic) {
     Hold* of = find(client);
     if (of == nullptr) return;
@@ -184,7 +193,7 @@ void LiveHolds::advance(Client& client) {
     // A replay is over only when its messages have been written. They may still be in the channel's
     // queue, on their way from the shard, or in the durable session's queue.
     if (of->ended.empty() || of->in_channel != 0 || of->copies_due > 0 ||
-        channel.next_number() <= of->last_queued) {
+        loop_.now < of->copies_until || channel.next_number() <= of->last_queued) {
         return;
     }
     for (const uint64_t ticket : std::exchange(of->ended, {}))

@@ -41,6 +41,8 @@ class LiveHolds {
     // Sends a message of a replay, unless the client gets that value live.
     void offer_retained(Client& client, const Offer& offer);
     void on_page(const Client& client, const cluster::ReplayOutput& output);
+    // A page's answer is no longer awaited, but its copies may have been sent all the same.
+    void on_page_lost(const Client& client);
     // Must be called before a message of a durable session's queue is sent.
     void before_queued(Client& client, std::string_view topic);
     // Releases what may leave. Call it after anything that may have written retained messages.
@@ -51,7 +53,8 @@ class LiveHolds {
   private:
     struct Replay {
         std::string filter;
-        uint64_t first = 0;  // the index of the first message that waits for it
+        uint64_t first = 0;      // the index of the first message that waits for it
+        bool uncounted = false;  // Copies may come that nobody has announced.
     };
     // Describes the last live message of a topic that was published with RETAIN.
     struct Mark {
@@ -75,6 +78,7 @@ class LiveHolds {
         uint64_t in_channel = 0;
         MessageNumber last_queued;  // the last retained message in a durable session's queue
         int64_t copies_due = 0;     // retained QoS 0 messages that the shard has announced
+        LoopTime copies_until{0};   // Uncounted copies are awaited until then.
     };
 
     [[nodiscard]] Hold* find(const Client& client);

@@ -391,7 +391,7 @@ void RetainedDesk::on_moved(ShardId shard) {
                                     ? together->second
                                     : page.replay->todo.back().shard;
         if (!by_session && read_at != shard) continue;
-        schedule_.lost(page.token);
+        give_up(page);
         any = true;
     }
     if (any) ask_next();
@@ -459,12 +459,17 @@ void RetainedDesk::on_room(Client& client) {
     loop_.wakeup();  // output is written after the port's flush, so the query would await a tick
 }
 
+void RetainedDesk::give_up(const ReplaySchedule::Page& page) {
+    if (const Client* client = client_of(page.who)) holds_.on_page_lost(*client);
+    schedule_.lost(page.token);
+}
+
 void RetainedDesk::give_up_old() {
     if (loop_.now < next_look_) return;
     next_look_ = loop_.now + kAnswer;
     const uint64_t before = std::exchange(old_before_, next_token_);
     for (const ReplaySchedule::Page& page : schedule_.under_way()) {
-        if (page.token < before) schedule_.lost(page.token);
+        if (page.token < before) give_up(page);
     }
     riders_.erase(riders_.begin(), riders_.lower_bound(before));
     ask_next();

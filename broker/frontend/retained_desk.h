@@ -88,6 +88,7 @@ class RetainedDesk {
     [[nodiscard]] uint32_t small_pages_max() const;
     void add_riders(const cluster::RetainedQuery& query);
     void on_page(uint64_t token, const cluster::RetainedPage& page);
+    void give_up(const ReplaySchedule::Page& page);
     Then take(Client& client, ReplaySchedule::Replay& replay, uint64_t token,
               const cluster::RetainedPage& page);
     void offer(Client& client, const ReplaySchedule::Replay& replay, const SharedBytes& flat);

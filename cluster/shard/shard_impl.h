@@ -334,7 +334,7 @@ class ShardState::Impl {
                                                   uint32_t shared_max);
     void set_replay(Session& session, std::string_view filter, std::optional<PendingReplay> replay);
     [[nodiscard]] bool take_replayed(Session& session, const Subscription& subscription,
-                                     const Replay& body, PendingReplay& left);
+                                     const Replay& body, ReplayResult& result);
     [[nodiscard]] RequestedSubscription subscribe_shared(Session& session,
                                                          const SubscriptionRequest& request,
                                                          Subscription subscription);

@@ -326,7 +326,7 @@ void ShardState::Impl::on(const Replay& body) {
     const SessionQueue& queue = session->durable->queue;
     const MessageNumber first = queue.next();
     const std::size_t copies = actions_->live.size();
-    result.full = !take_replayed(*session, subscribed->second, body, *result.left);
+    result.full = !take_replayed(*session, subscribed->second, body, result);
     if (options_.level9) {
         if (queue.next() != first)
             result.output.last_queued = MessageNumber(queue.next().value() - 1);
@@ -350,7 +350,8 @@ void ShardState::Impl::on(const Replay& body) {
 
 // False when there was no room for all; `left` then begins behind the last that was taken.
 bool ShardState::Impl::take_replayed(Session& session, const Subscription& subscription,
-                                     const Replay& body, PendingReplay& left) {
+                                     const Replay& body, ReplayResult& result) {
+    PendingReplay& left = *result.left;
     const SessionQueue& queue = session.durable->queue;
     const bool ahead = !body.ahead.empty();
     if (ahead) {
@@ -369,7 +370,11 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         // Another connection's page may have brought it, in its turn or ahead of it.
         const bool passed =
             shard < left.shard || (shard == left.shard && view->topic <= left.after);
-        if (left.came_ahead(shard) || (ahead && passed)) continue;
+        if (left.came_ahead(shard) || (ahead && passed)) {
+            // That page's answer may be lost, and with it how far live messages must wait.
+            result.output = duplicate_replay(body).output;
+            continue;
+        }
         Delivery delivery;
         delivery.session = &session;
         delivery.qos = std::min(subscription.qos, view->qos);

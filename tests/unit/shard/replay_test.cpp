@@ -1,0 +1,39 @@
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "tests/unit/catch.h"
+#include "tests/unit/shard/script.h"
+
+namespace quorate::cluster::testing {
+namespace {
+
+TEST_CASE("A page that came ahead tells again how far live messages must wait", "[R-4]") {
+    ShardOptions options;
+    options.level9 = true;
+    Harness harness(options);
+    run_line(harness, "attach c1");
+    run_line(harness, "subscribe c1 t/#,1,replay");
+    const SessionId session = harness.state().session(std::string_view("c1")).value().id;
+    const std::string message = flat("t/1", "value", mqtt::QoS::AtLeastOnce, true);
+    Replay page;
+    page.session = session;
+    page.filter = "t/#";
+    page.id = harness.state().subscriptions(session).at(0).replay.value().id;
+    page.messages = {message};
+    const auto last_queued = [&] {
+        harness.apply(harness.header(), page, false);
+        return std::get<ReplayResult>(harness.actions.answers.at(0).result).output.last_queued;
+    };
+    page.ahead = {ShardId(0)};
+    CHECK(last_queued() == MessageNumber(1));
+
+    SECTION("when it comes ahead once more") {}
+    SECTION("when its shard is read in its turn") {
+        page.ahead.clear();
+    }
+    CHECK(last_queued() == MessageNumber(1));
+}
+
+}  // namespace
+}  // namespace quorate::cluster::testing
