@@ -14,6 +14,22 @@ bool enough_of(const raft::Configuration& configuration, uint64_t set) {
     return quorum_of(configuration, [&](ReplicaId voter) { return among(set, voter); });
 }
 
+// Whether `holds` is true of a configuration in any log of a replica that is not gone.
+template <typename Holds>
+bool any_configuration(const SimReplicas& replicas, const Holds& holds) {
+    const auto any_of = [&](const std::vector<raft::ConfigurationEntry>& changes) {
+        return std::ranges::any_of(changes, holds, &raft::ConfigurationEntry::configuration);
+    };
+    return std::ranges::any_of(replicas, [&](const auto& replica) {
+        if (replica->gone()) return false;
+        const raft::LogStart stored = replica->disk().start();
+        // A change is in force once the core has it, but is handed out only in the next turn.
+        return holds(stored.configuration) || any_of(stored.configurations) ||
+               any_of(replica->log().changes()) ||
+               (replica->running() && any_of(replica->node().configurations().entries()));
+    });
+}
+
 }  // namespace
 
 SimReplica* leader_of(const SimReplicas& replicas, uint64_t among) {
@@ -63,33 +79,15 @@ uint64_t SimPlacement::present() const {
 }
 
 bool SimPlacement::enough(uint64_t set) const {
-    for (const auto& replica : replicas_) {
-        if (replica->gone()) continue;
-        const raft::LogStart stored = replica->disk().start();
-        if (!enough_of(stored.configuration, set)) return false;
-        for (const auto& change : stored.configurations) {
-            if (!enough_of(change.configuration, set)) return false;
-        }
-        for (const auto& change : replica->log().changes()) {
-            if (!enough_of(change.configuration, set)) return false;
-        }
-    }
-    return true;
+    return !any_configuration(replicas_, [set](const raft::Configuration& configuration) {
+        return !enough_of(configuration, set);
+    });
 }
 
 bool SimPlacement::mentioned(ReplicaId id) const {
-    for (const auto& replica : replicas_) {
-        if (replica->gone()) continue;
-        const raft::LogStart stored = replica->disk().start();
-        if (stored.configuration.contains(id)) return true;
-        for (const auto& change : stored.configurations) {
-            if (change.configuration.contains(id)) return true;
-        }
-        for (const auto& change : replica->log().changes()) {
-            if (change.configuration.contains(id)) return true;
-        }
-    }
-    return false;
+    return any_configuration(replicas_, [id](const raft::Configuration& configuration) {
+        return configuration.contains(id);
+    });
 }
 
 void SimPlacement::retire() {
