@@ -49,7 +49,12 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
     ShardSubject(ShardWorld& world, ShardMutant mutant)
         : world_(world), forgotten_(forgotten(mutant)) {}
 
-    void begin() override { world_.begin_life(); }
+    void begin() override {
+        const Incarnation ended = world_.incarnation();
+        world_.begin_life();
+        // The front-end dies with the shard here, so none of its commands can arrive late.
+        world_.fenced(ended);
+    }
     [[nodiscard]] cluster::StateMachine& machine() override { return *this; }
     [[nodiscard]] std::optional<std::string> next_command(Random& random,
                                                           ClusterTime now) override {

@@ -113,8 +113,6 @@ void ShardWorld::begin_life(uint32_t front) {
         if (client.link != Link::Away) lost(client, last_time_);
         client.subscribing = false;
     }
-    // With one front-end that is the broker's own death: nothing of it was left on a way.
-    if (fronts_.size() == 1) fenced(make_incarnation(NodeId(1), fronts_[0].life - 1));
 }
 
 void ShardWorld::fenced(Incarnation incarnation) {
