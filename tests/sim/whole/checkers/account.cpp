@@ -23,6 +23,15 @@ std::size_t slots_held(const Reader& reader) {
     return reader.pace() == Pace::SkipsOne ? 1 : 0;
 }
 
+// All readers subscribe before the first message, so one that has kept its session and its
+// subscription has been a member throughout.
+bool may_have_been_alone(const Reader& member, const std::vector<const Reader*>& readers) {
+    return std::ranges::none_of(readers, [&](const Reader* other) {
+        return other != &member && other->sessions_ended() == 0 &&
+               other->subscribed_at() != Reader::kNever;
+    });
+}
+
 bool may_have_expired(const Publication& message, Micros now) {
     return message.expiry_s != 0 && now >= message.sent + message.expiry_s * kSecond_us;
 }
@@ -102,12 +111,15 @@ bool Account::has_healthy_reader() const {
 }
 
 std::size_t Account::stuck_slots() const {
-    // Under a hash, a clean member keeps the windows of both its part and the home.
     const auto& limits = stage_.plan.limits;
-    const bool two_queues = limits.spread_period_ms != 0 && cluster::hash_of(limits.strategy, {});
+    const bool hashed = cluster::hash_of(limits.strategy, {}).has_value();
     std::size_t sum = 0;
     for (const Reader* reader : readers_) {
-        const bool twice = two_queues && reader->pace() == Pace::Hung && !reader->options().durable;
+        // While its group is ordered, a clean member keeps the windows of both its part and the
+        // home. It does not return them when another member joins.
+        const bool ordered = hashed || may_have_been_alone(*reader, readers_);
+        const bool twice = limits.spread_period_ms != 0 && ordered &&
+                           reader->pace() == Pace::Hung && !reader->options().durable;
         sum += slots_held(*reader) * (twice ? 2 : 1);
     }
     return sum;
