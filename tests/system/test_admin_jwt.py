@@ -2,6 +2,7 @@
 """Administrators with a JWT: on one node with a file of keys, and on three with a JWKS URL."""
 
 import json
+import os
 import subprocess
 import tempfile
 import time
@@ -72,7 +73,8 @@ class Cases:
             tail = self.enterContext(subprocess.Popen(
                 [CTL, "--server", f"127.0.0.1:{self.nodes[-1].admin_port}", "--timeout", "60",
                  "trace", "tail"], stderr=subprocess.PIPE, text=True,
-                env={"QUORATECTL_TOKEN": self.issuer.token("read", exp=time.time() + 2)}))
+                env={**os.environ,
+                     "QUORATECTL_TOKEN": self.issuer.token("read", exp=time.time() + 2)}))
             self.addCleanup(tail.kill)
             return tail, tail.stderr.readline()
         tail, first = in_time(2, trace)
