@@ -194,8 +194,15 @@ TEST_CASE("another thread finds a group's worker while groups are added") {
     GroupOptions group;
     group.id = Node::id(1);
     const cluster::Worker* found = nullptr;
-    std::thread link([&] { found = &node.host().worker_of(group.id); });
+    // A relaxed flag puts the search after the insertion, and is no synchronisation to TSan.
+    std::atomic<bool> inserted{false};
+    std::thread link([&] {
+        while (!inserted.load(std::memory_order_relaxed))
+            std::this_thread::yield();
+        found = &node.host().worker_of(group.id);
+    });
     const bool added = node.host().add_group(group, machine).ok();
+    inserted.store(true, std::memory_order_relaxed);
     link.join();
     REQUIRE(added);
     CHECK(found == &node.host().worker_of(group.id));
