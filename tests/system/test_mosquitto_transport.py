@@ -24,12 +24,15 @@ class ConfBroker(Broker):
         super().__init__()
         self.root = certs.make_authority(self.home)
         self.middle = certs.make_expiring(self.home, "middle", self.root, time.time() + 86400, True)
-        self.leaf = certs.make_leaf(
-            self.home, "leaf", self.middle,
-            "DNS:localhost\nauthorityInfoAccess=caIssuers;URI:http://ca.invalid/middle", days="90")
+        self.issue_leaf(self.middle)
         os.mkdir(os.path.join(self.home, "cas"))
         shutil.copy(self.middle[0], os.path.join(self.home, "cas"))
         self.conf = os.path.join(self.home, "mosquitto.conf")
+
+    def issue_leaf(self, issuer):
+        self.leaf = certs.make_leaf(
+            self.home, "leaf", issuer,
+            "DNS:localhost\nauthorityInfoAccess=caIssuers;URI:http://ca.invalid/middle", days="90")
 
     def write(self, *listeners):
         """Returns a port for each text of directives."""
@@ -84,11 +87,11 @@ class Transport(unittest.TestCase):
         self.assertIn("without an intermediate certificate", out)
 
     def test_an_intermediate_that_openssl_refuses_does_not_stop_the_start(self):
-        stem, weak = (os.path.join(self.broker.home, name) for name in ("middle", "weak.crt"))
-        certs.run("x509", "-req", "-in", f"{stem}.csr", "-extfile", f"{stem}.cnf", "-extensions",
-                  "kind", "-CA", self.broker.root[0], "-CAkey", self.broker.root[1], "-sha1",
-                  "-days", "2", "-out", weak)
-        self.broker.write(f"cafile {weak}")
+        # OpenSSL 3.0 and 3.5 both refuse a short key. They differ on a SHA-1 signature.
+        weak = certs.make_leaf(self.broker.home, "weak", self.broker.root,
+                               "DNS:weak\nbasicConstraints=CA:true", curve="P-192")
+        self.broker.issue_leaf(weak)
+        self.broker.write(f"cafile {weak[0]}")
         self.assertIn("without an intermediate certificate", self.broker.checked())
         self.broker.start()
 
