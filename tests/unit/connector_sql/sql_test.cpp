@@ -403,8 +403,8 @@ TEST_CASE("A poison message names its limit, and the next one is not affected") 
     const std::string large(kLargestInput, 'a');
     const std::string each = " FROM message, json_each(data)";
     const std::string slow = "(payload || payload LIKE '%" + repeated("a", 120) + "b')";
-#ifdef __SANITIZE_THREAD__
-    const std::string memory = "limit of 1";  // TSan can take the 100 ms to fill 16 MiB
+#ifdef QUORATE_SANITIZED
+    const std::string memory = "limit of 1";  // A sanitizer can take the 100 ms to fill 16 MiB.
 #else
     const std::string memory = "16 MiB of memory";
 #endif
