@@ -195,16 +195,18 @@ TEST_CASE("random faults keep M16, and its checker notices each mutant", "[M16]"
         plan.break_every_us = kSecond_us;
         return simulate(plan);
     };
-    // A run whose crashes hit the monitor sees few events, so only the mean has a floor.
+    // A run whose crashes hit the monitor sees few events, so only the mean has a floor. That
+    // mean needs all of the runs under a sanitizer too.
+    constexpr uint64_t kRuns = 4;
     uint64_t events = 0;
-    for (uint64_t seed = 1; seed <= test::rounds(4); ++seed) {
+    for (uint64_t seed = 1; seed <= kRuns; ++seed) {
         INFO("seed " << seed);
         const Outcome outcome = outcome_of(seed);
         INFO(outcome.violation);
         CHECK(outcome.violation.empty());
         events += outcome.counts[Count::ClientEvents];
     }
-    CHECK(events > 10 * test::rounds(4));
+    CHECK(events > 10 * kRuns);
     if (!kWithMutants) return;
     using enum cluster::RuleMutant;
     for (const auto& [mutant, expected] : {std::pair{NoEventAtNodeDown, "M16:"},
