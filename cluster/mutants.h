@@ -137,6 +137,8 @@ enum class RuleMutant : uint8_t {
     RestoredQueueDeleted,  // G18: a queue is deleted because a restored `meta` lacks it
     NoReceiptAtEnd,        // G19: the commands of a session that ends get no receipt
     DelayedEarly,          // G20: a delayed message leaves with an earlier one
+    NoTombstones,          // a resent message follows a newer one to a new subscriber
+    TombstoneUnconfirmed,  // a deposed owner sends tombstones
 };
 
 inline RuleMutant rule_mutant = RuleMutant::None;

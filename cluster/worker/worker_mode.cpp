@@ -94,7 +94,8 @@ void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& me
 void WorkerMode::enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) {
     const GroupId group = group_of(shard);
     // While paced commands wait, this one goes through the pacer too, which keeps their order.
-    if (services_.lanes().waiting(group).commands > 0) [[unlikely]]
+    // A tombstone may overtake them, since it only has to arrive before what follows it.
+    if (services_.lanes().waiting(group).commands > 0 && !body.only) [[unlikely]]
         return enqueue_paced(shard, token, body, of, {SharedBytes(as_bytes(body.message)), 0});
     CommandParcel& out = outbound_.leader(group).commands;
     // This bypasses WorkerLanes::submit, because making a CommandBody would copy the Enqueue.

@@ -530,6 +530,7 @@ bool WorkerNodes::end_turn() {
     rounds_.read_retained_held();
     look();
     streams_.end_turn();
+    owner_.begin_rounds();
     copies_.end_turn();
     relay_.end_turn();
     const auto now = others_.clock.now();

@@ -98,6 +98,10 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     void pass_on(Incarnation node, std::string_view run, ShardId of) override;
     bool owns(ShardId shard) override;
     bool first_time(const OutboxSource& source) override { return copies_.first_time(source); }
+    bool may_be_deposed() const override { return true; }
+    bool begin_round(ShardId of, const std::function<void(bool)>& done) override {
+        return rounds_.confirm(of, done);
+    }
     bool to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) override;
     bool probe(ShardId shard, uint64_t token) override;
     // False when the node needs no probe: it is this one, or down.

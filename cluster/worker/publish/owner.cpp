@@ -184,10 +184,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         return false;
     }
     if (!message.retain) return start_unstored(token, message);
-    if (mqtt::is_unstored(message)) {
-        distribute(token, message);
-        return false;
-    }
+    if (mqtt::is_unstored(message)) return distribute(token, message);
     const bool room = message.payload.empty() || host_.may_retain(message, item.from_outbox);
     const bool lasts = item.source && !item.from_outbox && host_.refusals_last(operation.shard);
     operation.disk_full = !room && !item.from_outbox && host_.disk_full(operation.shard);
@@ -230,10 +227,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
 
 bool Owner::start_unstored(uint64_t token, const mqtt::MessageView& message) {
     Operation& operation = *find(token);
-    if (operation.job != Job::Write) {
-        distribute(token, message);
-        return false;
-    }
+    if (operation.job != Job::Write) return distribute(token, message);
     held_[std::string(message.topic)].payload = 0;
     operation.awaited = 1;
     arrived(token, 0, mqtt::ReasonCode::Success);
@@ -260,22 +254,32 @@ bool Owner::match(const mqtt::MessageView& message, bool from_outbox) {
     return whole;
 }
 
-void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
+bool Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
     destinations_.clear();
     Operation& operation = *find(token);
     operation.awaited = 1;  // this function, so that no answer ends it early
-    if (!host_.owns(operation.shard)) return abandon(token);
+    if (!host_.owns(operation.shard)) {
+        abandon(token);
+        return false;
+    }
     const OutboxSource* source = operation.source ? &*operation.source : nullptr;
     const bool committed = message.qos != mqtt::QoS::AtMostOnce;
     // Of QoS 0, who the match did not reach before it was cut off goes without.
     if (!match(message, operation.from_outbox)) {
         ++cut_off_;
-        if (committed) return arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
+        if (committed) {
+            arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
+            return false;
+        }
     }
+    if (source != nullptr && committed && !send_tombstones(token, message)) return true;
     const bool here = !operation.skip_loops && destinations_.loops != 0;
     const bool repeat = source != nullptr && (here || !committed) && !host_.first_time(*source);
     // A QoS 0 will travels on without its source, so no destination would know it again.
-    if (repeat && !committed) return arrived(token, 0, mqtt::ReasonCode::Success);
+    if (repeat && !committed) {
+        arrived(token, 0, mqtt::ReasonCode::Success);
+        return false;
+    }
     if (mqtt::is_traced(message)) [[unlikely]]
         report_route(message, here && !repeat ? destinations_.loops : 0, !operation.skip_loops);
     if (here && !repeat) {
@@ -287,6 +291,71 @@ void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
     }
     if (destinations_.replicated()) to_sessions(token, message, committed);
     arrived(token, 0, mqtt::ReasonCode::Success);
+    return false;
+}
+
+// A deposed owner may have missed a subscriber to whom the earlier message is owed, and a tombstone
+// would then lose it. So a round has to confirm this owner first, as it does for an answer (R-1).
+bool Owner::send_tombstones(uint64_t token, const mqtt::MessageView& message) {
+    Operation& operation = *find(token);
+    std::vector<Tombstone> due =
+        history_.add(*operation.source, hash64(message.topic), destinations_);
+    if (mutated(RuleMutant::NoTombstones)) return true;
+    const bool confirmed = !operation.tombstones.empty() || !host_.may_be_deposed() ||
+                           mutated(RuleMutant::TombstoneUnconfirmed);
+    if (!due.empty() && !confirmed) {
+        operation.tombstones = std::move(due);
+        operation.message = flatten(message);
+        backlog_bytes_[operation.shard.value()] += operation.message.size();
+        held_.try_emplace(std::string(message.topic));
+        unconfirmed_[operation.shard].push_back(token);
+        return false;
+    }
+    for (const Tombstone& tombstone : operation.tombstones)
+        send_tombstone(operation, tombstone);
+    for (const Tombstone& tombstone : due)
+        send_tombstone(operation, tombstone);
+    return true;
+}
+
+// Nobody waits for its answer, since the next message follows it on the same ordered path. It is an
+// ordinary message that reaches no session, so every release takes it.
+void Owner::send_tombstone(const Operation& next, const Tombstone& tombstone) {
+    const OutboxSource source{next.source->stream, tombstone.number, {}, {}};
+    if (tombstone.to.loops) (void)host_.first_time(source);
+    mqtt::MessageView empty;
+    empty.qos = mqtt::QoS::ExactlyOnce;
+    empty.topic = "$";
+    const SharedBytes for_shards = flatten(empty);
+    for (const ShardId shard : tombstone.to.shards)
+        host_.enqueue(shard, 0, {for_shards.text(), source, Restriction()}, next.shard);
+    empty.topic = "$#";  // No valid filter matches this.
+    const SharedBytes for_nodes = flatten(empty);
+    for (const Incarnation node : tombstone.to.nodes)
+        (void)host_.to_node(node, 0, for_nodes, &source, next.shard);
+}
+
+void Owner::begin_rounds() {
+    if (unconfirmed_.empty()) return;
+    for (auto& [shard, tokens] : std::exchange(unconfirmed_, {})) {
+        const auto done = [this, waiting = std::move(tokens)](bool confirmed) {
+            for (const uint64_t token : waiting)
+                on_round(token, confirmed);
+        };
+        if (!host_.begin_round(shard, done)) done(false);
+    }
+}
+
+void Owner::on_round(uint64_t token, bool confirmed) {
+    Operation& operation = *find(token);
+    // The topic stays held until a later round succeeds, or follow() drops what waits for it.
+    if (!confirmed && !operation.abandoned) return unconfirmed_[operation.shard].push_back(token);
+    const SharedBytes kept = std::move(operation.message);
+    backlog_bytes_[operation.shard.value()] -= kept.size();
+    if (operation.abandoned) return close(token);
+    const mqtt::MessageView message = unflatten(kept);
+    distribute(token, message);
+    release_topic(message.topic);
 }
 
 void Owner::report_route(const mqtt::MessageView& message, uint64_t loops, bool first) {
@@ -388,7 +457,7 @@ void Owner::on_command(uint64_t token, const Answer& answer, bool led_here) {
             return arrived(token, 0, mqtt::ReasonCode::Success);  // the topic stays held
         }
         if (operation->code == mqtt::ReasonCode::Success && !again) {
-            distribute(token, message);
+            if (distribute(token, message)) return;
         } else {
             operation->awaited = 1;
             arrived(token, 0, operation->code);
@@ -436,6 +505,7 @@ uint64_t Owner::count_unanswered(const std::deque<Waiting>& items) {
 }
 
 void Owner::follow(ShardId shard) {
+    history_.forget(shard);
     for (Operation& operation : operations_) {
         if (operation.open && operation.shard == shard) operation.abandoned = true;
     }
@@ -541,6 +611,7 @@ void Owner::close(uint64_t token) {
     operations_[index].open = false;
     operations_[index].message = {};
     operations_[index].source = {};
+    operations_[index].tombstones.clear();
     free_.push_back(index);
 }
 

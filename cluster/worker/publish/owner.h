@@ -19,6 +19,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -29,6 +30,7 @@
 #include "cluster/exchange/traffic.h"
 #include "cluster/routes/directory.h"
 #include "cluster/shard/command.h"
+#include "cluster/worker/publish/match_history.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/message.h"
 #include "proto/mqtt/trace_mark.h"
@@ -96,6 +98,13 @@ class OwnerHost {
     [[nodiscard]] virtual bool owns(ShardId /*of*/) { return true; }
     // Whether this node's loops have not had this hand-over. On a single node nothing is repeated.
     [[nodiscard]] virtual bool first_time(const OutboxSource& /*source*/) { return true; }
+    // Whether another node may have become the owner without this one knowing it.
+    [[nodiscard]] virtual bool may_be_deposed() const { return false; }
+    // Begins a round. Unless it returns false, `done` later says if a quorum confirmed it.
+    [[nodiscard]] virtual bool begin_round(ShardId /*of*/,
+                                           const std::function<void(bool)>& /*done*/) {
+        return false;
+    }
     // QoS 0, or QoS 1 where the best is 0: to connected durable sessions. True: it has to wait, and
     // Owner::on_taken(token) follows when it leaves; otherwise nobody answers.
     [[nodiscard]] virtual bool to_live(ShardId shard, uint64_t token,
@@ -160,6 +169,8 @@ class Owner {
     [[nodiscard]] bool will_distribute(std::string_view topic, uint64_t payload) const;
     // A write is never applied in the turn in which it begins.
     void end_turn() { ++turn_; }
+    // Begins the rounds that messages with tombstones wait for. Call it once per iteration.
+    void begin_rounds();
 
     // Answered by OwnerHost::receipt when the QoS 0 messages that came before it on the topic have
     // reached the threads of their destinations, shared groups excepted.
@@ -216,12 +227,13 @@ class Owner {
         bool retaining = false;
         bool disk_full = false;  // which is why it is not retained
         bool skip_loops = false;
-        SharedBytes message;                 // flat, while retaining
+        SharedBytes message;                 // flat, while it waits
         std::optional<OutboxSource> source;  // by which destinations know repeats
         bool from_outbox = false;
         bool abandoned = false;  // nobody is told: a later owner does it
         uint32_t generation = 0;
         mqtt::TraceMark untold;  // of a traced message whose publisher hears of no refusal
+        std::vector<Tombstone> tombstones;  // not empty if it waits for a round, or has waited
     };
     struct Waiting {
         Asker asker;
@@ -249,7 +261,12 @@ class Owner {
     bool start(const Waiting& item, const mqtt::MessageView& message);
     // As start(), for a message that is not stored.
     bool start_unstored(uint64_t token, const mqtt::MessageView& message);
-    void distribute(uint64_t token, const mqtt::MessageView& message);
+    // True when the message waits for a round, and holds its topic until then.
+    bool distribute(uint64_t token, const mqtt::MessageView& message);
+    // Sends those that have to precede the message to destinations_. False: it has to wait.
+    [[nodiscard]] bool send_tombstones(uint64_t token, const mqtt::MessageView& message);
+    void send_tombstone(const Operation& next, const Tombstone& tombstone);
+    void on_round(uint64_t token, bool confirmed);
     // Of a traced message, with destinations_. `loops`: those that it goes to.
     void report_route(const mqtt::MessageView& message, uint64_t loops, bool first);
     void probe_destinations(uint64_t token, const mqtt::MessageView& message);
@@ -280,6 +297,9 @@ class Owner {
     uint64_t not_retained_disk_ = 0;
     uint64_t not_retained_qos0_ = 0;
     Destinations destinations_;
+    MatchHistory history_;
+    // The tokens of messages that wait for a round which has not begun.
+    std::map<ShardId, std::vector<uint64_t>> unconfirmed_;
     const Log* log_ = nullptr;  // null: nobody watches
     MetricsShard* metrics_ = nullptr;
 };

@@ -2,7 +2,9 @@
 #include "cluster/worker/publish/owner.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "cluster/stream/flat_run.h"
@@ -25,11 +27,14 @@ class FakeHost final : public OwnerHost {
     uint64_t dropped = 0;
     bool lasting_refusals = false;
     bool later_owner = false;
-    bool seen = false;  // an outbox entry
+    std::set<uint64_t> had;  // the numbers of sources that this node's loops filter
     bool retained_full = false;
     bool live_waits = false;
     bool cut_off = false;           // the match, unless asked for whole
     std::optional<ShardId> silent;  // has so much unanswered that it gets no more
+    bool in_cluster = false;
+    bool may_begin_round = true;
+    std::vector<std::function<void(bool)>> rounds;
 
     // What was asked since the last call.
     std::vector<std::string> take() { return std::exchange(log, {}); }
@@ -69,7 +74,20 @@ class FakeHost final : public OwnerHost {
     void pass_on(Incarnation node, std::string_view run, ShardId of) override {
         note_run("node " + std::to_string(node.value()) + " of " + std::to_string(of.value()), run);
     }
-    bool first_time(const OutboxSource& /*source*/) override { return !std::exchange(seen, true); }
+    bool first_time(const OutboxSource& source) override {
+        return had.insert(source.number.value()).second;
+    }
+    bool to_node(Incarnation node, uint64_t token, const SharedBytes& flat,
+                 const OutboxSource* source, ShardId /*of*/) override {
+        note("copy " + std::to_string(node.value()), token, flat.text());
+        sources.push_back(source == nullptr ? std::nullopt : std::optional(*source));
+        return true;
+    }
+    bool may_be_deposed() const override { return in_cluster; }
+    bool begin_round(ShardId /*of*/, const std::function<void(bool)>& done) override {
+        if (may_begin_round) rounds.push_back(done);
+        return may_begin_round;
+    }
     void note_run(std::string line, std::string_view run) {
         for_each_series(run, [&](const Series& series) {
             series.for_each([&](const auto& message) { line.append(" ").append(message.payload); });
@@ -659,6 +677,87 @@ TEST_CASE("A shard is backlogged while too much waits for its retained writes", 
     owner.on_command(host.tokens.at(payload), retained());
     owner.publish(kLoop, 3, message("t", payload, mqtt::QoS::AtLeastOnce, true), false);
     CHECK_FALSE(owner.backlogged(shard));
+}
+
+// "1" of QoS 2 has gone to shard 1. Then loop 0, shard 2 and node 5 get subscribers.
+struct NewSubscribers : Setup {
+    const ShardId shard = shard_of_topic("t", ShardLayout{4, 0});
+
+    explicit NewSubscribers(bool in_cluster) {
+        host.in_cluster = in_cluster;
+        host.destinations.shards = {{ShardId(1), mqtt::QoS::ExactlyOnce}};
+        publish(1);
+        host.destinations.loops = 1;
+        host.destinations.shards.push_back({ShardId(2), mqtt::QoS::ExactlyOnce});
+        host.destinations.nodes = {Incarnation(5)};
+        (void)host.take();
+        host.sources.clear();
+    }
+    void publish(uint64_t number, bool retain = false) {
+        OutboxSource source;
+        source.stream.target = {OutboxTargetKind::Publisher, shard, Incarnation(9)};
+        source.number = OutboxNumber(number);
+        owner.publish(kLoop, number,
+                      message("t", std::to_string(number), mqtt::QoS::ExactlyOnce, retain), false,
+                      &source);
+    }
+    void end_round(bool confirmed) {
+        owner.begin_rounds();
+        REQUIRE(host.rounds.size() == 1);
+        std::exchange(host.rounds, {}).front()(confirmed);
+    }
+    static Log tombstones_then_second() {
+        return {"enqueue 2 ", "copy 5 ", "loop 0 2", "enqueue 1 2", "enqueue 2 2", "copy 5 2"};
+    }
+};
+
+TEST_CASE("A single node sends tombstones at once, and only where the message has not gone",
+          "[R-5][G5]") {
+    NewSubscribers setup(false);
+    setup.publish(2);
+    CHECK(setup.host.take() == NewSubscribers::tombstones_then_second());
+    CHECK(setup.host.sources.at(0).value().number == OutboxNumber(1));
+    CHECK(setup.host.sources.at(1).value().number == OutboxNumber(1));
+    // The loops of this node have had their tombstone too.
+    setup.publish(1);
+    CHECK(setup.host.take() == Log{"enqueue 1 1", "enqueue 2 1", "copy 5 1"});
+}
+
+TEST_CASE("In a cluster, tombstones and their topic wait until a round succeeds", "[R-5][R-1]") {
+    NewSubscribers setup(true);
+    const bool retain = GENERATE(false, true);
+    setup.publish(2, retain);
+    if (retain) setup.owner.on_command(setup.host.tokens.at("2"), retained());
+    setup.owner.publish(kLoop, 3, message("t", "3"), false);
+    setup.host.may_begin_round = false;
+    setup.owner.begin_rounds();
+    setup.host.may_begin_round = true;
+    setup.end_round(false);
+    CHECK(setup.host.take() == (retain ? Log{"retain 2"} : Log{}));
+    setup.end_round(true);
+    Log expected = NewSubscribers::tombstones_then_second();
+    expected.insert(expected.end(), {"loop 0 3", "enqueue 1 3", "enqueue 2 3", "copy 5 3"});
+    CHECK(setup.host.take() == expected);
+    CHECK_FALSE(setup.owner.holds("t"));
+    // Later messages of the topic need no round.
+    setup.publish(4);
+    CHECK(setup.host.take().size() == 4);
+}
+
+TEST_CASE("An owner that is deposed during the round sends no tombstone, and keeps nothing",
+          "[R-5][R-1]") {
+    NewSubscribers setup(true);
+    setup.publish(2);
+    setup.publish(3);
+    const bool begun = GENERATE(false, true);
+    if (begun) setup.owner.begin_rounds();
+    setup.owner.follow(setup.shard);
+    setup.end_round(GENERATE(false, true));
+    CHECK(setup.host.take().empty());
+    CHECK(setup.owner.in_progress() == 1);  // "1" still waits for its shard
+    CHECK(setup.owner.held() == 0);
+    setup.owner.begin_rounds();
+    CHECK(setup.host.rounds.empty());
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 // joined as the rules say, with links that a schedule moves by hand.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -65,6 +66,8 @@ class OwnerNode final : public OwnerHost {
     Replies confirm_round(uint64_t id);
     // A round that begins now and succeeds.
     Replies confirm();
+    // The same for the rounds that tombstones wait for.
+    void confirm_tombstones() { owner_->begin_rounds(); }
 
     Destinations destinations;  // of every topic, as this node's table says
 
@@ -79,6 +82,11 @@ class OwnerNode final : public OwnerHost {
     void to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
                  const OutboxSource* source) override;
     void pass_to_loops(uint64_t /*loops*/, const Series& /*series*/) override {}
+    bool may_be_deposed() const override { return true; }
+    bool begin_round(ShardId /*of*/, const std::function<void(bool)>& done) override {
+        done(true);
+        return true;
+    }
     bool to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) override;
     void answer(PortRef asker, const TakenBatch::Taken& taken) override;
     void answer(const HandOverDone& done) override;

@@ -332,6 +332,51 @@ TEST_CASE("QoS 2 of a session that ends with its connection is delivered once by
     schedule(exactly_once_without_a_durable_publisher, {RuleMutant::RepeatsIgnored});
 }
 
+// The subscriber comes between two messages, whose answers are lost with their owner.
+Violation resent_after_a_subscription() {
+    Scene scene;
+    scene.one.destinations = {};
+    scene.loop.publish("1", 2);
+    (void)scene.one.receive(scene.loop.take());
+    scene.one.destinations = to_shards({kFirst});
+    scene.loop.publish("2", 2);
+    (void)scene.one.receive(scene.loop.take());
+    scene.one.confirm_tombstones();
+    (void)scene.one.run(scene.first);
+    scene.depose();
+    scene.begin_at_two();
+    scene.finish(scene.two);
+    if (scene.loop.acknowledged().size() != 2) return "no PUBREC";
+    return exactly(scene.first.queue("c"), {"2"});
+}
+
+TEST_CASE("A resent message does not follow a newer one to a new subscriber", "[R-5][G5]") {
+    schedule(resent_after_a_subscription, {RuleMutant::NoTombstones});
+}
+
+// The subscriber has had SUBACK from the new owner. The old one learns of a route to its shard only
+// between two messages, and no round confirms it any more.
+Violation tombstone_of_a_deposed_owner() {
+    Scene scene;
+    scene.depose();
+    scene.one.destinations = {};
+    scene.loop.publish("1", 2);
+    (void)scene.one.receive(scene.loop.take());
+    scene.one.destinations = to_shards({kFirst});
+    scene.loop.publish("2", 2);
+    (void)scene.one.receive(scene.loop.take());
+    (void)scene.one.run(scene.first);
+    scene.begin_at_two();
+    scene.finish(scene.two);
+    if (scene.loop.acknowledged().size() != 2) return "no PUBREC";
+    return exactly(scene.first.queue("c"), {"1", "2"});
+}
+
+TEST_CASE("A deposed owner's tombstone loses no message", "[R-5][R-1][G1]") {
+    schedule(tombstone_of_a_deposed_owner,
+             {RuleMutant::TombstoneUnconfirmed, RuleMutant::NoTombstones});
+}
+
 // R-3.
 
 Violation lost_on_the_way_to_a_leader() {

@@ -1,0 +1,74 @@
+// Remembers where an owner has sent the messages that their source may still send again, so that a
+// resent message cannot follow a newer one of its topic to a new subscriber (G5).
+//
+// Message 1 goes to shard A. A client of shard B subscribes, and message 2 goes to A and B. If both
+// are now resent, B drops 2 as a repeat and would take 1. So B gets a tombstone for 1 ahead of 2.
+// That is the number without the message, which makes B drop 1 as a repeat too.
+//
+// Pure. Thread: the worker's. Owner: Owner. Errors: none. Bounded: by the windows of the sources,
+// and in bytes. Beyond those it forgets the streams that were idle longest, which loses no message.
+// Spec: R-5.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "cluster/routes/directory_table.h"
+#include "cluster/sessions/outbox_source.h"
+#include "proto/base/ids.h"
+
+namespace quorate::cluster {
+
+// The places that filter repeats for subscriptions that are not shared.
+struct Receivers {
+    bool loops = false;              // those of the owner's node
+    std::vector<ShardId> shards;     // ascending
+    std::vector<Incarnation> nodes;  // ascending
+
+    [[nodiscard]] bool empty() const { return !loops && shards.empty() && nodes.empty(); }
+    bool operator==(const Receivers&) const = default;
+};
+
+struct Tombstone {
+    OutboxNumber number;
+    Receivers to;
+    bool operator==(const Tombstone&) const = default;
+};
+
+class MatchHistory {
+  public:
+    static constexpr uint64_t kBytesMax = uint64_t{16} << 20U;
+
+    explicit MatchHistory(uint64_t bytes_max = kBytesMax) : bytes_max_(bytes_max) {}
+
+    // Records the match of a message, whose topic has that hash. Returns the tombstones that have
+    // to precede it, and counts them as sent.
+    [[nodiscard]] std::vector<Tombstone> add(const OutboxSource& source, uint64_t topic,
+                                             const Destinations& matched);
+    // Forgets the topics of a shard whose owner has changed.
+    void forget(ShardId shard);
+
+    [[nodiscard]] uint64_t bytes() const { return bytes_; }
+
+  private:
+    struct Stream {
+        // By topic and number. Each has at least the receivers of the next one of its topic.
+        std::map<std::pair<uint64_t, OutboxNumber>, Receivers> sent;
+        std::map<OutboxNumber, uint64_t> topics;
+        uint64_t bytes = 0;
+        uint64_t used = 0;  // `uses_` at its last message
+
+        void erase(OutboxNumber number);
+    };
+
+    void evict();
+
+    uint64_t bytes_max_;
+    uint64_t bytes_ = 0;
+    uint64_t uses_ = 0;
+    std::map<OutboxStream, Stream> streams_;
+};
+
+}  // namespace quorate::cluster
