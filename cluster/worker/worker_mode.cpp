@@ -39,7 +39,10 @@ WorkerMode::WorkerMode(WorkerServices& services, const RunnerTable& runners, Pol
       services_(services),
       runners_(runners),
       outbound_(services.outbound()),
-      owner_(*this, services.layout(), {services.exchange().unread_bytes_max(), kWaitingBytesMax}),
+      owner_(*this, services.layout(),
+             {.unanswered_bytes_max = services.exchange().unread_bytes_max(),
+              .backlog_bytes_max = kWaitingBytesMax,
+              .history_bytes_max = services.exchange().unread_bytes_max() / 2}),
       replayer_(*this, services, runners, owner_) {}
 
 void WorkerMode::report_copy(const mqtt::MessageView& message, uint64_t loops) {

@@ -39,9 +39,7 @@ struct Tombstone {
 
 class MatchHistory {
   public:
-    static constexpr uint64_t kBytesMax = uint64_t{16} << 20U;
-
-    explicit MatchHistory(uint64_t bytes_max = kBytesMax) : bytes_max_(bytes_max) {}
+    explicit MatchHistory(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
     // Records the match of a message, whose topic has that hash. Returns the tombstones that have
     // to precede it, and counts them as sent.

@@ -134,18 +134,23 @@ struct LoopAsker {
     Ticket ticket = 0;
 };
 
-// Bounds on the memory of messages that wait for retained writes to commit.
+// Bounds on the memory of messages that wait for retained writes to commit, or for a round.
 struct OwnerLimits {
     // QoS 0 that nobody answers, over all topics. More is dropped and counted.
     uint64_t unanswered_bytes_max = uint64_t{32} << 20U;
     // All other messages, per shard. Loops time out and send more, so their credit is no bound.
     uint64_t backlog_bytes_max = uint64_t{256} << 20U;
+    uint64_t history_bytes_max = uint64_t{16} << 20U;  // see MatchHistory
 };
 
 class Owner {
   public:
     Owner(OwnerHost& host, const ShardLayout& layout, const OwnerLimits& limits = {})
-        : host_(host), layout_(layout), limits_(limits), backlog_bytes_(layout.shards) {}
+        : host_(host),
+          layout_(layout),
+          limits_(limits),
+          backlog_bytes_(layout.shards),
+          history_(limits.history_bytes_max) {}
 
     // From a loop. `ticket` 0: nobody waits. With `source` the topic's shard retains it once, and
     // of QoS 2 (for a session that ends with its connection) the destinations filter repeats, since

@@ -12,7 +12,7 @@ target_sources(whole_sim_1 PRIVATE
 target_sources(whole_simulation_test_1 PRIVATE
     scale/retained_search_test.cpp scale/scale_test.cpp service/adoption_test.cpp
     service/bystander.cpp service/catch_up_budget_test.cpp service/claimant.cpp
-    service/copies_test.cpp service/planned_move_test.cpp
+    service/copies_test.cpp service/planned_move_test.cpp service/resend_order_test.cpp
     service/history_read_test.cpp service/partitions_test.cpp service/service_test.cpp
     service/sick_disk_test.cpp service/waiting_test.cpp whole_simulation_test.cpp
     ../../unit/auth/signing_key.cpp)

@@ -12,6 +12,8 @@ namespace {
 
 using Tombstones = std::vector<Tombstone>;
 
+constexpr uint64_t kAmple = uint64_t{1} << 20U;
+
 OutboxSource entry(uint64_t number, uint64_t high = 0, uint32_t topic_shard = 0) {
     OutboxSource source;
     source.stream.target.shard = ShardId(topic_shard);
@@ -32,7 +34,7 @@ Tombstone tombstone(uint64_t number, uint32_t shard) {
 }
 
 TEST_CASE("A new receiver gets one tombstone for each unsettled message of the topic", "[R-5]") {
-    MatchHistory history;
+    MatchHistory history(kAmple);
     CHECK(history.add(entry(1), 7, routed_to({3, 1})).empty());
     CHECK(history.add(entry(2), 8, routed_to({1})).empty());
     CHECK(history.add(entry(3), 7, routed_to({1, 3})).empty());
@@ -43,7 +45,7 @@ TEST_CASE("A new receiver gets one tombstone for each unsettled message of the t
 }
 
 TEST_CASE("A message that its source has settled needs no tombstone", "[R-5]") {
-    MatchHistory history;
+    MatchHistory history(kAmple);
     for (uint64_t number = 1; number <= 4; ++number)
         CHECK(history.add(entry(number), 7, {}).empty());
     OutboxSource next = entry(5, 3);
@@ -52,7 +54,7 @@ TEST_CASE("A message that its source has settled needs no tombstone", "[R-5]") {
 }
 
 TEST_CASE("A resend that reaches the new receiver in order needs no tombstone", "[R-5]") {
-    MatchHistory history;
+    MatchHistory history(kAmple);
     for (const Destinations& matched : {Destinations(), routed_to({1})}) {
         CHECK(history.add(entry(1), 7, matched).empty());
         CHECK(history.add(entry(2), 7, matched).empty());
@@ -79,7 +81,7 @@ TEST_CASE("No receiver takes an older message after a newer one, whatever is res
     constexpr uint32_t kShards = 3;
     constexpr uint64_t kTopics = 2;
     Random random(GENERATE(range(uint64_t{1}, uint64_t{50})));
-    MatchHistory history;
+    MatchHistory history(kAmple);
     std::vector<RepeatFilters> filters(kShards);
     std::vector<uint64_t> newest(kShards * kTopics);
     std::vector<uint32_t> routes;
