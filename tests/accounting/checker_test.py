@@ -71,6 +71,19 @@ class Forged(unittest.TestCase):
             self.history.strict_order = False
             self.expect("durable")
 
+    def test_only_qos_1_that_an_outage_kept_open_may_follow_its_expired_copy(self):
+        def overtaken(qos=1, expiry=ARRIVED - SENT - 1, answered=SENT + 2):
+            self.setUp()
+            self.history.outages.append(Outage(1, SENT + 1, EVENT))
+            messages = self.publish(2, qos, expiry=expiry, answered=answered)
+            self.deliver(self.reader(durable=True), messages[::-1])
+
+        overtaken()
+        self.expect("durable")
+        for other in ({"qos": 2}, {"expiry": 0}, {"expiry": END}, {"answered": SENT}):
+            overtaken(**other)
+            self.expect("durable", "order")
+
     def test_qos_0_comes_once_and_at_qos_0(self):
         stay = self.reader(durable=True)
         self.deliver(stay, self.publish(1, 0, acknowledged=False) * 2)

@@ -71,6 +71,14 @@ def stream_in_session(message):
     return stream_of(message), message.stay and not message.stay.expiry and message.stay
 
 
+def repeats_expired_copy(delivery, history):
+    """An outage makes the broker resend open QoS 1 messages, which then expire anew. If the first
+    copy has expired in a queue, the repeat looks like a late first delivery."""
+    message = delivery.message
+    return (message.qos == 1 and 0 < message.expiry < delivery.at - message.sent
+            and history.disturbed(message.sent, message.answered))
+
+
 def order(ledger):
     """G5, for first deliveries. In strict order, the messages that are not owed keep their place
     too, within one session of their publisher."""
@@ -79,7 +87,8 @@ def order(ledger):
     strict = ledger.subscription.direct and ledger.history.strict_order
     for subscribed, deliveries in ledger.sessions():
         firsts = dict.fromkeys(each.message for each in deliveries if each.message.ordered
-                               and (each.qos or strict) and not each.replayed)
+                               and (each.qos or strict) and not each.replayed
+                               and not repeats_expired_copy(each, ledger.history))
         late = list(overtaken((each for each in firsts
                                if each.acknowledged and each.sent > subscribed), stream_of))
         if strict and not late:
