@@ -22,8 +22,9 @@ bool CopySender::send(uint64_t token, Copy copy) {
         stage(token, std::move(copy));
         return true;
     }
-    if (!copy.source || copy.source->stream.target.kind == OutboxTargetKind::Publisher)
-        return false;
+    const bool refusable =
+        !copy.source || copy.source->stream.target.kind == OutboxTargetKind::Publisher;
+    if (refusable && token != 0) return false;
     waiting_.push_back({token, false, std::move(copy)});
     return true;
 }

@@ -58,7 +58,8 @@ class CopySender {
     };
 
     // Stages a copy. False: the window is full, nothing happened. A copy of an outbox entry has
-    // been acknowledged, so it waits for room instead; the outboxes' windows bound those.
+    // been acknowledged, so it waits for room instead; the outboxes' windows bound those. So does
+    // a tombstone, which has the token 0, because nobody would hear of its refusal.
     [[nodiscard]] bool send(uint64_t token, Copy copy);
     // The receiver's verdict on a number; adds what is done by it. Gap stages everything again,
     // unless that was done since the number was first sent.

@@ -14,11 +14,12 @@ uint64_t size_of(const Receivers& receivers) {
     return receivers.shards.size() * sizeof(ShardId) + receivers.nodes.size() * sizeof(Incarnation);
 }
 
-Receivers receivers_of(const Destinations& matched) {
+Receivers receivers_of(mqtt::QoS qos, const Destinations& matched) {
     Receivers out{.loops = matched.loops != 0, .shards = {}, .nodes = matched.nodes};
     out.shards.reserve(matched.shards.size());
-    for (const ShardRoute& route : matched.shards)
-        out.shards.push_back(route.shard);
+    for (const ShardRoute& route : matched.shards) {
+        if (is_enqueued(qos, route)) out.shards.push_back(route.shard);
+    }
     std::ranges::sort(out.shards);
     std::ranges::sort(out.nodes);
     return out;
@@ -56,7 +57,7 @@ void MatchHistory::Stream::erase(OutboxNumber number) {
     bytes -= kMessageBytes + size_of(message.mapped());
 }
 
-std::vector<Tombstone> MatchHistory::add(const OutboxSource& source, uint64_t topic,
+std::vector<Tombstone> MatchHistory::add(const OutboxSource& source, uint64_t topic, mqtt::QoS qos,
                                          const Destinations& matched) {
     Stream& stream = streams_[source.stream];
     bytes_ -= stream.bytes;
@@ -68,7 +69,8 @@ std::vector<Tombstone> MatchHistory::add(const OutboxSource& source, uint64_t to
     // Any match of a resent message finds all to whom it is owed, so the newest one counts.
     stream.erase(source.number);
     stream.topics.emplace(source.number, topic);
-    auto at = stream.sent.emplace(std::pair(topic, source.number), receivers_of(matched)).first;
+    auto at =
+        stream.sent.emplace(std::pair(topic, source.number), receivers_of(qos, matched)).first;
     const Receivers& receivers = at->second;
     stream.bytes += kMessageBytes + size_of(receivers);
 

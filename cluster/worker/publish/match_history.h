@@ -21,6 +21,13 @@
 
 namespace quorate::cluster {
 
+// Whether a message goes to that shard as a command with its source, and not live. Handed over
+// again, QoS 2 would otherwise come twice to who has subscribed for QoS 0.
+[[nodiscard]] inline bool is_enqueued(mqtt::QoS qos, const ShardRoute& route) {
+    return qos == mqtt::QoS::ExactlyOnce ||
+           (qos == mqtt::QoS::AtLeastOnce && route.best_qos != mqtt::QoS::AtMostOnce);
+}
+
 // The places that filter repeats for subscriptions that are not shared.
 struct Receivers {
     bool loops = false;              // those of the owner's node
@@ -44,7 +51,7 @@ class MatchHistory {
     // Records the match of a message, whose topic has that hash. Returns the tombstones that have
     // to precede it, and counts them as sent.
     [[nodiscard]] std::vector<Tombstone> add(const OutboxSource& source, uint64_t topic,
-                                             const Destinations& matched);
+                                             mqtt::QoS qos, const Destinations& matched);
     // Forgets the topics of a shard whose owner has changed.
     void forget(ShardId shard);
 

@@ -299,10 +299,10 @@ bool Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
 bool Owner::send_tombstones(uint64_t token, const mqtt::MessageView& message) {
     Operation& operation = *find(token);
     std::vector<Tombstone> due =
-        history_.add(*operation.source, hash64(message.topic), destinations_);
+        history_.add(*operation.source, hash64(message.topic), message.qos, destinations_);
     if (mutated(RuleMutant::NoTombstones)) return true;
-    const bool confirmed = !operation.tombstones.empty() || !host_.may_be_deposed() ||
-                           mutated(RuleMutant::TombstoneUnconfirmed);
+    const bool confirmed =
+        operation.confirmed || !host_.may_be_deposed() || mutated(RuleMutant::TombstoneUnconfirmed);
     if (!due.empty() && !confirmed) {
         operation.tombstones = std::move(due);
         operation.message = flatten(message);
@@ -311,8 +311,6 @@ bool Owner::send_tombstones(uint64_t token, const mqtt::MessageView& message) {
         unconfirmed_[operation.shard].push_back(token);
         return false;
     }
-    for (const Tombstone& tombstone : operation.tombstones)
-        send_tombstone(operation, tombstone);
     for (const Tombstone& tombstone : due)
         send_tombstone(operation, tombstone);
     return true;
@@ -353,6 +351,9 @@ void Owner::on_round(uint64_t token, bool confirmed) {
     const SharedBytes kept = std::move(operation.message);
     backlog_bytes_[operation.shard.value()] -= kept.size();
     if (operation.abandoned) return close(token);
+    for (const Tombstone& tombstone : operation.tombstones)
+        send_tombstone(operation, tombstone);
+    operation.confirmed = true;
     const mqtt::MessageView message = unflatten(kept);
     distribute(token, message);
     release_topic(message.topic);
@@ -380,14 +381,11 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
         if (refused) operation.code = mqtt::ReasonCode::QuotaExceeded;
         return refused;
     };
-    // Handed over again, QoS 2 would come twice to who has subscribed for QoS 0: by its source a
-    // shard knows it.
-    const bool once = message.qos == mqtt::QoS::ExactlyOnce;
     const uint64_t total_bytes = flat.size() * destinations_.shards.size();
     const bool paced = committed && destinations_.shards.size() > 1 && host_.paces(total_bytes);
     SharedBytes shared = paced ? SharedBytes(as_bytes(flat)) : SharedBytes();
     for (const ShardRoute& route : destinations_.shards) {
-        if (!committed || (route.best_qos == mqtt::QoS::AtMostOnce && !once)) {
+        if (!is_enqueued(message.qos, route)) {
             if (host_.to_live(route.shard, token, message)) ++operation.awaited;
             continue;
         }

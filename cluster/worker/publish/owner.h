@@ -238,7 +238,8 @@ class Owner {
         bool abandoned = false;  // nobody is told: a later owner does it
         uint32_t generation = 0;
         mqtt::TraceMark untold;  // of a traced message whose publisher hears of no refusal
-        std::vector<Tombstone> tombstones;  // not empty if it waits for a round, or has waited
+        std::vector<Tombstone> tombstones;  // that wait with it for a round
+        bool confirmed = false;             // by that round
     };
     struct Waiting {
         Asker asker;

@@ -245,6 +245,19 @@ TEST_CASE("Outbox entries wait for a node's window, in order", "[R-9][G6]") {
     CHECK(done[2].token == 12);
 }
 
+TEST_CASE("A tombstone waits for room in the window, and no later copy passes it", "[R-5]") {
+    CopySender sender({1, 1000});
+    Copy of_loop = copy(0);
+    of_loop.source = OutboxSource();
+    of_loop.source->stream.target.kind = OutboxTargetKind::Publisher;
+    CHECK(sender.send(10, of_loop));
+    CHECK(sender.send(0, of_loop));
+    std::vector<CopySender::Done> done;
+    sender.answered(1, CopyVerdict::Taken, done);
+    CHECK_FALSE(sender.send(11, of_loop));
+    CHECK(numbers(sender.take()) == Tokens{1, 2});
+}
+
 TEST_CASE("Copies are sent again after a break until they are answered", "[R-1]") {
     CopySender sender({3, 1000});
     for (uint64_t token = 10; token < 13; ++token)
