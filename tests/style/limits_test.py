@@ -136,6 +136,7 @@ LIMITS = {
         constants("cluster/shard/shard_replay.cpp", "kHeldMax"),
     "Members that may not read a shared group's message":
         constants("cluster/sessions/denials.h", "kMembersMax"),
+    "A worker's record of where unfinished QoS 2 went": [UNREAD[0] // 2],
     "QoS 0 that a thread has not read": UNREAD,
     "QoS 0 that waits behind a worker's retained writes": UNREAD,  # WorkerMode gives it to Owner
     "QoS 0 that waits for a shard's leader to be confirmed":

@@ -58,6 +58,7 @@ class Play {
             readers_.emplace_back(nodes_.stage(), nodes_.lines(),
                                   EndpointOptions{id, node, true, durable, 100, 0}, journal_);
         std::vector<std::string> filters;
+        filters.reserve(kTopics);
         for (uint32_t topic = 0; topic < kTopics; ++topic)
             filters.push_back("t/" + std::to_string(topic));
         reader.subscribe(std::move(filters), kTwice);
@@ -120,7 +121,7 @@ class Play {
 TEST_CASE("resent QoS 2 keeps its order for those who subscribed meanwhile", "[R-5][G5]") {
     for (uint64_t seed = 1; seed <= test::rounds(12); ++seed) {
         INFO("seed " << seed);
-        CHECK(Play(seed).run() == std::string());
+        CHECK_THAT(Play(seed).run(), Catch::Matchers::Equals(""));
     }
     if (!kWithMutants) return;
     cluster::rule_mutant = cluster::RuleMutant::NoTombstones;
