@@ -236,7 +236,11 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
             if (ingress == nullptr) return;
             // A node that is no member yet has nothing to say here.
             if (from.peer.incarnation == Incarnation()) break;
-            if (context_.peers.down(from.peer.incarnation)) break;
+            if (context_.peers.down(from.peer.incarnation)) {
+                // No warning is due, since an orderly stop leaves its last parcels on their way.
+                refused_.fetch_add(1, std::memory_order_relaxed);
+                return;
+            }
             const Ingress::Outcome outcome = ingress->arrived(from.peer.incarnation, item);
             if (outcome == Ingress::Outcome::Refused) break;
             if (outcome == Ingress::Outcome::Taken) return;

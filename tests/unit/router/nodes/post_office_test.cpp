@@ -8,6 +8,7 @@
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/link/wire/batch.h"
 #include "cluster/steward/lease_items.h"
+#include "proto/base/log.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster {
@@ -47,9 +48,11 @@ struct Office {
     std::vector<std::string> leases;
     uint64_t free_memory = UINT64_MAX;
     HandClock clock;
+    std::unique_ptr<Logger> logger = std::move(Logger::open({}).value());
+    Log log{*logger, "test"};
     PostOffice office{{leaders, peers, groups,
                        [this](NodeId, std::string item) { leases.push_back(std::move(item)); },
-                       [](const link::QuestionView&, link::AnswerDoor) {}, nullptr,
+                       [](const link::QuestionView&, link::AnswerDoor) {}, &log,
                        [this] { return free_memory; }, &clock}};
     Door door;
     Office() { office.connect(door); }
@@ -266,6 +269,8 @@ TEST_CASE("Items of no kind, and parcels of no member, are refused and counted",
     node.peers.learn(kPeer, make_incarnation(kPeer, 2), make_incarnation(kPeer, 2));
     node.arrives(parcel, make_incarnation(kPeer, 1));
     CHECK(node.office.refused() == 3);
+    // The late parcel of a node that has stopped causes no warning.
+    CHECK(node.logger->lines(LogLevel::Warn) + node.logger->suppressed_lines() == 2);
     CHECK(ingress.refused() == 0);
     node.arrives(parcel, make_incarnation(kPeer, 2));
     CHECK(ingress.refused() == 1);
