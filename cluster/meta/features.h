@@ -70,7 +70,9 @@ enum class Feature : uint32_t {
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 17;  // of this build
+// The level of the previous release. No node serves below it.
+inline constexpr uint32_t kFeatureFloor = 17;
+inline constexpr uint32_t kFeatureLevel = 18;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);
