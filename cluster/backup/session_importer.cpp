@@ -51,7 +51,7 @@ void SessionImporter::attach(const ImportedSession& source) {
     body.session_expiry_s = source.expiry_s;
     body.connection.incarnation = kImporter;
     body.connection.slot = static_cast<uint32_t>(attached_.size());
-    if (data_.limits.flow_control) body.queue_limits = source.queue_limits;
+    if (data_.limits.has(ShardRules::FlowControl)) body.queue_limits = source.queue_limits;
     const auto* result = std::get_if<AttachResult>(&shard_.apply(body));
     if (result == nullptr) return;
     Attached& session = attached_.emplace_back();

@@ -1,5 +1,5 @@
 // Defines the details of a connection that only the client's node knows, and that its shard needs
-// for client events. They need Feature::ClientEvents.
+// for client events.
 //
 // Pure. Thread: any; values. Errors: read() fails its reader on malformed bytes. Spec: G12.
 #pragma once

@@ -1,5 +1,4 @@
-// Defines what the Attach and Detached commands of an MQTT-SN client carry beyond MQTT. They need
-// Feature::SleepingClients.
+// Defines what the Attach and Detached commands of an MQTT-SN client carry beyond MQTT.
 //
 // Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: R-11.
 #pragma once
@@ -32,7 +31,7 @@ struct GatewayRequest {
     }
 };
 
-// Holds what a connection leaves for the session's next connection. Needs Feature::GatewayNotes.
+// Holds what a connection leaves for the session's next connection.
 struct GatewayFarewell {
     static constexpr std::size_t kNotesBytesMax = 4096;  // part of the stored format
 

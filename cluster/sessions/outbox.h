@@ -48,11 +48,9 @@ struct OutboxEntry {
     std::string group;   // of Group, Session and Node targets; of Node, empty for a command
     Destination member;  // of Session and Node; of Group, a member that may not read it
     AwaitKey awaited{};  // not stored: load() derives it from the body
-    std::optional<mqtt::QoS> granted{};  // of Node, with Feature::StoredGroups
-    // Of Topic, with Feature::ClientEvents: it takes none of the others' room, and nobody awaits
-    // it.
+    std::optional<mqtt::QoS> granted{};  // of Node, with ShardRules::StoredGroups
+    // Of Topic: it takes none of the others' room, and nobody awaits it.
     bool event = false;
-    // These two need Feature::WaitingMessages.
     bool delayed = false;    // of Topic: it has waited for its time, and its expiry begins now
     bool attempted = false;  // of Group: a member was sent it and did not acknowledge it
 };

@@ -11,8 +11,9 @@
 // The window counts messages: it ends at the Receive Maximum-th open entry, which gets its packet
 // id when the window reaches it (packet_ids.h). An open entry that falls far behind becomes a
 // *straggler* in a side table, so that the ring advances. A connection that was attached below
-// Feature::FlowControl has the window of numbers [first_unacked, first_unacked + Receive Maximum),
-// and packet id = 1 + (number mod 65,535). Only memory: the holder writes entries and the cursor.
+// ShardRules::FlowControl has the window of numbers [first_unacked, first_unacked + Receive
+// Maximum), and packet id = 1 + (number mod 65,535). Only memory: the holder writes entries and the
+// cursor.
 //
 // Thread: the shard's worker. Owner: Session.
 // Errors: none; what does not apply is answered false.

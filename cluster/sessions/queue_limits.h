@@ -15,7 +15,7 @@ enum class QueuePolicy : uint8_t {
     DropNewest,
     Reject,
     // Publishers are slowed while the client is connected, and the client is evicted when that does
-    // not help. An offline session drops its oldest message. Needs Feature::FlowControl.
+    // not help. An offline session drops its oldest message.
     Pace,
 };
 
@@ -23,18 +23,16 @@ struct QueueLimits {
     uint32_t messages_max = 0;
     uint64_t bytes_max = 0;
     QueuePolicy policy = QueuePolicy::Pace;
-    // The next three need Feature::Connectors, and do not apply to shared subscriptions.
+    // The next three do not apply to shared subscriptions.
     // The session takes only topics with hash64(topic) % partitions == partition.
     uint16_t partition = 0;
     uint16_t partitions = 1;
     // A QoS 0 message that matches a subscription of QoS 1 or 2 is promoted: queued at QoS 1.
     bool queue_qos0 = false;
     // If above 0, the session is a history: it keeps its messages in a log for that many seconds,
-    // within `bytes_max`, and queues nothing. It stays a history until it ends. Needs
-    // Feature::Histories.
+    // within `bytes_max`, and queues nothing. It stays a history until it ends.
     uint32_t history_age_s = 0;
     // If above 0, the queues with this `account` may together hold that many bytes on each node.
-    // Needs Feature::Isolation.
     uint64_t total_bytes = 0;
     uint64_t account = 0;
 

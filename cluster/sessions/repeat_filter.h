@@ -40,7 +40,7 @@ enum class RepeatVerdict : uint8_t { First, Repeat, Refused };
 
 class RepeatFilters {
   public:
-    // The caps of a shard below Feature::LayoutBounds. Part of the stored format.
+    // The caps of a shard below ShardRules::LayoutBounds. Part of the stored format.
     static constexpr std::size_t kSeenMax = 65'536;  // per stream
     static constexpr std::size_t kStreamsMax = 65'536;
 

@@ -102,7 +102,7 @@ WaitingAttach read_waiting(RecordReader& in) {
     return waiting;
 }
 
-// The last two flags of an attachment need Feature::ClientEvents.
+// The last two flags of an attachment.
 constexpr unsigned kAnnounced = 8;
 constexpr unsigned kListedOnline = 16;
 
@@ -140,7 +140,7 @@ void read_gateway(RecordReader& in, Session& session) {
     session.durable->gateway = std::move(gateway);
 }
 
-// Flags of the cursor record's last part, which only Feature::FlowControl brings.
+// Flags of the cursor record's last part, which only ShardRules::FlowControl brings.
 constexpr unsigned kCountsMessages = 1;
 constexpr unsigned kOwnLimits = 2;
 constexpr unsigned kHasDropped = 4;

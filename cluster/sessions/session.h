@@ -114,7 +114,7 @@ struct Subscription {
     }
 };
 
-// Flow control of a durable session (G11). Without Feature::FlowControl it stays as it is made.
+// Flow control of a durable session (G11). Below ShardRules::FlowControl it stays as it is made.
 struct SessionFlow {
     HeapOptional<QueueLimits> limits;  // by a rule; none: the shard's
     uint64_t dropped = 0;              // by limits and budgets, since the session began

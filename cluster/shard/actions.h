@@ -86,7 +86,7 @@ struct AttachResult {
     bool session_present = false;
     bool durable = false;
     bool replaced_will = false;  // one that waited for its delay was cancelled, or a sleep ended
-    // Added by the leader, with Feature::PublishOrder: the outbox holds a will of this client.
+    // Added by the leader: the outbox holds a will of this client.
     bool will_unfinished = false;
     ConnectionRef connection;
     SessionId session;
@@ -102,7 +102,7 @@ struct AttachResult {
     std::shared_ptr<GatewayResult> gateway{};  // answers Attach::gateway
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const Timelines> timelines{};  // of a connector; null: it has none
-    // Added by the leader to NotAuthorized, with Feature::SessionOwners.
+    // Added by the leader to NotAuthorized.
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const OfflineSession> offline{};
     SessionId foreign{};  // the session behind NotAuthorized; it does not leave the leader
@@ -206,7 +206,7 @@ struct LetGo {
     Epoch epoch;
     bool evicted = false;  // its queue is full: the client is told 0x97 instead (G11)
     // The connection has ended, and the client has attached again: its loop frees the DTLS
-    // association that it kept. Sent once, and not answered. Needs Feature::GatewayNotes.
+    // association that it kept. Sent once, and not answered.
     bool association = false;
     bool operator==(const LetGo&) const = default;
 };

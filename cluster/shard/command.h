@@ -95,11 +95,11 @@ struct Attach {
     uint16_t receive_maximum = 65535;
     std::optional<WillRequest> will;
     ConnectionRef connection;
-    std::optional<QueueLimits> queue_limits{};  // by a rule, with Feature::FlowControl
+    std::optional<QueueLimits> queue_limits{};  // by a rule
     std::optional<GatewayRequest> gateway{};    // of an MQTT-SN client
-    std::optional<ClientFacts> facts{};         // for its event, with Feature::ClientEvents
+    std::optional<ClientFacts> facts{};         // for its event
     // The client ID is a tenant's, see mqtt::Mount. A session is either a tenant's or not, so an ID
-    // that only looks like one is answered NotAuthorized. It needs Feature::Tenants.
+    // that only looks like one is answered NotAuthorized.
     bool of_tenant = false;
 };
 
@@ -110,7 +110,7 @@ enum class DetachHow : uint8_t {
     TakenOver = 3,  // let go for another connection
     Kicked = 4,     // closed by an administrator
     Refused = 5,    // before CONNACK: a will that its Attach cancelled stands again
-    Asleep = 6,     // an MQTT-SN client sleeps. Needs Feature::SleepingClients
+    Asleep = 6,     // an MQTT-SN client sleeps
 };
 
 struct Detached {
@@ -121,14 +121,13 @@ struct Detached {
     MessageNumber highest_written;         // 0: nothing was written on this connection
     uint32_t sleep_s = 0;                  // of Asleep
     std::optional<GatewayFarewell> gateway{};
-    // For its event, with Feature::ClientEvents. None: what `how` suggests.
+    // For its event. None: what `how` suggests.
     std::optional<DisconnectCause> cause{};
     // The broker has sent the client away: its will waits at least this long, even if the session
-    // ends, and any connection of its client ID cancels it. Other than 0 it needs
-    // Feature::HeldWills.
+    // ends, and any connection of its client ID cancels it.
     uint32_t hold_will_s = 0;
     // The "$share/..." filters of queues that count attempts. What the session holds of them
-    // returns at once. Any need Feature::WaitingMessages.
+    // returns at once.
     std::vector<std::string> recalls{};
 };
 
@@ -140,7 +139,7 @@ struct SubscriptionRequest {
     mqtt::RetainHandling retain_handling = mqtt::RetainHandling::Send;
     uint32_t subscription_id = 0;  // 0: none
     bool replay = false;  // retained messages follow, if retain_handling has it so (see Replay)
-    // Its identifier gets a copy of each message for itself. Needs Feature::Pipelines.
+    // Its identifier gets a copy of each message for itself.
     bool own_copy = false;
 };
 
@@ -169,11 +168,10 @@ struct Enqueue {
     std::optional<OutboxSource> source;  // none: a publish whose owner repeats it under its lane
     std::optional<Restriction> only;
     // Proposed by the leader for a message that it has delivered live: it reaches only the sessions
-    // that queue it (QueueLimits::queue_qos0), at QoS 1. Needs Feature::Connectors.
+    // that queue it (QueueLimits::queue_qos0), at QoS 1.
     bool promoted = false;
     // With `promoted`, ascending: these sessions queue it too, at the QoS of the delivery. The
     // leader names them, since one may fall asleep or connect before the command is applied.
-    // Needs Feature::SleepingClients.
     std::vector<SessionId> sleepers{};
 };
 
@@ -181,15 +179,14 @@ struct EnqueueGroup {
     std::string_view group;  // "name/filter"
     std::string_view message;
     std::optional<OutboxSource> source;
-    // No member is connected: a full queue drops its oldest message. Needs Feature::FlowControl.
+    // No member is connected: a full queue drops its oldest message.
     bool drop_oldest = false;
     // Picked already: the message goes to the outbox instead of the queue, if the member is still
-    // there and the outbox has room. Needs Feature::FewerCommands.
+    // there and the outbox has room.
     std::optional<Destination> member{};
-    // Queued also if the group has no durable member. Needs Feature::StoredGroups.
+    // Queued also if the group has no durable member.
     bool always = false;
-    // Its owner has another place for it, so a full queue counts no refusal. Needs
-    // Feature::SpreadGroups.
+    // Its owner has another place for it, so a full queue counts no refusal.
     bool for_part = false;
 };
 
@@ -222,8 +219,7 @@ struct OutboxPut {
     std::string_view message;
 };
 
-// PUBREL from a durable session. Packet ID 0 frees all IDs that the session holds, and needs
-// Feature::Connectors.
+// PUBREL from a durable session. Packet ID 0 frees all IDs that the session holds.
 struct Release {
     SessionId session;
     Epoch epoch;
@@ -242,7 +238,7 @@ struct Retain {
     // Of what an outbox hands over, or a loop's stream brings: written once, however often that is
     //
     std::optional<OutboxSource> source{};
-    Refusal refusal = Refusal::Forgotten;  // others: of loops, with Feature::LastingRefusal
+    Refusal refusal = Refusal::Forgotten;  // others: of loops
 };
 
 struct OutboxDone {
@@ -253,8 +249,8 @@ struct OutboxDone {
 // Why a connection has not taken an outbox entry. Stored format.
 enum class ReturnCause : uint8_t {
     Unsent,
-    Denied,  // It may not read it, so the entry goes to the home. Needs Feature::GroupDenials.
-    // The others need Feature::WaitingMessages, and the last three are only for commands.
+    Denied,  // It may not read it, so the entry goes to the home.
+    // The last three are only for commands.
     Unacknowledged,  // It counts as an attempt, so the entry goes to the home.
     Rejected,
     TooLarge,
@@ -277,9 +273,9 @@ struct Route {
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
     bool remove = false;
     RouteSerial serial;   // of the destination's changes: a smaller one changes nothing
-    uint16_t window = 0;  // of a Connection; other than 0 it needs Feature::StoredGroups
-    Selector selector{};  // of a Shard; other than all topics it needs Feature::RouteSelectors
-    GroupParts parts{};   // of a Group; any need Feature::SpreadGroups
+    uint16_t window = 0;  // of a Connection
+    Selector selector{};  // of a Shard
+    GroupParts parts{};   // of a Group
     MemberTerms terms{};  // of a member
 };
 
@@ -311,7 +307,7 @@ struct EndSession {
         Epoch epoch;
     };
     std::string_view client_id;
-    // Ends it only if no client has attached since, else StaleEpoch. Needs Feature::FlowControl.
+    // Ends it only if no client has attached since, else StaleEpoch.
     std::optional<Unchanged> only_if{};
 };
 
@@ -319,8 +315,8 @@ struct GroupPick {
     std::string_view group;
     MessageNumber number;  // in the group's queue
     Destination member;    // Session or Connection
-    bool retain = false;   // the message's flag; true needs Feature::SpreadGroups
-    // NotFound while this earlier message is queued. Other than 0 it needs Feature::OrderedGroups.
+    bool retain = false;   // the message's flag
+    // NotFound while this earlier message is queued.
     MessageNumber after{};
 };
 
@@ -340,7 +336,7 @@ struct Replay {
     std::vector<std::string_view> messages;
     std::optional<Position> next;  // of the page after this; none: with these messages it is done
     // Unless empty, the messages are all that these shards have, and `from` and `next` do not
-    // count. All are taken or none, and the position stays. Needs Feature::ReplayAhead.
+    // count. All are taken or none, and the position stays.
     std::vector<ShardId> ahead{};
 };
 
@@ -359,8 +355,8 @@ struct SetLimits {
     ShardLimits limits;
 };
 
-// The next three are proposed by a node whose queues exceed one of its budgets, and need
-// Feature::FlowControl. They say all that they do, so replicas on unlike machines stay equal.
+// The next three are proposed by a node whose queues exceed one of its budgets.
+// They say all that they do, so replicas on unlike machines stay equal.
 // Total is QueueLimits::total_bytes.
 enum class QueueBudget : uint8_t { Disk, Index, Total };
 
@@ -389,7 +385,7 @@ struct CapQueue {
     QueueBudget budget = QueueBudget::Disk;
 };
 
-// The next two need Feature::SleepingClients, and a session that an MQTT-SN client has attached.
+// The next two need a session that an MQTT-SN client has attached.
 
 // LimitExceeded: the ID names another topic, or the table has GatewayState::kTopicBytesMax.
 struct RegisterTopic {
@@ -405,12 +401,12 @@ struct SetWill {
     std::string_view message;  // flat; empty: deletes the will
 };
 
-// By each new leader, and when its wall clock steps. Needs Feature::MessageClock.
+// By each new leader, and when its wall clock steps.
 struct SetClock {
     MessageClock clock;
 };
 
-// The next two need Feature::DeadLetters.
+// The next two are for dead letters.
 
 // By a connector. A queued message has one dead letter at most. The oldest make room for it.
 struct KeepDeadLetter {
@@ -423,7 +419,7 @@ struct KeepDeadLetter {
     uint64_t at_ms = 0;  // since the Unix epoch
     std::string_view cause;
     std::string_view message;  // flat, as the connector got it
-    // Of a rule, with Feature::Rules: flat and without a payload. It enters the outbox with
+    // Of a rule: flat and without a payload. It enters the outbox with
     // the payload of `message`, in the same step. LimitExceeded: as for a Forward.
     std::string_view notice{};
 };
@@ -442,7 +438,7 @@ struct TakeDeadLetters {
     std::vector<uint64_t> numbers{};  // and of those only these; empty: all
 };
 
-// The next three need Feature::SpreadGroups.
+// The next three are for spread groups.
 
 // By the leader of a group's home. Applied again, it renews all parts.
 struct SpreadGroup {
@@ -464,7 +460,7 @@ struct ReturnBacklog {
 };
 
 // By the leader: those of these sessions whose connection still lacks its `connected` event or its
-// `online` message get them, while the shard has room for events. Needs Feature::ClientEvents.
+// `online` message get them, while the shard has room for events.
 struct AnnounceClients {
     static constexpr uint32_t kStep = 256;  // part of the stored format
 
@@ -475,7 +471,7 @@ struct AnnounceClients {
 // nothing. StaleEpoch: the holder is superseded. NotFound: an input is not an open entry that the
 // holder was sent, or it has a dead letter. LimitExceeded: the outbox or the disk has no room now.
 // A duplicate of a refused one is refused; so is one that Producers::was_refused() cannot tell from
-// that. The result is an OutboxPutResult. Needs Feature::Rules.
+// that. The result is an OutboxPutResult.
 struct Forward {
     static constexpr uint32_t kOutputsMax = 4096;  // part of the stored format
 
@@ -485,7 +481,7 @@ struct Forward {
     std::vector<std::string_view> outputs;  // flat
 };
 
-// The next two need Feature::Histories (G13).
+// The next two are for histories (G13).
 
 enum class HistoryTrim : uint8_t { Purge, Budget };  // stored format
 
@@ -507,27 +503,23 @@ struct Requeue {
 };
 
 // From a group's home: a member that is still away gives back what another member may take.
-// Needs Feature::DelayedHandover.
 struct RecallShared {
     SessionId session;
     std::string_view group;
 };
 
-// By the leader of a group's home: no member may read the message. Needs Feature::GroupDenials.
+// By the leader of a group's home: no member may read the message.
 struct DropDenied {
     std::string_view group;
     MessageNumber number;
     bool for_room = false;  // an absent member might, but the queue is half full
 };
 
-// By a leader whose shard may have returned to an earlier state, before anything else. Needs
-// Feature::Timelines.
+// By a leader whose shard may have returned to an earlier state, before anything else.
 struct BeginTimeline {
     uint64_t token = 0;
     Term term{};  // the leader's, if other nodes may have later states of other shards; or 0
 };
-
-// The next two need Feature::Isolation.
 
 // By the leader of a group without a connected member: drops its oldest messages down to its cap,
 // TrimQueue::kStep of them at most.
@@ -547,8 +539,6 @@ struct HoldRule {
     uint64_t queue = 0;      // tells the queues apart that hold one rule
     bool release = false;
 };
-
-// The rest need Feature::WaitingMessages.
 
 // By the leader of a group's home. Without terms it becomes an ordinary group again, and drops its
 // backlog.

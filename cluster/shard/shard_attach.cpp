@@ -13,7 +13,7 @@
 namespace quorate::cluster {
 namespace {
 
-// For a node that names none, as before Feature::ClientEvents.
+// For a Detached that names none.
 DisconnectCause usual_cause(DetachHow how) {
     switch (how) {
         case DetachHow::Normal:
@@ -458,7 +458,7 @@ void ShardState::Impl::remove_will(Session& session) {
 
 void ShardState::Impl::publish_will(Session& session) {
     const Will will = take_will(session);
-    if (!options_.level9 && outbox_.full(will.bytes)) {
+    if (!options_.has(ShardRules::StoredGroups) && outbox_.full(will.bytes)) {
         drop(DropReason::OutboxFull,
              {LimitAction::Kind::Dropped, QueueLimit::Outbox, session.id, session.client_id, 1});
         bodies_.release(will.body);
@@ -605,7 +605,8 @@ void ShardState::Impl::run_timer(const Timer& timer) {
             drop_waiting(session, mqtt::ReasonCode::ServerUnavailable);
             return;
         case TimerKind::QueuePurge:
-            purge_queue(session, options_.flow_control ? TrimQueue::kStep : kPurgeStep);
+            purge_queue(session,
+                        options_.has(ShardRules::FlowControl) ? TrimQueue::kStep : kPurgeStep);
             check_hold(session);
             return;
         case TimerKind::Sleep:

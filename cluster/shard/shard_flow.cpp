@@ -46,7 +46,7 @@ std::optional<QueueLimit> exceeded(const QueueLimits& limits, uint64_t messages,
 QueueLimits ShardState::Impl::limits_of(const Session& session) const {
     QueueLimits limits = session.durable->flow.limits.value_or(
         QueueLimits{options_.queue_messages_max, options_.queue_bytes_max, options_.queue_full});
-    if (options_.flow_control)
+    if (options_.has(ShardRules::FlowControl))
         limits.messages_max = std::min(limits.messages_max, kQueueMessagesMax);
     return limits;
 }
@@ -62,7 +62,7 @@ QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
         return {std::max(own.messages_max / shares, 1U), own.bytes_max / shares, own.policy};
     }
     QueueLimits limits{options_.group_messages_max, options_.group_bytes_max, options_.queue_full};
-    if (!options_.flow_control) return limits;
+    if (!options_.has(ShardRules::FlowControl)) return limits;
     const uint64_t members = std::clamp<uint64_t>(group.members.size(), 1, UINT16_MAX);
     QueueLimits widened{options_.queue_messages_max, options_.queue_bytes_max, options_.queue_full};
     if (const auto& ruled = group.terms.limits)
@@ -202,8 +202,9 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
     // The topic's owner has another queue to try, so nothing is dropped or counted.
     if (body.for_part) return GroupRoom::Refused;
     LimitAction action{LimitAction::Kind::Dropped, *limit, {}, share_filter_of(group.name)};
-    // Below Feature::Isolation every group acts as with `pace`, to match older replicas.
-    const QueuePolicy policy = options_.isolation ? limits.policy : QueuePolicy::Pace;
+    // Below ShardRules::Isolation every group acts as with `pace`.
+    const QueuePolicy policy =
+        options_.has(ShardRules::Isolation) ? limits.policy : QueuePolicy::Pace;
     if (policy == QueuePolicy::DropNewest) {
         drop(DropReason::QueueMessages, std::move(action));
         return GroupRoom::Dropped;
@@ -214,7 +215,8 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
     const uint64_t bytes_max = std::max(group.bytes, limits.bytes_max);
     uint32_t dropped = 0;
     for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped) {
-        if (dropped > 0 && options_.isolation && group.bytes + bytes <= bytes_max) break;
+        if (dropped > 0 && options_.has(ShardRules::Isolation) && group.bytes + bytes <= bytes_max)
+            break;
         const auto spared =
             body.drop_oldest ? 0 : std::min(kGroupHeadMessages, std::ssize(group.messages) / 2);
         const MessageNumber oldest = std::next(group.messages.begin(), spared)->first;
@@ -253,7 +255,7 @@ bool ShardState::Impl::drop_oldest(Session& session, QueueLimit limit, MessageNu
 
 Ending ShardState::Impl::count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind) {
     const bool by_budget = limit != QueueLimit::Messages && limit != QueueLimit::Bytes;
-    if (options_.flow_control) {
+    if (options_.has(ShardRules::FlowControl)) {
         ++session.durable->flow.dropped;
         sessions_.mark(session, SessionTable::kCursor);
     }
@@ -292,7 +294,7 @@ void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked
     SessionFlow& flow = durable.flow;
     if (asked.queue_limits && asked.queue_limits->history_age_s != 0)
         attach_history(session, *asked.queue_limits);
-    if (options_.flow_control) {
+    if (options_.has(ShardRules::FlowControl)) {
         // A connector with an outdated definition must not turn a history into a queue.
         if (!asked.wakes() && !flow.is_history()) set_queue_limits(session, asked.queue_limits);
         // The returning client needs the headroom above its limit, or it would be evicted again.
@@ -320,14 +322,15 @@ void ShardState::Impl::detach_queue(Session& session,
         queue.detach_unknown();
     }
     // An offline queue can be trimmed instead, so only a `reject` queue keeps its cap.
-    if (options_.isolation && limits_of(session).policy != QueuePolicy::Reject)
+    if (options_.has(ShardRules::Isolation) && limits_of(session).policy != QueuePolicy::Reject)
         session.durable->flow.cap = 0;
-    if (options_.flow_control) session.durable->flow.offline_since = std::max(now_, ClusterTime(1));
+    if (options_.has(ShardRules::FlowControl))
+        session.durable->flow.offline_since = std::max(now_, ClusterTime(1));
     sessions_.mark(session, SessionTable::kCursor);
 }
 
-// A session that went offline below Feature::FlowControl has no record of when. The time is derived
-// from its expiry. Without one, it has been offline at least since the feature came into use.
+// A session that went offline below ShardRules::FlowControl has no record of when. The time is
+// derived from its expiry. Without one, it has been offline at least since those rules began.
 std::optional<ClusterTime> ShardState::Impl::offline_since(const Session& session) const {
     if (session.attached() || !session.durable) return std::nullopt;
     if (session.durable->flow.offline_since.value() != 0)
@@ -335,7 +338,8 @@ std::optional<ClusterTime> ShardState::Impl::offline_since(const Session& sessio
     const uint64_t expiry_ms = uint64_t{session.expiry_s} * 1000;
     if (session.expires_at.value() != 0 && session.expires_at.value() >= expiry_ms)
         return ClusterTime(session.expires_at.value() - expiry_ms);
-    return options_.flow_control ? std::optional(flow_control_since_) : std::nullopt;
+    return options_.has(ShardRules::FlowControl) ? std::optional(flow_control_since_)
+                                                 : std::nullopt;
 }
 
 void ShardState::Impl::count_offline(const Session& session, bool enters) {
@@ -347,7 +351,7 @@ void ShardState::Impl::count_offline(const Session& session, bool enters) {
 
 void ShardState::Impl::note_member_room(const Session& session) {
     std::vector<SessionId>& members = actions_->member_room;
-    if (options_.flow_control && (members.empty() || members.back() != session.id))
+    if (options_.has(ShardRules::FlowControl) && (members.empty() || members.back() != session.id))
         members.push_back(session.id);
 }
 
@@ -380,8 +384,8 @@ void ShardState::Impl::on(const Evict& body) {
 void ShardState::Impl::on(const CapQueue& body) {
     const auto takes_cap = [this](const Session& session) {
         const QueuePolicy policy = limits_of(session).policy;
-        return policy == QueuePolicy::Reject ||
-               (options_.isolation && policy != QueuePolicy::Pace && session.attached());
+        return policy == QueuePolicy::Reject || (options_.has(ShardRules::Isolation) &&
+                                                 policy != QueuePolicy::Pace && session.attached());
     };
     uint32_t* cap = nullptr;
     std::string name;

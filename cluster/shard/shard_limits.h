@@ -1,18 +1,34 @@
 // What an operator may choose of the things that decide what a shard's commands do.
 //
 // They are part of the replicated state: a leader that was configured otherwise proposes its own
-// (SetLimits), so all replicas change at the same entry, whatever their nodes' files say. The
-// defaults hold until then, which makes them a part of the stored format.
+// (SetLimits), so all replicas change at the same entry, whatever their nodes' files say.
+// kInitialLimits hold until then, which makes the default numbers a part of the stored format.
 //
 // Pure. Thread: any; a value. Errors: a reader fails on bytes that are no limits. Spec: R4, G1.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 
 #include "cluster/sessions/queue_limits.h"
 #include "proto/base/bytes.h"
 
 namespace quorate::cluster {
+
+// The rules by which a shard applies commands. Each value includes those before it, and a shard
+// never goes back. The earlier ones remain because an old log entry must do what it did then.
+enum class ShardRules : uint8_t {
+    Original,        // of 0.1.0
+    FlowControl,     // level 4: pacing, eviction, limits per session, a window that counts messages
+    StoredGroups,    // level 9: every group can commit; room for wills; retained messages go first
+    RouteSelectors,  // level 12: a route names its partitions; shared groups have parts
+    LayoutBounds,    // level 16: no fixed bound on repeat filters or retained bytes; timelines
+    Isolation,       // level 16: groups obey the terms of their members
+    PromptRemoval,   // level 16: the entries of a queue go as soon as all are acknowledged
+};
+
+// What every leader proposes.
+inline constexpr ShardRules kShardRules = ShardRules::PromptRemoval;
 
 struct ShardLimits {
     uint32_t queue_messages_max = 10'000;     // per session
@@ -24,37 +40,30 @@ struct ShardLimits {
     uint64_t outbox_entries_max = 100'000;       // per shard
     uint64_t retained_max = 1'000'000;           // topics per shard
     bool shared_handover_on_disconnect = false;  // QoS 1 entries return when a member goes away
-    // Feature::FlowControl is in use. Once true it stays true.
-    bool flow_control = false;
-    // The same for Feature::StoredGroups, RetainedFirst and MessageClock.
-    bool level9 = false;
-    // The same for Feature::RouteSelectors and SpreadGroups.
-    bool level12 = false;
     // New connections get events, and also a retained `online` message (G12). The second counts
-    // only with the first. Both need Feature::ClientEvents.
+    // only with the first.
     bool client_events = false;
     bool online_events = false;
-    // As `flow_control`, for Feature::LayoutBounds.
-    bool level16 = false;
-    // The same for Feature::Isolation.
-    bool isolation = false;
-    // The same for Feature::PromptRemoval.
-    bool prompt_removal = false;
+    ShardRules rules = kShardRules;
+
+    [[nodiscard]] constexpr bool has(ShardRules wanted) const { return rules >= wanted; }
 
     bool operator==(const ShardLimits&) const = default;
 
     void write(RecordWriter& out) const {
+        const auto flag = [](bool set, unsigned bit) { return set ? bit : 0U; };
         out.u32(queue_messages_max);
         out.u64(queue_bytes_max);
         out.u8(static_cast<uint8_t>(queue_full));
-        out.u8(static_cast<uint8_t>((queue_qos0 ? 1U : 0U) | (prompt_removal ? 2U : 0U)));
+        out.u8(static_cast<uint8_t>(flag(queue_qos0, 1) | flag(has(ShardRules::PromptRemoval), 2)));
         out.u32(subscriptions_max);
         out.u64(outbox_entries_max);
         out.u64(retained_max);
         out.u8(static_cast<uint8_t>(
-            (shared_handover_on_disconnect ? 1U : 0U) | (flow_control ? 2U : 0U) |
-            (level9 ? 4U : 0U) | (level12 ? 8U : 0U) | (client_events ? 16U : 0U) |
-            (online_events ? 32U : 0U) | (level16 ? 64U : 0U) | (isolation ? 128U : 0U)));
+            flag(shared_handover_on_disconnect, 1) | flag(has(ShardRules::FlowControl), 2) |
+            flag(has(ShardRules::StoredGroups), 4) | flag(has(ShardRules::RouteSelectors), 8) |
+            flag(client_events, 16) | flag(online_events, 32) |
+            flag(has(ShardRules::LayoutBounds), 64) | flag(has(ShardRules::Isolation), 128)));
     }
 
     [[nodiscard]] static ShardLimits read(RecordReader& in) {
@@ -68,41 +77,28 @@ struct ShardLimits {
         limits.queue_bytes_max = in.u64();
         limits.queue_full =
             static_cast<QueuePolicy>(up_to(static_cast<uint8_t>(QueuePolicy::Pace)));
-        const uint8_t queue_flags = up_to(3);
+        const unsigned queue_flags = up_to(3);
         limits.queue_qos0 = (queue_flags & 1U) != 0;
-        limits.prompt_removal = (queue_flags & 2U) != 0;
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();
         limits.retained_max = in.u64();
-        const uint8_t flags = in.u8();
+        const unsigned flags = in.u8();
         limits.shared_handover_on_disconnect = (flags & 1U) != 0;
-        limits.flow_control = (flags & 2U) != 0;
-        limits.level9 = (flags & 4U) != 0;
-        limits.level12 = (flags & 8U) != 0;
         limits.client_events = (flags & 16U) != 0;
         limits.online_events = (flags & 32U) != 0;
-        limits.level16 = (flags & 64U) != 0;
-        limits.isolation = (flags & 128U) != 0;
+        // Each value of ShardRules has a flag, which is set together with all earlier ones.
+        const unsigned reached =
+            ((flags >> 1U) & 7U) | ((flags >> 3U) & 24U) | ((queue_flags & 2U) << 4U);
+        if (!std::has_single_bit(reached + 1)) in.fail();
+        limits.rules = static_cast<ShardRules>(std::countr_one(reached));
         return limits;
     }
 };
 
+// What a shard obeys until its first SetLimits. Logs and stores of 0.1.0 rely on it.
+inline constexpr ShardLimits kInitialLimits{.rules = ShardRules::Original};
+
 // The defaults of mqtt.max_queued_messages and mqtt.max_queued_bytes.
 inline constexpr QueueLimits kDefaultQueueLimits{1'000'000, uint64_t{1} << 30U, QueuePolicy::Pace};
-
-// What a leader proposes instead of `configured` below Feature::FlowControl. The large defaults
-// need the nodes' budgets, so the shard keeps the limit that it has: an older leader's, or its
-// first.
-[[nodiscard]] inline ShardLimits without_flow_control(ShardLimits configured,
-                                                      const ShardLimits& present) {
-    if (!configured.flow_control) return configured;
-    configured.flow_control = false;
-    if (configured.queue_full == QueuePolicy::Pace) configured.queue_full = QueuePolicy::DropOldest;
-    if (configured.queue_messages_max == kDefaultQueueLimits.messages_max)
-        configured.queue_messages_max = present.queue_messages_max;
-    if (configured.queue_bytes_max == kDefaultQueueLimits.bytes_max)
-        configured.queue_bytes_max = present.queue_bytes_max;
-    return configured;
-}
 
 }  // namespace quorate::cluster

@@ -232,7 +232,7 @@ void ShardState::Impl::live_copy(const Incoming& incoming, const Delivery& deliv
     copy.session = delivery.session->id;
     copy.epoch = delivery.session->epoch;
     copy.retain = delivery.retain;
-    copy.replayed = incoming.replayed && options_.level9;
+    copy.replayed = incoming.replayed && options_.has(ShardRules::StoredGroups);
     copy.message = static_cast<uint32_t>(actions_->messages.size() - 1);
     const auto* first = ids_.data() + delivery.first_id;
     copy.subscription_ids.assign(first, first + delivery.id_count);
@@ -254,8 +254,9 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
         const auto* first = ids_.data() + delivery.first_id;
         entry.subscription_ids.assign(first, first + delivery.id_count);
     }
-    const bool during_replay = !session.durable->replays.empty() && options_.level9 &&
-                               !incoming.replayed && delivery.share == 0;
+    const bool during_replay = !session.durable->replays.empty() &&
+                               options_.has(ShardRules::StoredGroups) && !incoming.replayed &&
+                               delivery.share == 0;
     if (during_replay) return push_during_replay(session, incoming, std::move(entry), result);
     (void)append(session, entry, incoming, result);
 }
@@ -301,7 +302,7 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     }
     ++result.queued;
     if (limits.total_bytes != 0) ++metered_;
-    if (options_.flow_control && is_long(session, limits)) {
+    if (options_.has(ShardRules::FlowControl) && is_long(session, limits)) {
         const mqtt::MessageView& view = incoming.view;
         actions_->long_queues.push_back(
             {actions_->answers.size(), session.id, view.publisher,
@@ -408,7 +409,7 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
         settle(session, item.number,
                item.kind == AckKind::PubrecError ? Ending::rejected() : Ending::delivered());
     } else if (lost == DropReason::Denied && entry->share != 0 &&
-               entry->qos != mqtt::QoS::AtMostOnce && options_.level16) {
+               entry->qos != mqtt::QoS::AtMostOnce && options_.has(ShardRules::LayoutBounds)) {
         return_entry(session, item.number, true);
     } else {
         settle(session, item.number, drop(*lost, discarded(session.client_id.view())));
@@ -432,7 +433,7 @@ void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
     if (session.attached() && queue.messages() > 0) actions_->new_messages.push_back(session.id);
     timers_.set(session.purge_at, ClusterTime(), TimerKind::QueuePurge, session.id.value());
     sessions_.mark(session, SessionTable::kCursor);
-    if (options_.flow_control && due.size() == max && queue.messages() > 0) {
+    if (options_.has(ShardRules::FlowControl) && due.size() == max && queue.messages() > 0) {
         // More may be due. In a long queue they would use the node's budgets for hours.
         timers_.set(session.purge_at, ClusterTime(now_.value() + 1), TimerKind::QueuePurge,
                     session.id.value());

@@ -223,7 +223,7 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
                                expiry_of(lifetime_in(*group, *view)),
                                static_cast<uint8_t>(view->qos)};
     // An earlier pick may have found no room (G15).
-    const bool overtakes = options_.level16 && !group->messages.empty();
+    const bool overtakes = options_.has(ShardRules::LayoutBounds) && !group->messages.empty();
     const bool picked = body.member && !overtakes && group->find(*body.member) != nullptr;
     const auto local = picked ? local_member(*group, *body.member) : std::nullopt;
     if (local && has_window(*local->session) && group->messages.empty()) {
@@ -336,7 +336,7 @@ void ShardState::Impl::put_picked(const SharedGroup& group, const GroupMessage& 
         target = {OutboxTargetKind::Session, member.shard, Incarnation()};
     } else {
         target = {OutboxTargetKind::Node, ShardId(), member.node};
-        if (options_.level9) entry.granted = group.find(member)->qos;
+        if (options_.has(ShardRules::StoredGroups)) entry.granted = group.find(member)->qos;
     }
     put_outbox(target, std::move(entry));
 }
@@ -369,7 +369,7 @@ void ShardState::Impl::on(const OutboxReturn& body) {
 void ShardState::Impl::return_to_queue(const OutboxEntry& entry) {
     SharedGroup* group = groups_.find(entry.group);
     // A salvage dissolves parts, while their group lives on.
-    if (group == nullptr && options_.level12 &&
+    if (group == nullptr && options_.has(ShardRules::RouteSelectors) &&
         shard_of_group(entry.group, identity_.layout) != identity_.shard) {
         OutboxEntry back = entry;
         back.member = {};

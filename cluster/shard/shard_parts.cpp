@@ -52,7 +52,7 @@ void ShardState::Impl::list_parts(SharedGroup& group) {
         std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
     // From feature level 16, the first parts are listed all at once. With only some of them, a hash
     // strategy would choose other members for a while, and break the order (G15).
-    if (unmade > 0 && group.parts.empty() && options_.level16) return;
+    if (unmade > 0 && group.parts.empty() && options_.has(ShardRules::LayoutBounds)) return;
     set_parts(group, GroupParts(members));
 }
 
@@ -166,7 +166,7 @@ std::optional<ShardState::Impl::LocalMember> ShardState::Impl::local_member(
         return std::nullopt;
     }
     // A direct move would overtake picks that the home put into the outbox before it spread (G15).
-    if (options_.level16 && !group.is_part() &&
+    if (options_.has(ShardRules::LayoutBounds) && !group.is_part() &&
         outbox_.size({OutboxTargetKind::Session, identity_.shard, Incarnation()}) > 0)
         return std::nullopt;
     Session* session = sessions_.find(member.session);

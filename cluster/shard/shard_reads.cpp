@@ -459,7 +459,7 @@ WantedRoute wanted_route(const State& state, const RouteKey& key, const OwedRout
         wanted.shard = shard_of_group(*group, self.layout);
         wanted.route.destination = Destination::to_session(self.shard, key.member);
         const Session* member = owed.present ? state.sessions_.find(key.member) : nullptr;
-        if (member != nullptr && member->durable && state.options_.isolation)
+        if (member != nullptr && member->durable && state.options_.has(ShardRules::Isolation))
             wanted.route.terms = State::terms_of(*member);
         return wanted;
     }

@@ -44,6 +44,11 @@ void Actions::clear() {
     routes_wanted = outbox_ready = work_left = retained_changed = false;
 }
 
+ShardOptions with_initial_limits(ShardOptions options) {
+    static_cast<ShardLimits&>(options) = kInitialLimits;
+    return options;
+}
+
 ShardState::Impl::Impl(const Identity& identity, const ShardOptions& options)
     : identity_(identity),
       options_(options),
@@ -224,7 +229,7 @@ ReplayResult ShardState::Impl::duplicate_replay(const Replay& body) const {
     ReplayResult again;
     const Session* session = sessions_.find(body.session);
     if (session == nullptr || !session->durable) return again;
-    if (options_.level9 && !body.messages.empty())
+    if (options_.has(ShardRules::StoredGroups) && !body.messages.empty())
         again.output.last_queued = MessageNumber(session->durable->queue.next().value() - 1);
     const auto left = session->durable->replays.find(body.filter);
     const bool same = left != session->durable->replays.end() && left->second.id == body.id;
@@ -335,17 +340,15 @@ void ShardState::Impl::on(const Void& body) {
 }
 
 void ShardState::Impl::on(const SetLimits& body) {
-    // By a leader that had not yet heard of the feature level.
-    if ((options_.flow_control && !body.limits.flow_control) ||
-        (options_.level9 && !body.limits.level9) || (options_.level12 && !body.limits.level12) ||
-        (options_.level16 && !body.limits.level16) ||
-        (options_.isolation && !body.limits.isolation) ||
-        (options_.prompt_removal && !body.limits.prompt_removal))
-        return answer(AnswerCode::StaleEpoch);
-    const bool begins = body.limits.flow_control && !options_.flow_control;
+    // Old logs hold those of leaders that had not yet heard of the feature level.
+    if (body.limits.rules < options_.rules) return answer(AnswerCode::StaleEpoch);
+    const bool begins =
+        body.limits.has(ShardRules::FlowControl) && !options_.has(ShardRules::FlowControl);
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
-    const bool selectors_begin = body.limits.level12 && !options_.level12;
-    const bool terms_begin = body.limits.isolation && !options_.isolation;
+    const bool selectors_begin =
+        body.limits.has(ShardRules::RouteSelectors) && !options_.has(ShardRules::RouteSelectors);
+    const bool terms_begin =
+        body.limits.has(ShardRules::Isolation) && !options_.has(ShardRules::Isolation);
     obey(body.limits);
     if (terms_begin)
         sessions_.for_each([this](const Session& each) {
@@ -357,7 +360,7 @@ void ShardState::Impl::on(const SetLimits& body) {
     batch_->put_with(StateKey(Family::Limits).view(), [this, &body](RecordWriter& out) {
         out.u8(kVersion);
         body.limits.write(out);
-        if (body.limits.flow_control) out.id(flow_control_since_);
+        if (body.limits.has(ShardRules::FlowControl)) out.id(flow_control_since_);
     });
     answer(AnswerCode::Applied);
 }
@@ -383,13 +386,13 @@ void ShardState::Impl::on(const SetClock& body) {
 void ShardState::Impl::obey(const ShardLimits& limits) {
     static_cast<ShardLimits&>(options_) = limits;
     outbox_.set_entries_max(limits.outbox_entries_max);
-    if (limits.level9) outbox_.reserve_room();
-    if (limits.level12) subscriptions_.use_selectors();
+    if (limits.has(ShardRules::StoredGroups)) outbox_.reserve_room();
+    if (limits.has(ShardRules::RouteSelectors)) subscriptions_.use_selectors();
     retained_.set_topics_max(limits.retained_max);
-    if (limits.level16) retained_.set_bytes_max(UINT64_MAX);
-    if (limits.level16) groups_.use_counters();
-    if (limits.prompt_removal) sessions_.remove_promptly();
-    repeats_.set_capped(!limits.level16);
+    if (limits.has(ShardRules::LayoutBounds)) retained_.set_bytes_max(UINT64_MAX);
+    if (limits.has(ShardRules::LayoutBounds)) groups_.use_counters();
+    if (limits.has(ShardRules::PromptRemoval)) sessions_.remove_promptly();
+    repeats_.set_capped(!limits.has(ShardRules::LayoutBounds));
 }
 
 void ShardState::Impl::end_entry(storage::StateBatch& batch) {
@@ -453,7 +456,7 @@ Status ShardState::Impl::load_limits(const storage::StateStore& store) {
     RecordReader in(value);
     const uint8_t version = in.u8();
     const ShardLimits limits = ShardLimits::read(in);
-    if (limits.flow_control) flow_control_since_ = in.id<ClusterTime>();
+    if (limits.has(ShardRules::FlowControl)) flow_control_since_ = in.id<ClusterTime>();
     if (!in.finished() || version != kVersion) return corrupt_record("limits", key.view());
     obey(limits);
     return {};

@@ -50,7 +50,7 @@ class Histories;
 class Outbox;
 
 // The limits are those that hold until a SetLimits is applied. All replicas must begin with equal
-// values: they decide what commands do.
+// values: they decide what commands do. See with_initial_limits().
 struct ShardOptions : ShardLimits {
     // A queue spans at most 4 * queue_messages_max + this many numbers, settled ones included;
     // beyond that the newest is dropped under any policy.
@@ -65,7 +65,7 @@ struct ShardOptions : ShardLimits {
     // While so many events are pending, no connection is announced (G12).
     uint64_t events_pending_max = 50'000;
     uint64_t events_bytes_max = 32ULL << 20U;
-    uint64_t retained_bytes_max = 1ULL << 30U;  // below Feature::LayoutBounds
+    uint64_t retained_bytes_max = 1ULL << 30U;  // below ShardRules::LayoutBounds
     uint32_t group_messages_max = 100'000;      // per shared group
     uint64_t group_bytes_max = 256ULL << 20U;
     uint32_t takeover_wait_ms = 10'000;
@@ -78,6 +78,10 @@ struct ShardOptions : ShardLimits {
     UserCounts* users = nullptr;     // is told, for limits a user; null: nobody asks; may differ
     TenantMeter* tenants = nullptr;  // the same for the quotas of tenants
 };
+
+// What a node's replica begins with, whatever the node is set to. Another node, or the last start
+// of this one, may have other limits, and the log may begin before any SetLimits.
+[[nodiscard]] ShardOptions with_initial_limits(ShardOptions options);
 
 // Counted acts of the state machine since the start of this process; for metrics.
 struct ShardCounters {
@@ -621,6 +625,9 @@ class ShardState {
     [[nodiscard]] uint64_t session_count() const;
     // Hash of the whole state but for message bodies; equal on replicas at equal indexes (R4).
     [[nodiscard]] uint64_t digest() const;
+    // Fails with the first way in which the state contradicts itself. It walks the whole state, so
+    // it is for tests. Requires: end_entry() was called after the last command.
+    [[nodiscard]] Status check_invariants() const;
 
   private:
     class Impl;

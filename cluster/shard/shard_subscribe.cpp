@@ -229,7 +229,7 @@ void ShardState::Impl::remove_from_index(Session& session, std::string_view filt
     if (route.wait_for().value() != 0) actions_->routes_wanted = true;
 }
 
-// To the routes that were made below Feature::RouteSelectors.
+// To the routes that were made below ShardRules::RouteSelectors.
 void ShardState::Impl::add_selectors() {
     for (const Session* session : sessions_.ordered(SessionId(), sessions_.size())) {
         if (!session->durable || session->durable->flow.selector().takes_all()) continue;
@@ -253,7 +253,7 @@ void ShardState::Impl::set_queue_limits(Session& session,
     const Selector before = flow.selector();
     const bool changes = terms_of(session).limits != limits;
     flow.limits = limits;
-    if (changes && options_.isolation) renew_memberships(session);
+    if (changes && options_.has(ShardRules::Isolation)) renew_memberships(session);
     if (flow.selector() == before || mutated(RuleMutant::SelectorKeptAtAttach)) return;
     subscriptions_.reselect(session, *batch_);
     actions_->routes_wanted = true;
@@ -262,7 +262,7 @@ void ShardState::Impl::set_queue_limits(Session& session,
 // With flow control a quarter, which keeps a replay below the threshold of pacing.
 QueueLimits ShardState::Impl::replay_share(const Session& session) const {
     const QueueLimits limits = limits_of(session);
-    const uint32_t parts = options_.flow_control ? 4 : 2;
+    const uint32_t parts = options_.has(ShardRules::FlowControl) ? 4 : 2;
     return {limits.messages_max / parts, limits.bytes_max / parts, limits.policy};
 }
 
@@ -310,7 +310,8 @@ void ShardState::Impl::on(const Replay& body) {
     ReplayResult result;
     if (owed == nullptr || owed->id != body.id) {
         result.output = duplicate_replay(body).output;
-        answer(AnswerCode::NotFound, options_.level9 ? CommandResult(result) : CommandResult());
+        answer(AnswerCode::NotFound,
+               options_.has(ShardRules::StoredGroups) ? CommandResult(result) : CommandResult());
         return;
     }
     result.left = *owed;
@@ -327,7 +328,7 @@ void ShardState::Impl::on(const Replay& body) {
     const MessageNumber first = queue.next();
     const std::size_t copies = actions_->live.size();
     result.full = !take_replayed(*session, subscribed->second, body, result);
-    if (options_.level9) {
+    if (options_.has(ShardRules::StoredGroups)) {
         if (queue.next() != first)
             result.output.last_queued = MessageNumber(queue.next().value() - 1);
         result.output.live_copies = static_cast<uint32_t>(actions_->live.size() - copies);

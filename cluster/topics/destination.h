@@ -48,7 +48,7 @@ struct Destination {
     [[nodiscard]] static Destination read(RecordReader& in);
 };
 
-// What a member of a shared group brings to the group's limits. Any needs Feature::Isolation.
+// What a member of a shared group brings to the group's limits.
 struct MemberTerms {
     uint64_t user = 0;                    // hash64 of its name; 0: anonymous
     std::optional<QueueLimits> limits{};  // by a rule

@@ -31,7 +31,7 @@ struct PendingReplay {
     ReplayId id;
     ShardId shard;
     std::string after;
-    // So are those of these shards, a bit for each. Any need Feature::ReplayAhead.
+    // So are those of these shards, a bit for each.
     std::string ahead{};
     bool operator==(const PendingReplay&) const = default;
 
@@ -40,7 +40,7 @@ struct PendingReplay {
 };
 
 // What a page has given a durable session. Its connection holds live QoS 0 until that has arrived.
-// Empty below Feature::RetainedFirst.
+// Empty below ShardRules::StoredGroups.
 struct ReplayOutput {
     MessageNumber last_queued;  // 0: none
     uint32_t live_copies = 0;
