@@ -69,6 +69,7 @@ class MessageStore {
     [[nodiscard]] Status check_references() const;
 
   private:
+    friend class ShardInvariants;
     struct Body {
         uint32_t references = 0;
         uint32_t bytes = 0;

@@ -55,6 +55,7 @@ class OpenCommands {
     [[nodiscard]] Status load(const storage::StateStore& store, const MessageStore& bodies);
 
   private:
+    friend class ShardInvariants;
     void insert(BodyId body, Open command);
 
     std::map<BodyId, Open> open_;

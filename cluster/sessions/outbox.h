@@ -139,6 +139,7 @@ class Outbox {
                                     MessageStore& bodies);
 
   private:
+    friend class ShardInvariants;
     // Both are part of the stored format.
     static constexpr uint64_t kDelayedMax = 1024;
     static constexpr uint64_t kDelayedBytesMax = 4U << 20U;

@@ -158,6 +158,7 @@ class SessionQueue {
     bool finish_restore();
 
   private:
+    friend class ShardInvariants;
     static constexpr uint64_t kFreeMessages = 256;
     static constexpr uint64_t kFreeBytes = 256U << 10U;
 

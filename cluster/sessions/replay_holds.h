@@ -60,6 +60,7 @@ class ReplayHolds {
     [[nodiscard]] Status load(const storage::StateStore& store, MessageStore& bodies);
 
   private:
+    friend class ShardInvariants;
     [[nodiscard]] bool load_record(std::string_view key, std::string_view value,
                                    MessageStore& bodies);
     void add(Hold& to, Held message);

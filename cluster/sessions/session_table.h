@@ -112,6 +112,7 @@ class SessionTable {
                                      MessageStore& bodies, SubscriptionIndex& subscriptions);
 
   private:
+    friend class ShardInvariants;
     void write(Session& session, storage::StateBatch& batch);
     void count(const Session& session, int difference);
     void count_slots(Session& session);

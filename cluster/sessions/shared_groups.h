@@ -119,6 +119,7 @@ class SharedGroups {
                                       MessageStore& bodies);
 
   private:
+    friend class ShardInvariants;
     void count(SharedGroup& group, const GroupMessage& message, bool added);
 
     std::map<std::string, SharedGroup, std::less<>> groups_;

@@ -124,6 +124,7 @@ class SubscriptionIndex {
                                const Subscription& subscription);
 
   private:
+    friend class ShardInvariants;
     struct SessionOfHit {
         SessionId operator()(const Hit& hit) const { return hit.session->id; }
     };

@@ -53,6 +53,7 @@ class Timers {
     }
 
   private:
+    friend class ShardInvariants;
     struct Itself {
         Timer operator()(const Timer& timer) const { return timer; }
     };

@@ -74,6 +74,7 @@ class ClientEvents {
     void read(RecordReader& in);
 
   private:
+    friend class ShardInvariants;
     void count(const Session& session, int64_t difference);
     [[nodiscard]] uint64_t take_time();
     [[nodiscard]] uint64_t take_sequence();

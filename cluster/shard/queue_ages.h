@@ -47,6 +47,7 @@ class QueueAges {
     }
 
   private:
+    friend class ShardInvariants;
     // Apart, since most messages leave in the second in which they came.
     uint32_t newest_ = 0;
     uint64_t in_newest_ = 0;

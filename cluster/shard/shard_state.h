@@ -630,6 +630,7 @@ class ShardState {
     [[nodiscard]] Status check_invariants() const;
 
   private:
+    friend class ShardInvariants;
     class Impl;
     std::unique_ptr<Impl> impl_;
 };

@@ -93,6 +93,7 @@ class RetainedTable {
     [[nodiscard]] Status load_record(std::string_view key, std::string_view value);
 
   private:
+    friend class ShardInvariants;
     struct Retained {
         ClusterTime expires_at;  // 0: never
         uint32_t bytes = 0;

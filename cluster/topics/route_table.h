@@ -81,6 +81,7 @@ class RouteTable {
     [[nodiscard]] std::vector<RouteEntry> routes_of(std::string_view filter) const;
 
   private:
+    friend class ShardInvariants;
     // Of one filter. Most have a single route, to a whole shard, which takes no allocation.
     class Routes {
       public:
