@@ -10,6 +10,7 @@
 #include "broker/access/rules_text.h"
 #include "broker/access/words.h"
 #include "broker/config/rule_list.h"
+#include "broker/config/units.h"
 #include "broker/config/yaml_document.h"
 #include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
@@ -60,7 +61,7 @@ class AccessReader final : public RuleReader {
         } else if (key == "tenant") {
             rule_.tenants = tenants(key, value);
         } else if (key == "cross_tenant") {
-            rule_.cross_tenants = tenants(key, value);
+            take_cross_tenants(key, value);
         } else if (key == "target") {
             rule_.targets = texts(key, value);
         } else if (key == "anonymous") {
@@ -93,6 +94,7 @@ class AccessReader final : public RuleReader {
         std::vector<std::string> all = texts(key, node);
         for (const std::string& name : all)
             warnings.check_name(rule_.line, key, name, "list the names, as in [a, b]");
+        check_no_flag(key, node, "leave the key out for all clients");
         return all;
     }
 
@@ -103,7 +105,27 @@ class AccessReader final : public RuleReader {
                 name == kEveryTenant ? nullptr : mqtt::tenant_name_fault(name);
             if (fault != nullptr) fail(node, fmt::format("{}: expected \"*\" or {}", key, fault));
         }
+        check_no_flag(key, node, "write \"*\" for every tenant");
         return all;
+    }
+
+    // Only these two words are flags. `1` or `no` may well name a tenant, and the rule for one
+    // tenant must not open all. Quotes make no difference, since plain_yaml() drops them.
+    void take_cross_tenants(const std::string& key, const YAML::Node& node) {
+        const std::string word = lower_case(node.Scalar());
+        if (word == "true") {
+            rule_.cross_tenants = {std::string(kEveryTenant)};
+        } else if (word != "false") {
+            rule_.cross_tenants = tenants(key, node);
+        }
+    }
+
+    void check_no_flag(const std::string& key, const YAML::Node& node, std::string_view remedy) {
+        const std::string& word = node.Scalar();  // empty for a list
+        if (word.size() < 2 || !parse_boolean(word).has_value()) return;
+        warnings.add(rule_.line, fmt::format("{0} \"{1}\" is taken as a name; {2}, or write [{1}] "
+                                             "if that is the name",
+                                             key, word, remedy));
     }
 
     void take_actions(const std::string& key, const YAML::Node& node) {
@@ -269,54 +291,6 @@ class AccessReader final : public RuleReader {
     std::string shares_;
 };
 
-constexpr std::array<std::string_view, 3> kFlagKeys = {"anonymous", "retain", "shared"};
-
-// The value of a valid rule as every release reads it.
-std::string portable_value(const std::string& key, const std::string& value) {
-    if (key == "allow" || key == "deny") return lower_case(value);
-    if (key != "address" || value.find(':') == std::string::npos) return value;
-    const auto range = AddressRange::parse(value);
-    if (!range || range->first.family != PeerAddress::Family::V4) return value;
-    const auto& bytes = range->first.bytes;
-    return fmt::format("{}.{}.{}.{}/{}", bytes[0], bytes[1], bytes[2], bytes[3], range->bits);
-}
-
-// Gives the values of valid rules their portable form. True: some had another, or a flag has.
-bool respell(const YAML::Node& root) {
-    bool changed = false;
-    const auto mend = [&changed](const std::string& key, YAML::Node node) {
-        const std::string value = portable_value(key, node.Scalar());
-        const bool flag = std::ranges::find(kFlagKeys, key) != kFlagKeys.end();
-        if (flag && value != "true" && value != "false") changed = true;
-        if (value == node.Scalar()) return;
-        node = value;
-        changed = true;
-    };
-    for (const auto& rule : root["rules"]) {
-        for (const auto& item : rule) {
-            if (item.second.IsScalar()) mend(item.first.Scalar(), item.second);
-            if (!item.second.IsSequence()) continue;
-            for (const auto& each : item.second)
-                mend(item.first.Scalar(), each);
-        }
-    }
-    return changed;
-}
-
-// Requires: `text` is decoded and has valid rules.
-Result<std::string> portable_rules(const std::string& text, std::string_view name) {
-    try {
-        if (parse_yaml_rules({text, name, {}, true}).ok() && !respell(YAML::Load(text)))
-            return text;
-        Result<std::string> plain = plain_yaml({text, name}, kFlagKeys);
-        if (!plain) return plain;
-        const YAML::Node root = YAML::Load(*plain);
-        return respell(root) ? YAML::Dump(root) + "\n" : *plain;
-    } catch (const YAML::Exception& failure) {
-        return access_text_error({text, name, {}}, 1, "invalid YAML: " + failure.msg);
-    }
-}
-
 }  // namespace
 
 Result<StorableRules> storable_rules(const AccessText& from) {
@@ -331,13 +305,17 @@ Result<StorableRules> storable_rules(const AccessText& from) {
     }
     const Result<AccessRules> rules = parse_yaml_rules({*text, from.file, from.listeners});
     if (!rules) return rules.error();
-    Result<std::string> portable = portable_rules(*text, from.file);
-    if (!portable) return portable.error();
+    const auto read_as_stored = [&from](const std::string& list) {
+        return parse_yaml_rules({list, from.file, {}, true});
+    };
+    // Stored lists have no merge keys and one document. Other texts keep their comments and lines.
+    Result<std::string> plain = read_as_stored(*text).ok() ? text : plain_yaml({*text, from.file});
+    if (!plain) return plain.error();
     // A stored list that cannot be read would stop every node's start.
-    const Result<AccessRules> again = parse_yaml_rules({*portable, from.file, {}, true});
-    if (!again) return again.error();
-    return StorableRules{std::move(portable).value(), rules->warnings(), rules->has_newer_keys(),
-                         rules->names_tenants(), rules->line_trusting_client_id()};
+    if (const Result<AccessRules> again = read_as_stored(*plain); !again) return again.error();
+    return StorableRules{.text = std::move(plain).value(),
+                         .warnings = rules->warnings(),
+                         .trusts_client_id_at = rules->line_trusting_client_id()};
 }
 
 Result<AccessRules> parse_yaml_rules(const AccessText& from) {

@@ -264,7 +264,7 @@ class ListsOfTheCluster(AccessCase):
                         "- {<<: *a, topic: [b, c/%u]}\r\n", "utf-16")
         self.assertTrue(good, err)
         self.assertIn('warning: more:3: topic "c/%u" is taken literally', err)
-        self.assertNotRegex(ctl(broker, "acl", "get", "more")[1], "<<|yes")
+        self.assertNotRegex(ctl(broker, "acl", "get", "more")[1], "<<")
         self.assertEqual(ctl(broker, "acl", "test", "publish", "b")[0], 0)
         for text, cause in (("user ann\ntopic a\n", "mosquitto ACL file"),
                             ("rules:\n- {allow: all, user: Zo\xeb}\n", "more:2: invalid UTF-8")):

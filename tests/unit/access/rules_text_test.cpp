@@ -246,21 +246,14 @@ TEST_CASE("the search reaches the end of many rules, or says that it did not", "
     CHECK_FALSE(search(2000, false));
 }
 
-TEST_CASE("the cluster stores a list as every release reads it", "[access]") {
-    const std::string plain = "# mine\nrules: [{allow: all, retain: true}]\n";
+TEST_CASE("the cluster stores a list as one document in UTF-8, without merge keys", "[access]") {
+    const std::string plain = "# mine\nrules: [{allow: All, retain: yes}]\n";
     CHECK(stored(plain) == plain);
     CHECK(stored("user ann\ntopic a\n").find("mosquitto ACL file") != std::string::npos);
-    for (const auto& [rules, portable] : std::vector<std::pair<std::string, std::string>>{
-             {"{allow: all, anonymous: no}", "false"},
-             {"{allow: [Publish]}", "publish"},
-             {"{allow: all, address: \"::ffff:10.0.0.0/104\"}", "10.0.0.0/8"},
-             {"&a {allow: all, topic: a}, {<<: *a, topic: b}", "allow"}}) {
-        const std::string text = stored(utf16("rules: [" + rules + "]"));
-        INFO(text);
-        CHECK(text.find(portable) != std::string::npos);
-        CHECK(text.find("<<") == std::string::npos);
-        CHECK(parse_yaml_rules({text, "plant", {}, true}).ok());
-    }
+    CHECK(stored(utf16(plain)) == plain);
+    const std::string merged = stored("rules: [&a {allow: all, topic: a}, {<<: *a, topic: b}]");
+    CHECK(merged.find("<<") == std::string::npos);
+    CHECK(parse_yaml_rules({merged, "plant", {}, true}).value().size() == 2);
     const std::string two = "rules: [{allow: all, topic: a}]\n---\nrules: [{allow: all}]\n";
     CHECK(stored(two).starts_with("plant:2: "));
     const auto of_a_release = parse_yaml_rules({two, "plant", {}, true});

@@ -91,6 +91,50 @@ TEST_CASE("Only cross_tenant lets a client from outside reach a tenant", "[tenan
     CHECK_FALSE(sends(AccessRules(), with_token, "gx/a"));
 }
 
+TEST_CASE("cross_tenant: true grants every tenant, and false none", "[tenants][G9]") {
+    const TenantTable table{{{"acme", "acme/"}, {"true", "true/"}, {"no", "no/"}, {"1", "1/"}}};
+    Principal backend;
+    backend.tenants = &table;
+    const auto reached = [&backend](const AccessRules& acl) {
+        std::string topics;
+        for (const std::string topic : {"open/", "acme/", "true/", "no/", "1/"})
+            topics += sends(acl, backend, topic + "a") ? topic : "";
+        return topics;
+    };
+    const std::string all = "open/acme/true/no/1/";
+    for (const auto& [value, topics] :
+         std::vector<std::pair<std::string, std::string>>{{"true", all},
+                                                          {"TRUE", all},
+                                                          {"\"true\"", all},
+                                                          {"\"*\"", all},
+                                                          {"false", "open/"},
+                                                          {"yes", "open/"},
+                                                          {"[true]", "open/true/"},
+                                                          {"no", "open/no/"},
+                                                          {"1", "open/1/"}}) {
+        INFO(value);
+        CHECK(reached(tenant_acl("  - {allow: all, cross_tenant: " + value + "}\n")) == topics);
+        // The merge key makes the cluster store another text.
+        const std::string merged = "rules: [{<<: {allow: all}, cross_tenant: " + value + "}]";
+        const std::string stored = storable_rules({merged, "plant", {}}).value().text;
+        CHECK(reached(parse_yaml_rules({stored, "plant", {}, true}).value()) == topics);
+    }
+}
+
+TEST_CASE("A name that reads like a flag is warned of, except in a list", "[tenants]") {
+    const auto warnings = [](const std::string& condition) {
+        return tenant_acl("  - {allow: all, " + condition + "}\n").warnings();
+    };
+    CHECK(warnings("cross_tenant: yes") ==
+          std::vector<std::string>{"acl.yaml:2: cross_tenant \"yes\" is taken as a name; write "
+                                   "\"*\" for every tenant, or write [yes] if that is the name"});
+    for (const char* condition : {"tenant: true", "user: True", "group: off", "client_id: false"})
+        CHECK(warnings(condition).size() == 1);
+    for (const char* condition :
+         {"cross_tenant: true", "cross_tenant: false", "tenant: [no]", "tenant: 1", "user: y"})
+        CHECK(warnings(condition).empty());
+}
+
 TEST_CASE("Queue rules keep the accounts of tenants apart", "[tenants]") {
     const TwoTenants two;
     const char* const text =
