@@ -233,9 +233,8 @@ class ManagedConnectors final : public ConnectorTarget {
 
     std::vector<std::string> placement(const ConnectorEntry& entry) const override {
         const connector::Manager::Members members = manager_.members();
-        const std::string affinity = members.by_affinity ? entry.affinity : "";
-        const connector::Placed placed{entry.name, entry.partitions, affinity, entry.allowed_nodes,
-                                       members.evenly};
+        const connector::Placed placed{entry.name, entry.partitions, entry.affinity,
+                                       entry.allowed_nodes};
         std::vector<std::string> out;
         for (const std::string_view node : connector::preferred_nodes(placed, members.serving)) {
             if (!node.empty() && std::ranges::count(out, node) == 0) out.emplace_back(node);

@@ -202,7 +202,8 @@ void read_credentials(Section& section, BridgeSettings& out) {
 
 bool is_id_of_bridge(const std::string& id, const std::string& client_id, uint32_t partitions) {
     // Not up to kPartitionsMax, which would refuse definitions that are stored.
-    const uint32_t reserved = std::max(partitions, kPartitionsMaxBelowLevel12);
+    constexpr uint32_t kReservedMin = 16;
+    const uint32_t reserved = std::max(partitions, kReservedMin);
     for (uint32_t partition = 1; partition < reserved; ++partition) {
         if (id == fmt::format("{}-{}", client_id, partition)) return true;
     }

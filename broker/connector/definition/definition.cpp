@@ -212,7 +212,7 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     if (out.driver == nullptr) connector.fail("", "the definition is incomplete");
     if (const Status read = reading.finish(); !read.ok()) return read.error();
     check_subscriptions(connector, element, out);
-    out.newest_key = newest_key(element);
+    out.newest_key = newest_key(element, kNewerKeys);
     out.names_partitions = has_key(element, "partitions");
     out.text = canonical_text(element);
     if (out.text.size() > kDefinitionBytesMax) {

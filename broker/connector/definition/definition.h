@@ -18,11 +18,9 @@ namespace quorate::broker::connector {
 
 inline constexpr std::size_t kConnectorsMax = 256;
 inline constexpr std::size_t kDefinitionBytesMax = std::size_t{1536} << 10U;
-inline constexpr std::size_t kDefinitionBytesMaxBelowLevel16 = std::size_t{128} << 10U;
 // Every node holds them all in memory.
 inline constexpr std::size_t kAllDefinitionsBytesMax = std::size_t{32} << 20U;
 inline constexpr uint32_t kPartitionsMax = 64;
-inline constexpr uint32_t kPartitionsMaxBelowLevel12 = 16;
 inline constexpr std::size_t kSubscriptionsMax = 1000;
 inline constexpr uint64_t kQueueMessagesMax = 12'000'000;  // a shard allows no more
 inline constexpr uint64_t kHistoryBytesMax = uint64_t{32} << 30U;

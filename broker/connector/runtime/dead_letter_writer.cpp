@@ -70,7 +70,6 @@ std::optional<Published> DeadLetterWriter::keep(Outgoing letter,
     const mqtt::ReasonCode reason = published.value_or(mqtt::ReasonCode::NotAuthorized);
     const bool repeated = mqtt::is_failure(reason) && !is_permanent(reason);
     if ((repeated && !letter.original.skipped) ||
-        !front_end_.context().port->has(cluster::Feature::DeadLetters) ||
         !mqtt::valid_topic_name(letter.original.message.topic))
         return Published{letter.token, reason};
     // Of outbound ones a full disk refuses only QoS 0, which must not stop the queue that fills it.

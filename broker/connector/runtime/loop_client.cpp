@@ -23,7 +23,7 @@ constexpr uint64_t kReleaseAllFence = UINT64_MAX;
 constexpr LoopTime kFenceRetry{20};
 // Longer than an election, and about as long as the others take to start a successor.
 constexpr LoopTime kLeasePatience{2000};
-// Session::mark() is this subscription, which every release can store and an older one removes.
+// Session::mark() is this subscription.
 constexpr std::string_view kMarkFilter = "$connector/resend-retained";
 constexpr uint16_t kOpeningRequests = 2;  // they have the first packet IDs
 

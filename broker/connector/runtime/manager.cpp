@@ -283,8 +283,6 @@ Manager::Members Manager::members() const {
     const Result<cluster::ClusterSummary> summary = parts_.cluster.summary();
     if (!summary.ok()) return out;
     out.cluster = cluster::link_cluster_id(summary->cluster_id);
-    out.by_affinity = allows(summary->feature_level, cluster::Feature::DeadLetters);
-    out.evenly = allows(summary->feature_level, cluster::Feature::RouteSelectors);
     // By what `meta` records and not by what this node can reach, so that all nodes agree.
     for (const cluster::NodeSummary& node : summary->nodes) {
         const bool up = node.running != Incarnation() || node.unreachable;
@@ -336,10 +334,9 @@ void Manager::place(const std::string& name, const StoredConnector& stored,
     // Any one node ends all sessions of a removed connector, so it knows when that is done.
     const bool removing = stored.record.state == Record::State::Removing;
     Placed placed{name, removing ? 1 : stored.record.partitions};
-    placed.evenly = members.evenly;
     std::string affinity;
     if (!removing && stored.definition) {
-        if (members.by_affinity) affinity = stored.definition->driver->affinity();
+        affinity = stored.definition->driver->affinity();
         placed.affinity = affinity;
         placed.allowed = stored.definition->settings.nodes;
         const std::string& crashed = stored.record.crashed_node;

@@ -87,8 +87,6 @@ class Manager {
     struct Members {
         std::string cluster;
         std::vector<std::string> serving;  // the nodes among which partitions are placed
-        bool by_affinity = false;          // all nodes place by Driver::affinity()
-        bool evenly = false;               // and by Placed::evenly
     };
     [[nodiscard]] Members members() const;
     // Does nothing unless this node runs the partition, and does not wait.

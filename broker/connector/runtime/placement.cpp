@@ -26,7 +26,7 @@ std::vector<std::string_view> preferred_nodes(const Placed& connector,
         if (connector.allows(node)) held[node] = 0;
     }
     if (held.empty()) return out;
-    const bool evenly = connector.evenly && connector.affinity.empty();
+    const bool evenly = connector.affinity.empty();
     const std::size_t share = evenly ? (out.size() + held.size() - 1) / held.size() : out.size();
     for (uint32_t partition = 0; partition < connector.partitions; ++partition) {
         const uint64_t key = connector.affinity.empty()

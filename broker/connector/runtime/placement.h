@@ -19,14 +19,13 @@ struct Placed {
     uint32_t partitions = 1;
     std::string_view affinity{};  // Driver::affinity(): hashed in place of the client IDs
     std::span<const std::string> allowed{};  // empty: all
-    // No node gets more than its share of the partitions, rounded up. By the hash alone, one of
-    // seven nodes often has three or four of eight.
-    bool evenly = false;
 
     [[nodiscard]] bool allows(std::string_view node) const;
 };
 
-// For each partition an element of `serving`, or an empty name if none is allowed.
+// For each partition an element of `serving`, or an empty name if none is allowed. Without an
+// affinity no node gets more than its share, rounded up: by the hash alone, one of seven nodes
+// often has three or four of eight.
 [[nodiscard]] std::vector<std::string_view> preferred_nodes(const Placed& connector,
                                                             std::span<const std::string> serving);
 

@@ -23,14 +23,13 @@ struct Record {
     std::string text;  // Definition::text
     std::vector<std::string> retired_filters;
     // Until this Unix time it subscribes, but its driver waits for the other connectors of its
-    // file. Their `put` resets it within the same revision. Needs Feature::HeldConnectors.
+    // file. Their `put` resets it within the same revision.
     uint64_t held_until_ms = 0;
-    // Its last crash of a node, until `resume`; see Quarantine. They need Feature::Isolation.
+    // Its last crash of a node, until `resume`; see Quarantine.
     uint64_t crashed_at_ms = 0;
     std::string crashed_node{};
     bool quarantined = false;  // which is why it is paused
-    // When an apply has pruned it; it is removed once the others have subscribed. These two need
-    // Feature::StagedChanges.
+    // When an apply has pruned it; it is removed once the others have subscribed.
     uint64_t pruned_at_ms = 0;
     bool discards = false;  // it is removed even if it holds messages
     static constexpr uint64_t kHoldMaxMs = 60'000;

@@ -104,24 +104,6 @@ Status redefine(std::optional<Record>& record, const Definition& wanted,
     return {};
 }
 
-// Level 0: every node that knows connectors can read the definition.
-NewerKey newest_feature_of(const Definition& definition) {
-    using cluster::Feature;
-    NewerKey newest = definition.newest_key;
-    const auto needs = [&newest](Feature feature, std::string text) {
-        if (!allows(newest.level, feature))
-            newest = {static_cast<uint32_t>(feature), std::move(text)};
-    };
-    if (definition.settings.partitions > kPartitionsMaxBelowLevel12) {
-        needs(Feature::RouteSelectors,
-              fmt::format("partitions above {}", kPartitionsMaxBelowLevel12));
-    }
-    if (definition.text.size() > kDefinitionBytesMaxBelowLevel16)
-        needs(Feature::Pipelines, "a definition above 128 KiB");
-    if (definition.driver->plan().decodes_sparkplug) needs(Feature::BirthCertificates, "decode");
-    return newest;
-}
-
 bool has_rule(const StoredConnectors& all) {
     return std::ranges::any_of(all, [](const auto& each) {
         return each.second.definition && each.second.definition->is_rule();
@@ -206,10 +188,6 @@ bool may_publish(const Definition& definition) {
 }
 
 Error refusal(const std::string& name, cluster::MetaCode code) {
-    if (code == cluster::MetaCode::TooOld) {
-        return {ErrorCode::Unavailable,
-                "connectors need feature level 7; upgrade every node of the cluster first"};
-    }
     if (code == cluster::MetaCode::LimitExceeded)
         return {ErrorCode::LimitExceeded,
                 fmt::format("a cluster has at most {} connectors", kConnectorsMax)};
@@ -299,7 +277,7 @@ Status Store::check_loops(const std::vector<Definition>& definitions) const {
 
 Status Store::check_levels(const std::vector<Definition>& definitions, bool waits) const {
     for (const Definition& wanted : definitions) {
-        const NewerKey newest = newest_feature_of(wanted);
+        const NewerKey& newest = wanted.newest_key;
         if (newest.level == 0) continue;
         const auto summary = cluster_.summary();
         if (!summary.ok()) return summary.error();
@@ -323,9 +301,6 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
     if (const Status free = refuse_loops(graph, definitions); !free.ok()) return free.error();
     const std::vector<std::size_t> order = graph.safe_order();
     const std::vector<bool> producers = StartBarrier::producers(definitions);
-    const auto summary = cluster_.summary();
-    const bool may_hold =
-        summary.ok() && allows(summary->feature_level, cluster::Feature::HeldConnectors);
     PutResult result;
     result.entries.resize(definitions.size());
     for (const bool rehearsal : {true, false}) {
@@ -334,7 +309,7 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
             const Edit edit = [&](std::optional<Record>& record) {
                 const std::optional<Record> before = record;
                 Status status = redefine(record, wanted, source);
-                if (may_hold && producers[index] && record && record != before)
+                if (producers[index] && record && record != before)
                     record->held_until_ms = wall_ms() + Record::kHoldMaxMs;
                 return status;
             };
@@ -497,14 +472,11 @@ std::vector<std::string> Store::warnings_of(const std::vector<Definition>& defin
 
 Status Store::note_crash(const std::string& name, const std::string& node, uint64_t at_ms,
                          bool quarantine) {
-    const auto summary = cluster_.summary();
-    if (!summary.ok()) return summary.error();
     const auto entry = update(name, [&](std::optional<Record>& record) -> Status {
         if (!record || record->state != Record::State::Active || record->crashed_at_ms == at_ms)
             return {};
         if (!quarantine && record->pinned(at_ms)) return {};  // another partition's node was first
         if (quarantine) record->state = Record::State::Paused;
-        if (!allows(summary->feature_level, cluster::Feature::Isolation)) return {};
         record->crashed_at_ms = at_ms;
         record->crashed_node = node;
         record->quarantined = quarantine;

@@ -78,7 +78,7 @@ class Store {
     [[nodiscard]] Status check_loops(const std::vector<Definition>& definitions) const;
     // Both return the revision that has the change.
     [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused);
-    // It may be repeated. Below Feature::Isolation a quarantine is a plain pause.
+    // It may be repeated.
     [[nodiscard]] Status note_crash(const std::string& name, const std::string& node,
                                     uint64_t at_ms, bool quarantine);
     // A manager then ends the sessions and calls finish_removal().

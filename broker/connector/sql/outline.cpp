@@ -103,11 +103,6 @@ Status visit_tokens(Tokens tokens, Outline& outline) {
         if (rest[0].kind == Token::Kind::Group) {
             if (defines_table(rest)) continue;
             const std::vector<Tokens> arguments = split_at_commas(rest[0].inner);
-            if (token.names({"date", "datetime", "group_concat", "json_valid", "printf",
-                             "received_ms", "to_time", "unixepoch_ms"}) ||
-                (token.names({"number"}) && arguments.size() > 1))
-                outline.needs_level16 = true;
-            if (token.names({"boolean"})) outline.needs_level17 = true;
             checked = check_call(token, arguments, outline);
         } else if (token.is({"regexp"}) && at > 0 && !tokens[at - 1].is({"as", "."})) {
             const bool continues = rest.size() > 1 && rest[1].is({"||", "->", "->>"});

@@ -24,8 +24,6 @@ struct Outline {
     std::string text;  // to run in its place
     NullTests null_tests;
     std::vector<std::string> warnings;
-    bool needs_level16 = false;
-    bool needs_level17 = false;
 };
 
 // Requires: SQLite has compiled `text`. Fails for a call that could only fail or mislead.

@@ -11,8 +11,6 @@ Result<SqlStatement> SqlStatement::compile(std::string text) {
     if (const Status compiled = database.compile(text); !compiled.ok())
         return Error{ErrorCode::InvalidArgument, compiled.error().message};
     SqlStatement out(std::move(text), database.needs_origin());
-    out.needs_level16_ = database.outline().needs_level16;
-    out.needs_level17_ = database.outline().needs_level17;
     out.warnings_ = database.outline().warnings;
     const sqlite::Tokenized statement = sqlite::tokenize(out.text_);
     out.utc_members_ = sqlite::utc_members_of(statement.tokens);

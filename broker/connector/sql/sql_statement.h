@@ -35,9 +35,6 @@ class SqlStatement {
     [[nodiscard]] const std::string& text() const { return text_; }
     // It uses the client ID, the user or the receive time.
     [[nodiscard]] bool needs_origin() const { return needs_origin_; }
-    // Releases before feature level 16 lack one of its functions.
-    [[nodiscard]] bool needs_level16() const { return needs_level16_; }
-    [[nodiscard]] bool needs_level17() const { return needs_level17_; }
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
     [[nodiscard]] const std::vector<UtcMember>& utc_members() const { return utc_members_; }
     [[nodiscard]] const DeletionQuery& deletion_query() const { return deletion_query_; }
@@ -48,8 +45,6 @@ class SqlStatement {
 
     std::string text_;
     bool needs_origin_;
-    bool needs_level16_ = false;
-    bool needs_level17_ = false;
     std::vector<std::string> warnings_;
     std::vector<UtcMember> utc_members_;
     DeletionQuery deletion_query_;

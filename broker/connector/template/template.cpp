@@ -527,19 +527,6 @@ bool Template::is_broken_json() const {
            text.find(text.starts_with('{') ? ":" : "\":", text.find('{')) != text.npos;
 }
 
-bool Template::needs_level16() const {
-    return std::ranges::any_of(parts_, [](const Part& part) {
-        return part.conversion != Conversion::None || part.source == Source::ReceivedMs;
-    });
-}
-
-bool Template::needs_level17() const {
-    return std::ranges::any_of(parts_, [](const Part& part) {
-        return part.conversion == Conversion::Boolean || part.conversion == Conversion::Typed ||
-               part.source == Source::Tenant;
-    });
-}
-
 bool Template::needs_origin() const {
     return std::ranges::any_of(parts_, [](const Part& part) {
         return part.source == Source::ClientId || part.source == Source::Tenant ||

@@ -116,9 +116,6 @@ class Template {
     [[nodiscard]] std::string retyped_placeholder() const;
     // It has placeholders and looks like JSON, but is none, so values can change its structure.
     [[nodiscard]] bool is_broken_json() const;
-    // Releases before feature level 16 cannot read one of its placeholders.
-    [[nodiscard]] bool needs_level16() const;
-    [[nodiscard]] bool needs_level17() const;
     // It uses the client ID, the user or the receive time.
     [[nodiscard]] bool needs_origin() const;
 

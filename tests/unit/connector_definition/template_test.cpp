@@ -82,8 +82,6 @@ TEST_CASE("typed() keeps a string a string, and boolean() reads a device's word"
                 ValueKind::Text, "[null, null, true]");
     CHECK_FALSE(evaluated("${boolean(json:/id)}", message).ok());
     CHECK_FALSE(Template::parse("${typed(payload, comma)}").ok());
-    CHECK(Template::parse("${typed(payload)}")->needs_level17());
-    CHECK_FALSE(Template::parse("${number(payload)}")->needs_level17());
 }
 
 TEST_CASE("A template names the placeholder whose text can become a number") {

@@ -1,6 +1,7 @@
 #include "broker/connector/kinds/kinds.h"
 
 #include "broker/connector/definition/definition.h"
+#include "broker/connector/definition/newer_keys.h"
 #include "broker/connector/runtime/status.h"
 #include "tests/unit/catch.h"
 
@@ -68,37 +69,18 @@ TEST_CASE("A wrong history is refused with its cause") {
     }
 }
 
-TEST_CASE("Rules, histories and the rest of a topic need feature level 14") {
-    const auto level = [](const std::string& keys) { return accepted_keys(keys).newest_key.level; };
-    const std::string bridge = kBridgeKeys + "mqtt: {url: 'tcp://h'}";
-    CHECK(level("from: a, " + kLogKeys) == 14);
-    CHECK(level("from: a, queue: {bytes: 1MiB}, republish: {topic: b}") == 14);
-    CHECK(level(bridge + ", dead_letter_queue: {}, where: '${topic[2..]} == 1'") == 14);
-    CHECK(level(bridge + ", dead_letter_queue: {}, where: '${topic[2]} == 1'") == 11);
-    CHECK(level(bridge + ", dead_letter: 'not/expanded/${topic[2..]}'") == 0);
-}
-
-TEST_CASE("New placeholders need feature level 16") {
-    const auto level = [](const std::string& keys) {
-        return accepted_keys("from: a, queue: {bytes: 1MiB}, " + keys).newest_key.level;
+TEST_CASE("A definition needs the highest level among the newer keys that it has") {
+    const auto is_high = [](const Element& value) { return value.text == "9"; };
+    const std::vector<KeyPattern> keys{{20, "a.*.b"}, {21, "c", "of 9", is_high}, {20, "d"}};
+    const auto needed = [&keys](const std::string& yaml) {
+        const auto read = read_elements({"connectors: {c: {" + yaml + "}}", "f"});
+        REQUIRE(read.ok());
+        const NewerKey newest = newest_key(read->front(), keys);
+        return std::to_string(newest.level) + " " + newest.text;
     };
-    CHECK(level("republish: {topic: b, payload: '${received_ms}'}") == 16);
-    CHECK(level("republish: {topic: b}, where: '${number(payload)} > 1'") == 16);
-    CHECK(level("republish: {topic: b, payload: '$${received_ms}'}") == 14);
-}
-
-TEST_CASE("Booleans, typed values, OAuth and proxies need feature level 17") {
-    const auto level = [](const std::string& keys) {
-        return accepted_keys("from: a, queue: {bytes: 1MiB}, " + keys).newest_key.level;
-    };
-    CHECK(level("republish: {topic: b, payload: '${typed(json:/id)}'}") == 17);
-    CHECK(level("republish: {topic: b}, where: '${boolean(payload)} == true'") == 17);
-    CHECK(level("republish: {topic: b}, sql: SELECT boolean(payload) AS b FROM message") == 17);
-    CHECK(level("http: {url: 'http://h/', proxy: {url: 'http://p:1'}}") == 17);
-    CHECK(level("http: {url: 'https://h/', oauth: {token_url: 'https://t/', client_id: c, "
-                "client_secret_file: s}}") == 17);
-    CHECK(level("kafka: {brokers: 'h:1', topic: t, tls: {}, "
-                "sasl: {mechanism: OAUTHBEARER, token_file: t}}") == 17);
+    CHECK(needed("a: {b: 1}, c: 8") == "0 ");
+    CHECK(needed("d: 1, a: [{x: 1}, {b: 1}]") == "20 a.*.b");
+    CHECK(needed("d: 1, c: 9") == "21 c of 9");
 }
 
 TEST_CASE("A bridge has outputs only where its own messages can come back") {

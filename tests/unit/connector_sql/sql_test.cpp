@@ -152,8 +152,6 @@ TEST_CASE("Wherever SQL needs a truth value, it reads a device's boolean") {
     CHECK(rows_of(select + "boolean(payload)", "2") == "sql: boolean: the value is not a boolean");
     CHECK(rows_of(select + "payload AND boolean(payload) IS NOT NULL", "open").empty());
     CHECK(rows_of(select + "boolean(payload, 'if')").starts_with("refused: "));
-    CHECK(SqlStatement::compile(select + "boolean(payload)")->needs_level17());
-    CHECK_FALSE(SqlStatement::compile(select + "payload")->needs_level17());
 }
 
 TEST_CASE("An operand that is no truth value keeps its text") {
