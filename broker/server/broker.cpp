@@ -142,7 +142,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
         if (!node_.config.connectors.text.empty()) await_connectors(interrupted);
     }
     health_.set_serving(cluster_.get());
-    event_warnings_.supervise(*cluster_, acl_->rules().get());
+    event_warnings_.supervise(acl_->rules().get());
     for (const std::string& url : listeners())
         node_.log.info({"listener_opened", "listening"}, {{"url", url}});
     node_.log.info({"server_ready", "ready"}, {{"after_ms", uptime_ms()}});
@@ -274,7 +274,7 @@ void Broker::supervise() {
     reconfigurer_->follow_orders();
     tenant_accountant_->supervise();
     tenant_remover_->supervise(credentials_->tenants().get());
-    event_warnings_.supervise(*cluster_, acl_->rules().get());
+    event_warnings_.supervise(acl_->rules().get());
     node_.logger.report_suppressed();
     restart_if_damaged();
 }

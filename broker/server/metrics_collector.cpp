@@ -54,7 +54,6 @@ void set_pending_metrics(const cluster::ShardCounts& counts, MetricsShard& shard
 void MetricsCollector::open(cluster::Cluster& cluster, const CredentialStore& credentials) {
     cluster_ = &cluster;
     credentials_ = &credentials;
-    sys_topics_.emplace(node_.metrics, cluster, node_.build.version, node_.deployment.sys_prefix);
     sys_publisher_.emplace(node_, parts_.loops, cluster);
     node_.status.want_sys_values = [this] { sys_publisher_->want_values(); };
 }
@@ -68,7 +67,7 @@ void MetricsCollector::supervise() {
     const bool sys_enabled = node_.config.mqtt.sys_interval != kNever && node_.config.mqtt.retain;
     sys_publisher_->supervise(sys_enabled);
     if (!sys_enabled) return;
-    publish_sys_topics();
+    sample_loads();
     if (sys_publisher_->has_values_to_clear() && parts_.health.readiness().ready)
         sys_publisher_->clear_stored_values();
 }
@@ -176,34 +175,13 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
         shard.set<Metric::AuthHookFailing>(hook->failing() ? 1 : 0);
 }
 
-void MetricsCollector::publish_sys_topics() {
+void MetricsCollector::sample_loads() {
     const auto now = node_.clock.now();
-    if (now - sys_published_ < node_.config.mqtt.sys_interval && sys_published_.count() != 0)
+    if (now - loads_sampled_ < node_.config.mqtt.sys_interval && loads_sampled_.count() != 0)
         return;
-    sys_published_ = now;
+    loads_sampled_ = now;
     text_.refresh();  // what the shards count reaches the metrics only then
     loads_.sample(node_.metrics, now - node_.started);
-    if (!sys_publisher_->node_topics_stored()) return;
-    // What went to owners that were not there is published again, whether or not it has changed.
-    const bool ready = parts_.health.readiness().ready;
-    const bool again = !std::exchange(was_ready_, ready) && ready;
-    // Until then the feature level is not known.
-    ever_ready_ = ever_ready_ || ready;
-    if (!ever_ready_) return;
-    const auto uptime =
-        std::chrono::duration_cast<std::chrono::seconds>(now - node_.started).count();
-    FrontEnd& front_end = *parts_.loops.front_ends().front();
-    front_end.post([this, &front_end, uptime, again] {
-        if (again) sys_topics_->forget();
-        sys_topics_->publish(static_cast<uint64_t>(uptime),
-                             [&](std::string_view topic, std::string_view payload) {
-                                 mqtt::MessageView message;
-                                 message.topic = topic;
-                                 message.payload = payload;
-                                 message.retain = true;
-                                 front_end.publishes().publish_own(message);
-                             });
-    });
 }
 
 }  // namespace quorate::broker

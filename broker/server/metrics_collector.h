@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "broker/metrics/load_averages.h"
-#include "broker/metrics/sys_topics.h"
 #include "broker/security/credential_store.h"
 #include "broker/security/will_rights.h"
 #include "broker/server/listener_set.h"
@@ -42,7 +41,7 @@ class MetricsCollector {
     void refresh_metrics(MetricsShard& shard);
     void refresh_drain(MetricsShard& shard) const;
     void sample_peaks();
-    void publish_sys_topics();
+    void sample_loads();
 
     NodeContext& node_;
     const Parts parts_;
@@ -56,14 +55,11 @@ class MetricsCollector {
     uint64_t reported_wills_denied_ = 0;
 
     LoadAverages loads_;
+    std::chrono::nanoseconds loads_sampled_{0};
     uint64_t connections_peak_ = 0;
     uint64_t memory_peak_ = 0;
 
     std::optional<SysPublisher> sys_publisher_;
-    std::optional<SysTopics> sys_topics_;
-    std::chrono::nanoseconds sys_published_{0};
-    bool was_ready_ = false;  // when the $SYS topics were last published
-    bool ever_ready_ = false;
 };
 
 }  // namespace quorate::broker

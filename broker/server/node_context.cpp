@@ -13,7 +13,6 @@ constexpr std::chrono::seconds kRejoinLimit{1};
 Deployment deployment_of(const Config& config, uint64_t rejoins) {
     if (!config.cluster.clustered()) return {};
     return {.role = "member",
-            .sys_prefix = "$SYS/brokers/" + node_name(config),
             .serve_limit = rejoins > 0 ? kRejoinLimit : kOthersLimit,
             .waits_for_peers = true,
             .has_peers = true,

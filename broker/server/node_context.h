@@ -16,8 +16,7 @@ namespace quorate::broker {
 
 // All that the server does differently as a cluster member. The defaults are a standalone node's.
 struct Deployment {
-    const char* role = "alone";  // a label of quorate_node_info
-    std::string sys_prefix = "$SYS/broker";
+    const char* role = "alone";            // a label of quorate_node_info
     std::chrono::seconds serve_limit{60};  // how long the start waits for every group to serve
     // The start depends on other nodes, which may be away for long: the HTTP endpoint opens first
     // and says so, and after serve_limit the node starts anyway.

@@ -33,7 +33,6 @@ void SysPublisher::want_values() {
 }
 
 void SysPublisher::supervise(bool enabled) {
-    if (enabled) follow_feature_level();
     if (round_ != nullptr) {
         if (!round_->complete()) return;
         finish_round(*std::exchange(round_, nullptr));
@@ -84,25 +83,12 @@ void SysPublisher::finish_round(const Round& round) {
     }
     if (nodes.empty()) return;  // loops that wait ask again
     SysValues values = broker_topics(nodes, node_.build.version, node_.clock.wall());
-    node_topics_omitted_ = node_topics_stored();
-    if (unstored_) add_node_topics(answers, values);
+    if (node_.deployment.has_peers) add_node_topics(answers, values);
     auto shared = std::make_shared<const SysValues>(std::move(values));
     wanted_.store(false);
     give_to_loops(shared);
     if (round.periodic && publisher == node_of(cluster_.incarnation()))
         publish(std::move(shared), false);
-}
-
-void SysPublisher::follow_feature_level() {
-    if (!node_topics_stored()) return;
-    const auto summary = cluster_.summary();
-    unstored_ = summary.ok() &&
-                cluster::allows(summary->feature_level, cluster::Feature::UnstoredSysTopics);
-    if (!unstored_) return;
-    clearings_left_ = kClearings;
-    next_clearing_ = {};
-    // A subscriber may have come before any were stored, and would wait for a whole interval.
-    if (node_topics_omitted_) interval_began_ = node_.clock.now() - node_.config.mqtt.sys_interval;
 }
 
 // A node that does not answer keeps the values that were last heard here, marked as stale.
@@ -134,7 +120,7 @@ void SysPublisher::clear_stored_values() {
     --clearings_left_;
     SysValues stored = broker_topics({}, {}, {});
     std::erase_if(stored, [](const SysValue& each) { return !stored_when_standalone(each.topic); });
-    if (const auto summary = cluster_.summary(); summary.ok() && unstored_) {
+    if (const auto summary = cluster_.summary(); summary.ok() && node_.deployment.has_peers) {
         for (const cluster::NodeSummary& member : summary->nodes) {
             std::ranges::move(node_topics(member.name, {}, {}), std::back_inserter(stored));
             stored.push_back(stale_topic(member.name, false));
@@ -153,16 +139,15 @@ void SysPublisher::give_to_loops(const std::shared_ptr<const SysValues>& values)
         loop->post([loop, values] { loop->sys().on_values(values); });
 }
 
-void SysPublisher::publish(std::shared_ptr<const SysValues> values, bool retain) {
+void SysPublisher::publish(std::shared_ptr<const SysValues> values, bool stored) {
     FrontEnd* const loop = loops_.front_ends().front();
-    const bool unstored = !retain && !node_topics_stored();
-    loop->post([loop, all = std::move(values), retain, unstored] {
+    loop->post([loop, all = std::move(values), stored] {
         for (const SysValue& value : *all) {
             mqtt::MessageView message;
             message.topic = value.topic;
             message.payload = value.payload;
-            message.retain = retain || unstored;
-            if (unstored) message.publisher = mqtt::kUnstoredPublisher;
+            message.retain = true;
+            if (!stored) message.publisher = mqtt::kUnstoredPublisher;
             loop->publishes().publish_own(message);
         }
     });

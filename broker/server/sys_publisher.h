@@ -28,10 +28,6 @@ class SysPublisher {
     void want_values();
     // About once a second, and soon after SIGUSR1. `enabled`: the options allow `$SYS` topics.
     void supervise(bool enabled);
-    // Whether the topics of each node are left to SysTopics, as older nodes need it.
-    [[nodiscard]] bool node_topics_stored() const {
-        return node_.deployment.has_peers && !unstored_;
-    }
     // Data of feature level 5 or lower has the last values as retained messages. Clears those of
     // the shards that are led here, if that is due. Requires: the node is ready.
     void clear_stored_values();
@@ -43,12 +39,11 @@ class SysPublisher {
     // Several, since leaders move after a start.
     static constexpr int kClearings = 3;
 
-    void follow_feature_level();
     void add_node_topics(const std::map<NodeId, const NodeSamples*>& answers, SysValues& values);
     void begin_round(bool periodic);
     void finish_round(const Round& round);
     void give_to_loops(const std::shared_ptr<const SysValues>& values);
-    void publish(std::shared_ptr<const SysValues> values, bool retain);
+    void publish(std::shared_ptr<const SysValues> values, bool stored);
 
     NodeContext& node_;
     const LoopGroup& loops_;
@@ -56,8 +51,6 @@ class SysPublisher {
     std::atomic<bool> wanted_{false};
     std::shared_ptr<Round> round_;  // under way; shared with the replies
     std::chrono::nanoseconds interval_began_{0};
-    bool unstored_ = false;                        // the cluster has Feature::UnstoredSysTopics
-    bool node_topics_omitted_ = false;             // by the last round
     std::map<std::string, SysValues> last_heard_;  // by name, of the nodes that `meta` lists
     int clearings_left_ = kClearings;
     std::chrono::nanoseconds next_clearing_{0};
