@@ -125,18 +125,6 @@ bool AccessRules::names_addresses() const {
                                [](const AccessRule& rule) { return !rule.addresses.empty(); });
 }
 
-bool AccessRules::has_newer_keys() const {
-    return std::ranges::any_of(rules_, [](const AccessRule& rule) {
-        return !rule.share_names.empty() || rule.scope != AccessRule::Scope::Topics;
-    });
-}
-
-bool AccessRules::names_tenants() const {
-    return std::ranges::any_of(rules_, [](const AccessRule& rule) {
-        return !rule.tenants.empty() || !rule.cross_tenants.empty() || (rule.kinds & kCommand) != 0;
-    });
-}
-
 uint32_t AccessRules::line_trusting_client_id() const {
     const auto trusts = [](const TopicPattern& topic) {
         using enum OwnNames::Name;

@@ -161,8 +161,6 @@ class AccessRules {
     [[nodiscard]] bool selects(std::string_view tenant) const {
         return selected_.contains(kEveryTenant) || selected_.contains(tenant);
     }
-    // Whether a rule has tenant, cross_tenant or command, which nodes below level 17 cannot read.
-    [[nodiscard]] bool names_tenants() const;
     // See StorableRules::trusts_client_id_at.
     [[nodiscard]] uint32_t line_trusting_client_id() const;
 
@@ -182,8 +180,6 @@ class AccessRules {
     [[nodiscard]] bool of_mosquitto() const { return subscribing_ == Subscribing::Any; }
     // Whether a verdict may depend on the client's address. Without those of listeners().
     [[nodiscard]] bool names_addresses() const;
-    // Whether a rule has share_name or applies_to, which older nodes cannot read.
-    [[nodiscard]] bool has_newer_keys() const;
     // Rules that never match or are likely misread, each as "FILE:LINE: cause; remedy".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
     // Before it is shared.

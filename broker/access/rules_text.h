@@ -27,8 +27,8 @@ struct AccessText {
     std::string_view text;
     std::string_view file;                   // for messages
     std::span<const std::string> listeners;  // their URLs
-    // A list that the cluster holds: it is read as every release reads it, and may name listeners
-    // of other nodes.
+    // A list that the cluster holds: it is one UTF-8 document without merge keys, and may name
+    // listeners of other nodes.
     bool stored = false;
     // Those of `listeners` that use these rules; empty: all.
     std::span<const std::string> used_by{};
@@ -44,10 +44,8 @@ inline constexpr std::size_t kAccessRulesMax = 100'000;
 [[nodiscard]] Result<AccessRules> parse_mosquitto_rules(const AccessText& from);
 
 struct StorableRules {
-    std::string text;  // YAML that every release reads alike; the given text, if that is such
+    std::string text;  // in the form of AccessText::stored; the given text, if that is such
     std::vector<std::string> warnings;
-    bool has_newer_keys = false;  // which a node below Feature::Isolation cannot read
-    bool names_tenants = false;   // the same below Feature::Tenants
     // The first rule that gives clients without a tenant topics by their ID alone. 0: none does.
     uint32_t trusts_client_id_at = 0;
 };

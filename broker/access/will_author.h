@@ -6,7 +6,7 @@
 //   | u64 certificate, if there is one | identity and u64 mark of the shared key, if there is one
 //
 // Version 1, which is only read, ends behind the groups. Version 3 is version 2 for a delayed
-// message, and needs Feature::WaitingMessages.
+// message.
 //
 // Thread: any; a value. Errors: read_author() gives nothing for bytes that are no such record.
 // Spec: G9.
@@ -50,7 +50,7 @@ struct WillAuthor {
     // A will in quarantine is judged as he left it: with RETAIN, and without the prefix.
     bool retain = false;
     uint16_t prefix_bytes = 0;
-    bool of_tenant = false;  // which its client ID names; it needs Feature::Tenants
+    bool of_tenant = false;  // which its client ID names
     // It is of a delayed message, which no withdrawn password, key or certificate stops (G20).
     bool of_message = false;
 };

@@ -140,7 +140,7 @@ const NodeSummary* find_node(const ClusterSummary& summary, const std::string& t
                            found->replaced_by.value() == 0;
         if (each.name == text && !taken) found = &each;
     }
-    // Scripts for a single node may use the name that such a node has below feature level 5.
+    // Scripts for a single node may use the name that such a node has without node.name.
     if (found == nullptr && text == "node-1" && summary.nodes.size() == 1)
         return &summary.nodes.front();
     return found;

@@ -75,7 +75,6 @@ struct AdminTarget {
     std::function<Result<cluster::MetaCode>(const Banned&,
                                             std::optional<std::chrono::milliseconds>)>
         change_ban;
-    std::function<bool(cluster::Feature)> has;
     std::function<std::shared_ptr<const cluster::MetaUsers>()> users;
     // These two write what `meta` keeps beside the users, unchecked: see Cluster::change_users.
     std::function<Result<cluster::MetaCode>(std::vector<cluster::TextChange>)> change_records;

@@ -1,6 +1,5 @@
 // A connector's error without what it may quote of a message: for the log, the overview, and the
-// roles that may not see payloads. It works on the text, since dead letters and older nodes have
-// nothing else.
+// roles that may not see payloads. It works on the text, since dead letters have nothing else.
 //
 // Pure. Thread: any. Errors: none.
 #pragma once

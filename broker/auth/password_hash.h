@@ -27,7 +27,7 @@ class PasswordHash {
     static constexpr uint32_t kMemoryKibMax = 64 << 10;
 
     [[nodiscard]] static std::optional<PasswordHash> parse(std::string_view text);
-    // The forms that the cluster does not store, because older releases cannot read them.
+    // The forms that the cluster does not store, because 0.6.0 cannot read them there.
     [[nodiscard]] static std::optional<PasswordHash> parse_go_auth(std::string_view text);
     // A new one with a salt of its own: some 20 ms and 19 MiB, as OWASP recommends.
     [[nodiscard]] static std::string make(std::string_view password);

@@ -54,8 +54,7 @@ struct Proof {
     // On the loop's clock; the connection ends then. None: it does not end by itself.
     std::optional<std::chrono::milliseconds> ends_at;
     AuthMethod method = AuthMethod::PasswordFile;
-    uint64_t entry = 0;       // what it rests on, for AuthChain::holds()
-    uint64_t text_entry = 0;  // of a token: `entry` by TokenKey::text_mark
+    uint64_t entry = 0;  // what it rests on, for AuthChain::holds()
     // Of a user with a password: which list has him, and PasswordHash::mark().
     bool of_cluster = false;
     uint64_t password_mark = 0;

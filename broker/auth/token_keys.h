@@ -29,7 +29,7 @@ struct TokenKey {
     std::string secret;                // Hmac
     std::shared_ptr<evp_pkey_st> key;  // the others
     uint64_t mark = 0;                 // the same for the same key, `kid` and `alg` in another file
-    uint64_t text_mark = 0;            // of all members of the JWK: the mark of nodes up to 0.5
+    uint64_t text_mark = 0;            // of all members of the JWK: in wills stored up to 0.5
 };
 
 class TokenKeys {

@@ -316,7 +316,6 @@ std::unique_ptr<const Proof> TokenVerifier::verify(std::string_view token,
     const std::string& used = options_.access_claim;
     proof->unused_acl_claim = claims.contains("acl") && used != "acl" && !used.starts_with("acl.");
     proof->entry = entry_of(signer->mark);
-    proof->text_entry = entry_of(signer->text_mark);
     return proof;
 }
 

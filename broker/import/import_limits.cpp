@@ -184,7 +184,7 @@ void LimitCheck::check_queue(const cluster::ImportedSession& session) {
         qos = std::max(qos, entry.qos);
     }
     at_most("mqtt.max_qos", static_cast<uint64_t>(qos), mqtt_.max_qos, item);
-    if (session.queue_limits && data_.limits.flow_control) {
+    if (session.queue_limits) {
         at_most("max_queued_messages in mqtt.queue_rules", session.queue.size(),
                 session.queue_limits->messages_max, item);
         at_most("max_queued_bytes in mqtt.queue_rules", bytes, session.queue_limits->bytes_max,

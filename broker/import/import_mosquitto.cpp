@@ -142,11 +142,8 @@ int import_mosquitto(const Config& config, const cluster::ClusterOptions& option
                 "are missing, and messages may be delivered again");
         }
     }
-    plan.data.limits = cluster::allows(options.node.feature_level, cluster::Feature::FlowControl)
-                           ? static_cast<const cluster::ShardLimits&>(options.shard)
-                           : cluster::without_flow_control(options.shard, {});
-    if (config.mqtt.copy_per_identifier &&
-        cluster::allows(options.node.feature_level, cluster::Feature::Pipelines)) {
+    plan.data.limits = options.shard;
+    if (config.mqtt.copy_per_identifier) {
         for (cluster::ImportedSession& session : plan.data.sessions) {
             for (cluster::SubscriptionRequest& each : session.subscriptions)
                 each.own_copy = each.subscription_id != 0;

@@ -183,7 +183,7 @@ void Planner::add_session(const MosquittoSession& source) {
         who.username = session.identity;
         who.client_id = session.client_id;
         session.queue_limits = rules_->resolve(who);
-        // The feature level may not allow it yet. It applies from the first CONNECT.
+        // The total of a user applies from the first CONNECT, so that it refuses no import.
         if (session.queue_limits) session.queue_limits->total_bytes = 0;
     }
     add_subscriptions(source, session);

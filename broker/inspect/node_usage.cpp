@@ -65,7 +65,7 @@ void add_node_usage(const cluster::Cluster& cluster, const OwnFacts& facts, cons
     if (config.mqtt.retained_max != 0)
         add("retained", 0, config.mqtt.retained_max, "mqtt.retained_max");
     const UserRoom users = user_room(cluster, memory_limit);
-    const bool fixed = users.limit == cluster::kUsersMax || !cluster.has(cluster::Feature::Fleets);
+    const bool fixed = users.limit == cluster::kUsersMax;
     add("users", users.held, users.limit, fixed ? "a fixed maximum" : "limits.memory_high_water",
         !fixed);
 }

@@ -196,38 +196,6 @@ Status read(const ShardRunner& shard, const v1::QueueQuestion& question, v1::Que
     return read_shard_queue(shard, question, out);
 }
 
-// This and the next answer the questions that nodes ask below Feature::MessageOrigins.
-Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::QueueShowReply& out) {
-    const auto from = place_of(request.after());
-    if (!from.ok()) return from.error();
-    const auto session = cluster::find_durable(shard.state(), request.client_id());
-    if (!session.ok()) return session.error();
-    v1::QueueQuestion question;
-    question.set_client_id(request.client_id());
-    question.set_from(from->number);
-    question.set_limit(request.limit());
-    v1::QueuePart part;
-    Status status = read_shard_queue(shard, question, part);
-    out.mutable_messages()->Swap(part.mutable_messages());
-    if (part.next() != 0) out.set_next(std::to_string(part.next()));
-    return status;
-}
-
-Status read(const ShardRunner& shard, const v1::PeekRequest& request, v1::PeekReply& out) {
-    const auto session = cluster::find_durable(shard.state(), request.client_id());
-    if (!session.ok()) return session.error();
-    v1::QueueQuestion question;
-    question.set_client_id(request.client_id());
-    question.set_from(request.number());
-    question.set_content(true);
-    v1::QueuePart part;
-    if (Status status = read_shard_queue(shard, question, part); !status.ok()) return status;
-    out.mutable_message()->Swap(part.mutable_messages(0));
-    out.mutable_payload()->swap(*part.mutable_payload());
-    out.mutable_properties()->Swap(part.mutable_properties());
-    return {};
-}
-
 // A page that may end, and begin, in the middle of a client.
 struct SubscriptionPage {
     const v1::ListRequest& request;
@@ -382,10 +350,6 @@ Result<std::string> answer_of(const cluster::Cluster& cluster, const ShardLook& 
         case v1::ShardQuestion::kSharedParts:
             return look_at<v1::SharedQueueListReply>(
                 look, GroupListRequest{question.shared_parts(), true});
-        case v1::ShardQuestion::kQueue:
-            return look_at<v1::QueueShowReply>(look, question.queue());
-        case v1::ShardQuestion::kPeek:
-            return look_at<v1::PeekReply>(look, question.peek());
         case v1::ShardQuestion::kBrowse:
             return look_at<v1::QueuePart>(look, question.browse());
         case v1::ShardQuestion::kPurgeQueue:

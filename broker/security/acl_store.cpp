@@ -156,13 +156,6 @@ Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::s
     }
     Result<StorableRules> rules = storable_rules({text, name, listener_urls_});
     if (!rules.ok()) return rules.error();
-    if (rules->has_newer_keys && !cluster_.has(cluster::Feature::Fleets))
-        return Error{ErrorCode::InvalidArgument,
-                     "applies_to or share_name requires feature level 16; upgrade all nodes first"};
-    if (rules->names_tenants && !cluster_.has(cluster::Feature::Tenants))
-        return Error{
-            ErrorCode::InvalidArgument,
-            "command, tenant or cross_tenant requires feature level 17; upgrade all nodes first"};
     if (rules->trusts_client_id_at != 0 && !binds_client_ids_) {
         rules->warnings.push_back(fmt::format(
             "{}:{}: the rule trusts ${{clientid}}, and a client can choose the ID of another one "
@@ -196,7 +189,6 @@ Result<cluster::MetaCode> AclStore::change_rules(const RulesChanges& changes, bo
                 "the cluster would have more than its limit of {} ACL lists; merge or remove some",
                 cluster::kAclListsMax)};
     }
-    if (changes.size() > 1 && !cluster_.has(cluster::Feature::Fleets)) return MetaCode::TooOld;
     if (dry_run) return MetaCode::Applied;
     if (after.empty() && !before.empty()) {
         if (auto noted = cluster_.change_user(kLastListRemoved, "1"); !noted.ok()) return noted;

@@ -58,17 +58,6 @@ Status check_order(const UserOrder& order, const std::string& file) {
                      .message};
 }
 
-// An older node would take such an entry for no user, and so ignore its deny rules.
-Status check_level(const cluster::Cluster& cluster, std::string_view entry) {
-    const bool newer = !has_password(entry) ||
-                       groups_of_entry(entry).find(kLoginGroup) != entry.npos ||
-                       groups_of_entry(entry).find(kTenantGroup) != entry.npos;
-    if (!newer || cluster.has(cluster::Feature::Identities)) return {};
-    return Error{ErrorCode::InvalidArgument,
-                 "a user with a tenant, without a password or with a $login: group requires "
-                 "feature level 17; upgrade all nodes first"};
-}
-
 // `records` is null if the tenant need not exist yet.
 Status check_tenant(const cluster::UserTable* records, std::string_view groups) {
     const std::string_view tenant = tenant_of_groups(groups);
@@ -129,8 +118,6 @@ Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
             return Error{valid.error().code,
                          valid.error().message + " (user \"" + order.name + "\")"};
         }
-        if (const Status known = check_level(cluster_, order.text.value_or("")); !known.ok())
-            return TextLine{batch.file, order.line, {}}.error(known.error().message);
         if (const std::string* const stored = users->find(order.name)) order.before = *stored;
         if (const UserOrder* const same = std::exchange(earlier[order.name], &order))
             order.before = same->text;
@@ -166,9 +153,6 @@ Result<cluster::MetaCode> UserEditor::put_user(const UserForm& form) const {
     const std::string existing = found == nullptr ? "" : *found;
     if (form.no_password && !form.password.empty())
         return Error{ErrorCode::InvalidArgument, "expected either a password or no_password"};
-    const std::string without = form.no_password ? std::string(kNoPassword) : "";
-    if (const Status known = check_level(cluster_, without + ":" + *groups); !known.ok())
-        return known.error();
     if (const Status placed = check_tenant(users.get(), *groups); !placed.ok())
         return placed.error();
     if (existing.empty() && form.password.empty() && !form.no_password) {
@@ -184,7 +168,7 @@ Result<cluster::MetaCode> UserEditor::put_user(const UserForm& form) const {
         });
     }
     return change_user(
-        {form.name, user_entry(form.no_password ? without : existing, form.password,
+        {form.name, user_entry(form.no_password ? kNoPassword : existing, form.password,
                                keeping_client_ids(*groups, groups_of_entry(existing)))});
 }
 

@@ -17,14 +17,9 @@ struct UserRoom {
 // Every node holds every user, so too many would stop them all, also after a restart.
 [[nodiscard]] inline UserRoom user_room(const cluster::Cluster& cluster, uint64_t memory_limit) {
     constexpr uint64_t kMemoryPerUser = 1024;  // of which a user takes about a quarter
-    const auto users = cluster.users();
-    if (!cluster.has(cluster::Feature::Fleets)) {
-        return {users->size(), cluster::kOtherNamesMax,
-                " with bans and tokens, until all nodes are upgraded"};
-    }
     const uint64_t limit = std::clamp<uint64_t>(memory_limit / kMemoryPerUser,
                                                 cluster::kOtherNamesMax, cluster::kUsersMax);
-    return {users->user_count(), limit,
+    return {cluster.users()->user_count(), limit,
             limit < cluster::kUsersMax ? ", one for each KiB of limits.memory_high_water" : ""};
 }
 

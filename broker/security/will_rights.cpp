@@ -20,11 +20,10 @@ namespace {
 
 using Basis = WillAuthor::Basis;
 
-// Begins an author's last group, which names the login method of Basis::Other. Older nodes take
-// it for a group that no rule names.
+// Begins an author's last group, which names the login method of Basis::Other.
 constexpr char kLoginMark = '\x02';
 
-// Nothing for a will of an older node: its author's stored groups then only deny.
+// Nothing for a will stored without that mark: its author's stored groups then only deny.
 std::optional<Login> login_of(const WillAuthor& author) {
     if (author.basis == Basis::ClusterUser) return Login::ClusterUsers;
     if (author.basis == Basis::FileUser) return Login::PasswordFile;
@@ -191,8 +190,7 @@ std::string will_author(const Principal& who, const WillOrigin& origin,
         author.basis = basis_of(*proof);
         if (author.basis == Basis::Other)
             author.groups.push_back(kLoginMark + std::string(login_name(login_of(*proof))));
-        const uint64_t token_key = origin.older_nodes ? proof->text_entry : proof->entry;
-        author.mark = author.basis == Basis::TokenKey ? token_key : proof->password_mark;
+        author.mark = author.basis == Basis::TokenKey ? proof->entry : proof->password_mark;
     }
     if (who.access != nullptr) {
         const AccessRules none;  // so that the token decides

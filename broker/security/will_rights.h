@@ -35,8 +35,7 @@ struct WillOrigin {
     const TlsPeer* tls = nullptr;  // null: without TLS
     uint64_t tls_mark = 0;         // see ClientTransport::tls_mark()
     bool delayed = false;
-    bool older_nodes = false;  // one may judge it that knows a token's key only by its text
-    bool of_message = false;   // see WillAuthor
+    bool of_message = false;  // see WillAuthor
 };
 
 // `will`: as it was left. `goes_to`: its topic, behind a prefix if it is for quarantine.

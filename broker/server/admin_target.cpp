@@ -58,7 +58,6 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, AclStore&
                        node.config.console.history, [&] { return acl.left_open(); }};
     target.order = [&](const cluster::NodeOrder& order) { return cluster.order(order); };
     target.place = [&](const cluster::PlaceGroup& group) { return cluster.place(group); };
-    target.has = [&](cluster::Feature feature) { return cluster.has(feature); };
     target.users = [&] { return cluster.users(); };
     target.bans = [&] { return bans_among(*cluster.users()); };
     target.change_ban = [&](const Banned& banned, auto until) {

@@ -61,8 +61,7 @@ void conclude(const v1::TraceReport& report, bool gives_up, v1::TraceLine& line)
     if (went_nowhere || all_reported(report)) return;
     line.set_receivers_incomplete(true);
     append_why(
-        "not every receiver is known: a node is busy, down or of an older version, or the "
-        "message was lost on its way",
+        "not every receiver is known: a node is busy or down, or the message was lost on its way",
         line);
 }
 

@@ -32,17 +32,6 @@ grpc::Status read_history_time(const std::string& text, uint64_t now_ms, uint64_
 
 }  // namespace
 
-grpc::Status check_history_level(const AdminTarget& target, std::string& cluster) {
-    const auto summary = target.overview.summary();
-    if (!summary.ok()) return status_of(summary.error());
-    cluster = cluster::link_cluster_id(summary->cluster_id);
-    if (allows(summary->feature_level, cluster::Feature::Histories)) return grpc::Status::OK;
-    return {grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("the cluster is at feature level {}, which does not support histories; "
-                        "upgrade all nodes and check cluster.feature_level",
-                        summary->feature_level)};
-}
-
 v1::NodeQuestion session_question(const AdminTarget& target, const std::string& client_id) {
     v1::NodeQuestion question;
     question.mutable_shard()->set_shard(shard_of(client_id, target.layout.shards).value());
@@ -50,8 +39,9 @@ v1::NodeQuestion session_question(const AdminTarget& target, const std::string& 
 }
 
 grpc::Status HistorySource::open(const std::string& name) {
-    if (grpc::Status refused = check_history_level(target_, cluster_); !refused.ok())
-        return refused;
+    const auto summary = target_.overview.summary();
+    if (!summary.ok()) return status_of(summary.error());
+    cluster_ = cluster::link_cluster_id(summary->cluster_id);
     const std::optional<ConnectorEntry> entry = target_.connectors->find(name);
     if (!entry || entry->version.removing || !entry->history) return not_found("history", name);
     name_ = name;

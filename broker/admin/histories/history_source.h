@@ -19,8 +19,6 @@ class NodeQuestion;
 
 namespace quorate::broker {
 
-// Ok with the cluster's ID as positions have it, if the feature level has histories.
-[[nodiscard]] grpc::Status check_history_level(const AdminTarget& target, std::string& cluster);
 // For the leader of the client's shard.
 [[nodiscard]] v1::NodeQuestion session_question(const AdminTarget& target,
                                                 const std::string& client_id);

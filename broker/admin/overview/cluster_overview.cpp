@@ -266,11 +266,6 @@ class ClusterJudge {
         v1::MissingNode& missing = *out_.add_missing();
         fill(answer, missing);
         if (add_link_certificate_problem(missing.why(), out_)) return;
-        // That is how a node refuses a question that it does not know.
-        if (!answer.bytes.ok() && answer.bytes.error().code == ErrorCode::InvalidArgument) {
-            return add(ProblemKind::VersionsDiffer,
-                       node.name + " runs an older version, so the figures lack its part.", &node);
-        }
         add(ProblemKind::NodeUnresponsive,
             fmt::format("{} did not answer: {}.", node.name, missing.why()), &node);
     }

@@ -129,8 +129,7 @@ std::pair<const char*, std::string> judge_failover(std::span<const v1::LimitUse>
         if (!node.running() || !each.not_ready().empty() || node.state() != "active") continue;
         serving[node.id()] = node.name();
         if (std::ranges::count(reported, node.id(), &v1::LimitUse::node) == 0)
-            unknown =
-                node.name() + (each.answered() ? " runs an older version" : " did not answer");
+            unknown = node.name() + " did not answer";
     }
     if (serving.size() < 2)
         return {"no", "No other node is ready to carry the load of one that fails."};

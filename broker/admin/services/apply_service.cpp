@@ -72,10 +72,7 @@ class ApplyService final : public v1::Apply::Service {
     }
 
   private:
-    [[nodiscard]] grpc::Status check_options(const v1::Stage& stage) const {
-        if (!target_.has || !target_.has(cluster::Feature::StagedChanges))
-            return {grpc::StatusCode::UNIMPLEMENTED,
-                    "a staged apply needs feature level 17; upgrade all nodes first"};
+    [[nodiscard]] static grpc::Status check_options(const v1::Stage& stage) {
         if (is_owner_name(stage.options().owner())) return grpc::Status::OK;
         return {grpc::StatusCode::INVALID_ARGUMENT,
                 "invalid owner: use at most 128 ASCII characters, without spaces"};

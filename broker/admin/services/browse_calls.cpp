@@ -27,13 +27,6 @@ grpc::Status failed_browse(const std::string& node, const Error& error) {
         return {grpc::StatusCode::UNAVAILABLE,
                 fmt::format("node {} could not browse: {:.1500}", node, error.message)};
     }
-    // What releases answer to a question that they do not know.
-    if (error.message.starts_with("this node runs an older version")) {
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                fmt::format("node {} runs an older version that cannot browse; upgrade it, or name "
-                            "another one in `nodes`",
-                            node)};
-    }
     return {grpc::StatusCode::INVALID_ARGUMENT,
             fmt::format("on node {}: {:.1500}", node, error.message)};
 }

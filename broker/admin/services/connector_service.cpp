@@ -234,16 +234,6 @@ class ConnectorService final : public v1::Connectors::Service {
         return out;
     }
 
-    [[nodiscard]] grpc::Status check_feature_level() const {
-        const auto summary = target_.summary();
-        if (!summary.ok()) return status_of(summary.error());
-        if (allows(summary->feature_level, cluster::Feature::Connectors)) return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                fmt::format("the cluster is at feature level {}, which does not support "
-                            "connectors; upgrade all nodes and check cluster.feature_level",
-                            summary->feature_level)};
-    }
-
     grpc::Status put(const grpc::ServerContext& context, const v1::ConnectorPutRequest& request,
                      v1::ConnectorChangeReply& reply, Audited& audited) const {
         const ChangeWait wait(context);
@@ -259,7 +249,6 @@ class ConnectorService final : public v1::Connectors::Service {
                 add_audited_text(audited.change.before, *before);
         }
         if (audited.change.before.empty()) audited.change.before = "none";
-        if (grpc::Status refused = check_feature_level(); !refused.ok()) return refused;
         const Result<ConnectorsPut> result = store().put(*text, file, request.dry_run());
         if (!result.ok()) return connector_refusal(result.error());
         reply.set_dry_run(request.dry_run());

@@ -46,13 +46,7 @@ class LetterQueues {
                                 name)};
         }
         entry_ = std::move(*entry);
-        const auto summary = target_.summary();
-        if (!summary.ok()) return status_of(summary.error());
-        if (allows(summary->feature_level, cluster::Feature::DeadLetters)) return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                fmt::format("the cluster is at feature level {}, which does not keep dead letters; "
-                            "upgrade all nodes and check cluster.feature_level",
-                            summary->feature_level)};
+        return grpc::Status::OK;
     }
     [[nodiscard]] const ConnectorEntry& entry() const { return entry_; }
 

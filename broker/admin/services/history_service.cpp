@@ -43,9 +43,6 @@ class HistoryService final : public v1::Histories::Service {
     grpc::Status HistoryList(grpc::ServerContext* context, const v1::HistoryListRequest*,
                              v1::HistoryListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        std::string cluster;
-        if (grpc::Status refused = check_history_level(target_, cluster); !refused.ok())
-            return refused;
         std::vector<ConnectorEntry> entries = target_.connectors->all();
         std::erase_if(entries,
                       [](const auto& each) { return !each.history || each.version.removing; });

@@ -379,10 +379,6 @@ class NodeService final : public v1::Nodes::Service {
 
     grpc::Status add_ban(const Banned& id, const v1::BanRequest& request, v1::Ban& reply,
                          AdminChange& change) const {
-        if (id.user && !target_.has(cluster::Feature::Fleets))
-            return {grpc::StatusCode::FAILED_PRECONDITION,
-                    "older nodes would ignore the ban of a user; upgrade all nodes first, or use "
-                    "auth.ban_file"};
         if (id.name.empty() || id.name.size() > kBannedBytesMax ||
             id.name.find('\n') != std::string::npos) {
             return {grpc::StatusCode::INVALID_ARGUMENT,

@@ -117,9 +117,7 @@ class OverviewSource {
         if (entries.empty()) return;
         std::vector<NodeId> responsive;
         for (const NodeAnswer& report : input.answers) {
-            // An older node refuses the overview, but knows this question.
-            if (report.bytes.ok() || report.bytes.error().code == ErrorCode::InvalidArgument)
-                responsive.push_back(report.node);
+            if (report.bytes.ok()) responsive.push_back(report.node);
         }
         v1::NodeQuestion question;
         question.mutable_connector_status();

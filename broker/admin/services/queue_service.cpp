@@ -127,12 +127,6 @@ class QueueService final : public v1::Queues::Service {
         return stored_queue_name(request.name(), request.tenant());
     }
 
-    [[nodiscard]] grpc::Status check_level(const char* what) const {
-        if (target_.has(cluster::Feature::WaitingMessages)) return grpc::Status::OK;
-        return queue_conflict(
-            fmt::format("{} require feature level 17; upgrade all nodes first", what));
-    }
-
     template <typename Act>
     grpc::Status with_queue(const Named& request, Reply& reply, const Act& act) const {
         const auto record = stored_queue(*target_.users(), name_of(request));
@@ -161,7 +155,6 @@ class QueueService final : public v1::Queues::Service {
     grpc::Status put(const Context& context, const Put& request, Reply& reply, bool creates) const {
         AdminChange audited;
         const auto act = [&]() -> grpc::Status {
-            if (grpc::Status old = check_level("declared queues"); !old.ok()) return old;
             const auto records = target_.users();
             const auto stored = stored_queue(*records, name_of(request));
             if (!creates && !stored) return not_found("queue", request.name());
@@ -244,7 +237,6 @@ class QueueService final : public v1::Queues::Service {
 
     // Makes the filter one of stored topics, and says where the walk begins.
     grpc::Status prepare(v1::WaitingRequest& asked, WaitingId& from) const {
-        if (grpc::Status old = check_level("delayed messages and commands"); !old.ok()) return old;
         const std::string& place = asked.id().empty() ? asked.after() : asked.id();
         const std::optional<WaitingId> parsed =
             place.empty() ? WaitingId() : WaitingId::parse(place);

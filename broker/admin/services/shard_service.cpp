@@ -29,8 +29,6 @@ namespace {
 
 using Question = v1::ShardQuestion;
 
-constexpr const char* kBrowsing = "reading a queue with --shared, --topic or --newest";
-
 // Where entries of a list live.
 struct Part {
     ShardId shard;
@@ -82,11 +80,6 @@ class ShardService final : public v1::Shards::Service {
 
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
                              grpc::ServerWriter<v1::SessionListReply>* writer) override {
-        if (request->away_seconds_min() != 0) {
-            if (grpc::Status refused = may_list(*context, "filtering by offline time");
-                !refused.ok())
-                return refused;
-        }
         return tell(*context, *request, *writer,
                     {shards(), &Question::mutable_sessions, &v1::SessionListReply::sessions_size});
     }
@@ -112,10 +105,6 @@ class ShardService final : public v1::Shards::Service {
             // Callers that delete in bulk skip a session on NOT_FOUND, and stop on other errors.
             grpc::Status status =
                 spare_connector(request->client_id(), grpc::StatusCode::NOT_FOUND);
-            if (status.ok())
-                status = all_know(cluster::Feature::FlowControl, "filtering by offline time");
-            if (status.ok() && request->by_owner())
-                status = all_know(cluster::Feature::SessionOwners, "deleting sessions by owner");
             if (!status.ok()) return status;
             v1::NodeQuestion question = of(client_shard(request->client_id()));
             v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();
@@ -135,8 +124,7 @@ class ShardService final : public v1::Shards::Service {
 
     grpc::Status SharedQueueList(grpc::ServerContext* context, const v1::ListRequest* request,
                                  grpc::ServerWriter<v1::SharedQueueListReply>* writer) override {
-        if (grpc::Status refused = may_list(*context, "listing shared queues"); !refused.ok())
-            return refused;
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         Leaders leaders(target_);
         SpreadQueues spread(ask_for_parts(leaders));
         const auto add_parts = [&](v1::SharedQueueListReply& page) {
@@ -149,33 +137,18 @@ class ShardService final : public v1::Shards::Service {
     grpc::Status QueueShow(grpc::ServerContext* context, const v1::ListRequest* request,
                            grpc::ServerWriter<v1::QueueShowReply>* writer) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        grpc::Status known = all_know(cluster::Feature::MessageOrigins, kBrowsing);
-        if (known.ok()) {
-            Leaders leaders(target_);
-            const Status listed = browser(*context, leaders).list(*request, [&](const auto& page) {
-                return writer->Write(page);
-            });
-            return listed.ok() ? grpc::Status::OK : status_of(listed.error());
-        }
-        if (!request->group().empty() || !request->topic().empty() || request->newest_first())
-            return known;
-        const Part part{client_shard(request->client_id()), NodeId()};
-        return tell(*context, *request, *writer,
-                    {{part}, &Question::mutable_queue, &v1::QueueShowReply::messages_size});
+        Leaders leaders(target_);
+        const Status listed = browser(*context, leaders).list(*request, [&](const auto& page) {
+            return writer->Write(page);
+        });
+        return listed.ok() ? grpc::Status::OK : status_of(listed.error());
     }
     grpc::Status QueuePeek(grpc::ServerContext* context, const v1::PeekRequest* request,
                            v1::PeekReply* reply) override {
         const auto peek = [&]() -> grpc::Status {
-            grpc::Status known = all_know(cluster::Feature::MessageOrigins, kBrowsing);
-            if (known.ok()) {
-                Leaders leaders(target_);
-                const Status found = browser(*context, leaders).peek(*request, *reply);
-                return found.ok() ? grpc::Status::OK : status_of(found.error());
-            }
-            if (!request->group().empty()) return known;
-            v1::NodeQuestion question = of(client_shard(request->client_id()));
-            *question.mutable_shard()->mutable_peek() = *request;
-            return look(question, *reply);
+            Leaders leaders(target_);
+            const Status found = browser(*context, leaders).peek(*request, *reply);
+            return found.ok() ? grpc::Status::OK : status_of(found.error());
         };
         const std::string& on = request->group().empty() ? request->client_id() : request->group();
         return gate_.perform({*context}, on, peek);
@@ -322,19 +295,9 @@ class ShardService final : public v1::Shards::Service {
         return read(Leaders(target_).ask(question, true), reply);
     }
 
-    [[nodiscard]] grpc::Status all_know(cluster::Feature feature, const char* what) const {
-        const auto summary = target_.summary();
-        if (!summary.ok()) return {grpc::StatusCode::UNAVAILABLE, summary.error().message};
-        if (allows(summary->feature_level, feature)) return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                fmt::format("the cluster is at feature level {}, which does not support {}; "
-                            "upgrade all nodes and check cluster.feature_level",
-                            summary->feature_level, what)};
-    }
-    [[nodiscard]] grpc::Status can_browse(const std::string& prefix) const {
-        if (!prefix.empty() && !mqtt::valid_topic_name(prefix))
-            return {grpc::StatusCode::INVALID_ARGUMENT, "expected a prefix without wildcards"};
-        return all_know(cluster::Feature::TopicTree, "the topic tree");
+    [[nodiscard]] static grpc::Status can_browse(const std::string& prefix) {
+        if (prefix.empty() || mqtt::valid_topic_name(prefix)) return grpc::Status::OK;
+        return {grpc::StatusCode::INVALID_ARGUMENT, "expected a prefix without wildcards"};
     }
     [[nodiscard]] grpc::Status spare_connector(const std::string& client_id,
                                                grpc::StatusCode code) const {
@@ -355,11 +318,6 @@ class ShardService final : public v1::Shards::Service {
         return {code, fmt::format("this session holds history {0}; use `quoratectl history purge "
                                   "{0}`, or `quoratectl connector remove {0}`",
                                   name)};
-    }
-    // For what a node from before flow control would ignore or refuse.
-    grpc::Status may_list(const grpc::ServerContext& context, const char* what) const {
-        if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-        return all_know(cluster::Feature::FlowControl, what);
     }
 
     static grpc::Status read_removal(const Result<std::string>& answer, v1::RemoveReply& reply,
@@ -393,8 +351,6 @@ class ShardService final : public v1::Shards::Service {
             if (question.shard().has_purge_queue())
                 status = spare_history(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
             if (status.ok()) status = read(leaders.ask(question, true), reply);
-            if (status.ok() && question.shard().has_purge_queue())
-                status = all_know(cluster::Feature::PurgeQueue, "purging a queue");
             if (!status.ok() || request.dry_run()) return status;
             if (context.IsCancelled()) return cancelled();
             asked.set_dry_run(false);

@@ -132,8 +132,6 @@ class TenantService final : public v1::Tenants::Service {
 
     grpc::Status create(const v1::TenantPutRequest& request, v1::TenantReply& reply,
                         AdminChange& audited) const {
-        if (!target_.has(cluster::Feature::Tenants))
-            return tenant_conflict("tenants require feature level 17; upgrade all nodes first");
         const Result<mqtt::TenantRecord> wanted = wanted_tenant(request);
         if (!wanted.ok()) return status_of(wanted.error());
         if (const auto stored = stored_tenant(*target_.users(), wanted->name)) {

@@ -276,7 +276,6 @@ class UpkeepService final : public v1::Upkeep::Service {
             record.until = SystemClock().wall() + std::chrono::seconds(request.seconds());
         const auto token = make_token(record);
         if (!token.ok()) return status_of(token.error());
-        if (grpc::Status refused = all_accept(record.role); !refused.ok()) return refused;
         const std::vector<IssuedToken> all = target_.tokens();
         if (std::ranges::count(all, record.name, &IssuedToken::name) > 0) {
             return {grpc::StatusCode::ALREADY_EXISTS,
@@ -291,17 +290,6 @@ class UpkeepService final : public v1::Upkeep::Service {
         if (request.dry_run()) return grpc::Status::OK;
         reply.set_token(*token);
         return keep(record);
-    }
-    // An older node takes a token whose role it does not know for an unknown one.
-    [[nodiscard]] grpc::Status all_accept(const std::string& role) const {
-        if (role != to_string(AdminRole::Inspect)) return grpc::Status::OK;
-        const auto summary = target_.summary();
-        if (!summary.ok()) return status_of(summary.error());
-        if (allows(summary->feature_level, cluster::Feature::InspectRole)) return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION,
-                fmt::format("the cluster is at feature level {}, which does not support the role "
-                            "inspect; upgrade all nodes and check cluster.feature_level",
-                            summary->feature_level)};
     }
     grpc::Status keep(const IssuedToken& token) const {
         const auto code = target_.change_token(token);

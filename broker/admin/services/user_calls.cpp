@@ -216,11 +216,7 @@ grpc::Status UserCalls::change_all(const v1::UserImportRequest& request, UserBat
     for (const std::string& name : request.remove())
         batch.orders.push_back({name, std::nullopt});
     if (!batch.orders.empty()) on = batch.orders.front().name;
-    const Result<cluster::MetaCode> code = target_.change_users(batch);
-    if (code.ok() && *code == cluster::MetaCode::TooOld)
-        return {grpc::StatusCode::UNIMPLEMENTED,
-                "older nodes cannot import users; upgrade all nodes, or use `quoratectl user put`"};
-    return change_status("user", on, code);
+    return change_status("user", on, target_.change_users(batch));
 }
 
 std::string UserCalls::user_now(const std::string& name) const {

@@ -57,12 +57,8 @@ class TopicWatch {
             }
             // An answer that got lost may have had a birth.
             if (silent_.erase(answer.node) > 0) waiting_.emplace_back().set_gap(true);
-            const v1::TopicTailQuestion& asked = question_.topic_tail();
-            for (v1::TopicMessage& message : *part.mutable_messages()) {
-                // An older node does not know `exact`.
-                if (asked.exact() && message.topic() != asked.prefix()) message.set_unwatched(true);
+            for (v1::TopicMessage& message : *part.mutable_messages())
                 waiting_.push_back(std::move(message));
-            }
             reply.set_dropped(reply.dropped() + part.dropped());
             if (part.sampled()) reply.set_sampled(true);
         }

@@ -129,7 +129,7 @@ TEST_CASE("the others carry a failed node's load only if its share fits into eac
     };
     report(0, 60);
     report(1, 70);
-    CHECK(scene.reply().failover().text().ends_with("n3 runs an older version."));
+    CHECK(scene.reply().failover().text().ends_with("n3 did not answer."));
     CHECK(scene.reply().usage(8).state() == "unknown");
     report(2, 0);
     CHECK(scene.reply().failover().verdict() == "yes");
@@ -230,7 +230,7 @@ TEST_CASE("overview: top topics are added up over the nodes, and chance is left 
     REQUIRE(reply.top_publishers_size() == 10);
     CHECK(reply.top_publishers(0).rate() == 13);
     CHECK(reply.top_publishers(0).node() == 2);
-    // n3 answered as an older node does.
+    // The answer of n3 has no such lists.
     REQUIRE(reply.top_missing_size() == 1);
     CHECK(reply.top_missing(0) == 3);
     CHECK_FALSE(reply.partial());
@@ -376,17 +376,16 @@ TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "
     CHECK(reply.missing(0).node() == 5);
 }
 
-TEST_CASE("older, silent and garbling nodes are missing, but not down", "[overview]") {
+TEST_CASE("refusing, silent and garbling nodes are missing, but not down", "[overview]") {
     Scene scene(5);
-    scene.input.answers = {{NodeId(2), Error{ErrorCode::InvalidArgument, "older version"}},
+    scene.input.answers = {{NodeId(2), Error{ErrorCode::InvalidArgument, "invalid request"}},
                            {NodeId(3), Error{ErrorCode::Unavailable, "the request timed out"}},
                            {NodeId(4), std::string("\xff")}};
     scene.parts[4].mutable_node()->set_version("1.1.0");
     const v1::OverviewReply reply = scene.reply();
     CHECK(codes_of(reply) ==
-          Codes{"versions_differ", "node_unresponsive", "node_unresponsive", "versions_differ"});
-    CHECK(reply.summary() ==
-          "n2 runs an older version, so the figures lack its part (and 3 more problems).");
+          Codes{"node_unresponsive", "node_unresponsive", "node_unresponsive", "versions_differ"});
+    CHECK(reply.summary() == "n2 did not answer: invalid request (and 3 more problems).");
     CHECK(reply.missing_size() == 3);
     CHECK(reply.partial());
     CHECK(reply.failures_tolerated() == 2);

@@ -107,7 +107,7 @@ TEST_CASE("Spaces and quotes stay in a user name, with a warning", "[auth]") {
     CHECK(good(" a:" + PasswordHash::make_scram("x", ScramHash::Sha256)).find("a") == nullptr);
 }
 
-TEST_CASE("Stored users are read exactly, so that older nodes read what is stored", "[auth]") {
+TEST_CASE("Stored users are read exactly, so that all nodes read them alike", "[auth]") {
     const auto stored = [](const std::string& text) { return PasswordFile::parse(text, "u", 1); };
     const auto users = stored(line(" a") + line("a") + line(" #b") +
                               line("\xEF\xBB\xBF"

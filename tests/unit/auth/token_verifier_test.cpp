@@ -296,7 +296,7 @@ TEST_CASE("A proof outlives a new member of its key, but no other key or rule", 
     }
 }
 
-TEST_CASE("The mark that 0.5.0 stores in a will is still made and understood", "[auth][jwt]") {
+TEST_CASE("The mark that 0.5.0 stored in a will is understood", "[auth][jwt]") {
     const std::string secret(32, 's');
     const std::string jwk = R"({"k":")" + encode_base64(secret, Base64::Url) + R"(","kty":"oct"})";
     uint64_t stored = hash64(jwk);
@@ -304,12 +304,7 @@ TEST_CASE("The mark that 0.5.0 stores in a will is still made and understood", "
         stored = hash64(option, stored);
     const auto by = TokenVerifier::make({.username_claim = "sub"}, R"({"keys":[)" + jwk + "]}");
     CHECK(by->holds(stored));
-    const char* why = "";
-    const auto proof =
-        by->verify(SigningKey::of_secret(secret).token("HS256", R"({"sub":"a","exp":2000000})"),
-                   "c", kNow, why);
-    REQUIRE(proof != nullptr);
-    CHECK(proof->text_entry == stored);
+    CHECK_FALSE(by->holds(stored + 1));
 }
 
 TEST_CASE("Without an issuer, the URL of the keys tells whether they are public", "[auth][jwt]") {

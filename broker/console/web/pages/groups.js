@@ -53,9 +53,7 @@ async function load(group, after, signal) {
   const asked = { limit: PAGE_SIZE, after, group };
   if (group) {
     const replies = await collect("Shards/SubscriptionList", asked, signal);
-    // An older node lists all subscriptions.
-    const members = replies.flatMap((reply) => reply.subscriptions)
-      .filter(({ filter }) => filter === group);
+    const members = replies.flatMap((reply) => reply.subscriptions);
     return { replies, draw: () => memberTable(members) };
   }
   const replies = await collect("Shards/SharedQueueList", asked, signal);

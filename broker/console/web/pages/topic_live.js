@@ -118,7 +118,6 @@ export class LiveFeed {
   /** @param {v1.TopicWatchReply} reply */
   #takeExact({ entries }) {
     const node = this.#followed;
-    // A node of an older release also sends the topics below.
     const live = entries.find((entry) => entry.topic === node?.topic)?.live;
     if (!node || !live) return;
     this.#followedHasValue = true;
