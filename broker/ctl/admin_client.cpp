@@ -257,16 +257,15 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
         const grpc::StatusCode code = status.error_code();
         const std::string text = status.error_message();
         if (code == grpc::StatusCode::UNIMPLEMENTED)
-            return Refusal{
-                ExitCode::Failure,
-                text.empty() ? exchange.why_unknown(server, what.method) : plain_reason(text),
-                true};
+            return Refusal{ExitCode::Failure, text.empty()
+                                                  ? exchange.why_unknown(server, what.method)
+                                                  : plain_reason(text)};
         const bool from_grpc = std::ranges::any_of(
             kTransportErrors, [&text](std::string_view begin) { return text.starts_with(begin); });
         const std::string reason =
             text.empty() ? server + " failed the request without a reason" : plain_reason(text);
         if (!from_grpc && code != grpc::StatusCode::UNAVAILABLE)
-            return Refusal{exit_code_of(code), reason, false, code == grpc::StatusCode::ABORTED};
+            return Refusal{exit_code_of(code), reason, code == grpc::StatusCode::ABORTED};
         const bool connected = exchange.channel->GetState(false) == GRPC_CHANNEL_READY;
         if (code == grpc::StatusCode::DEADLINE_EXCEEDED && connected)
             return Refusal{ExitCode::Unavailable,

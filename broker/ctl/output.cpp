@@ -249,7 +249,7 @@ std::string cell_of(const std::string& field, const Json& entry, const Output& f
     const Json& value = entry.at(field);
     std::string raw = cell_of(value);
     if (!form.for_people()) return raw;
-    // Without a policy the session is not durable, or an older node does not report its limits.
+    // Without a policy the session is not durable.
     if (entry.value("queue_policy", "?").empty() && (raw == "0" || raw == "no") &&
         is_one_of(field,
                   {"queue_messages_max", "queue_bytes_max", "dropped", "evicted", "pace_delay_ms"}))

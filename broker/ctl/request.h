@@ -32,8 +32,7 @@ enum class ExitCode : uint8_t {
 struct Refusal {
     ExitCode code = ExitCode::Failure;
     std::string text;
-    bool unimplemented = false;  // by this server, or until the cluster is upgraded
-    bool aborted = false;        // another change has come between, and nothing was done
+    bool aborted = false;  // another change has come between, and nothing was done
 };
 
 template <typename T>

@@ -38,7 +38,6 @@ template <typename Reply>
 struct PagedList {
     const char* method;
     std::vector<std::string> columns;
-    std::function<std::optional<Refusal>(const Reply&)> check{};  // of each page
     std::function<void(Rows&)> adjust{};
 };
 
@@ -63,11 +62,8 @@ template <typename Reply, typename Asked>
         Reply::GetReflection()->ClearField(&all, field);
         return read;
     };
-    std::optional<Refusal> rejected;
     bool done = false;
     const auto add = [&] {
-        if (list.check) rejected = list.check(page);
-        if (rejected) return false;
         done = page.next().empty() || (asked.limit() != 0 && entries(page) >= asked.limit());
         // Another server than the one that fails goes on where that was.
         if (!done && asked.limit() != 0) asked.set_limit(asked.limit() - entries(page));
@@ -82,8 +78,7 @@ template <typename Reply, typename Asked>
     do {
         from = asked.after();
         refusal = client.call({list.method, {}, add, [&done] { return !done; }}, asked, page);
-    } while (!refusal && !rejected && !done && read && asked.after() != from);
-    if (rejected) return *rejected;
+    } while (!refusal && !done && read && asked.after() != from);
     if (done) refusal.reset();
     if (refusal && (whole || all.next().empty())) return *refusal;
     if (!flush()) return ExitCode::Failure;

@@ -1,7 +1,6 @@
 // Sends what `apply` wants to the cluster, which stages it and switches once.
 //
-// Thread: main. Errors: a Refusal; `unimplemented` from begin() if the cluster cannot stage, and
-// `aborted` if the caller is to begin again.
+// Thread: main. Errors: a Refusal; `aborted` if the caller is to begin again.
 #pragma once
 
 #include <optional>

@@ -59,7 +59,7 @@ void note_tenant_roles(const Command& command, Request& request) {
     }
 }
 
-// The server is sent stored names, because an older one would ignore a field for the tenant.
+// The server is sent stored names, because few requests have a field for the tenant.
 std::optional<Refusal> enter_tenant(AdminClient& client, Request& request) {
     if (request.tenant.name.empty()) return std::nullopt;
     v1::TenantShowRequest asked;

@@ -38,30 +38,6 @@ std::span<ImportedUser> first_batch(std::span<ImportedUser> users) {
     return users.first(count);
 }
 
-// For a cluster that has older nodes.
-std::optional<Refusal> send_singly(AdminClient& client, std::span<ImportedUser> batch,
-                                   bool dry_run) {
-    std::map<std::string, std::string> stored;
-    if (auto refusal = read_stored_users(client, stored)) return refusal;
-    for (ImportedUser& user : batch) {
-        v1::UserPutRequest put;
-        put.set_line(user.name + ":" + user.entry.value_or(""));
-        put.set_dry_run(dry_run);
-        v1::UserRemoveRequest remove;
-        remove.set_name(user.name);
-        remove.set_dry_run(dry_run);
-        v1::UserReply reply;
-        auto refusal = user.entry ? client.call({"Admin.UserPut"}, put, reply)
-                                  : client.call({"Admin.UserRemove"}, remove, reply);
-        if (refusal && user.entry)
-            refusal->text = TextLine{user.file, user.line, {}}.error(refusal->text).message;
-        if (refusal) return refusal;
-        user.change = stored.contains(user.name) ? "updated" : "created";
-        user.groups_before = stored[user.name];
-    }
-    return std::nullopt;
-}
-
 std::optional<Refusal> send_batch(AdminClient& client, std::span<ImportedUser> batch,
                                   ImportStep step, uint32_t& created) {
     const bool dry_run = step == ImportStep::Check || step == ImportStep::CheckForApply;
@@ -80,8 +56,7 @@ std::optional<Refusal> send_batch(AdminClient& client, std::span<ImportedUser> b
         line.set_number(user.line);
     }
     v1::UserImportReply reply;
-    if (auto refusal = client.call({"Admin.UserImport"}, asked, reply))
-        return refusal->unimplemented ? send_singly(client, batch, dry_run) : refusal;
+    if (auto refusal = client.call({"Admin.UserImport"}, asked, reply)) return refusal;
     if (reply.users_size() != std::ssize(batch))
         return Refusal{ExitCode::Failure, "the server sent an invalid response"};
     auto answer = reply.users().begin();
@@ -134,21 +109,7 @@ std::optional<Refusal> import_users(AdminClient& client, const Request& request,
     return std::nullopt;
 }
 
-std::optional<Refusal> read_stored_users(AdminClient& client,
-                                         std::map<std::string, std::string>& groups) {
-    v1::UserListRequest asked;
-    asked.set_limit(kUsersPerPage);
-    do {
-        v1::UserListReply page;
-        if (auto refusal = client.call({"Admin.UserList"}, asked, page)) return refusal;
-        for (const v1::User& user : page.users())
-            groups.emplace_hint(groups.end(), user.name(), user.groups());
-        asked.set_after(page.next());
-    } while (!asked.after().empty());
-    return std::nullopt;
-}
-
-// In mosquitto's form $6$, which every release reads.
+// In mosquitto's form $6$.
 GeneratedSecret generate_secret() {
     std::array<unsigned char, 16> random{};
     std::array<unsigned char, 8> salted{};

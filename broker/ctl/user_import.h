@@ -35,9 +35,6 @@ enum class ImportStep : uint8_t { Check, Store, CheckAndStore, CheckForApply };
                                                   ImportStep step);
 
 inline constexpr uint32_t kUsersPerPage = 2000;  // so that the longest fit into a reply
-// The groups by name, page by page.
-[[nodiscard]] std::optional<Refusal> read_stored_users(AdminClient& client,
-                                                       std::map<std::string, std::string>& groups);
 
 struct GeneratedSecret {
     std::string secret;  // 128 random bits

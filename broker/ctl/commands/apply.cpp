@@ -89,38 +89,6 @@ class Reconciler {
     }
     [[nodiscard]] bool drifts() const { return !changes_.empty(); }
 
-    // For a cluster that cannot stage. What belongs to the old state alone never meets the new
-    // lists, and the other way round.
-    Outcome carry_out() {
-        const bool new_lists = !lists_.put().empty() || !lists_.remove().empty();
-        for (const std::string& name :
-             new_lists || !users_.empty() ? outdated_publishers_ : std::vector<std::string>()) {
-            if (auto refusal = order("Connectors.ConnectorPause", name)) return refusal;
-            paused_.insert(name);
-        }
-        if (new_lists) {
-            if (auto refusal = lock_users()) return refusal;
-            v1::AclReply reply;
-            if (auto refusal = client_.call({"Admin.AclApply"}, lists_, reply)) return refusal;
-        }
-        if (auto refusal = import_users(client_, request_, users_, ImportStep::Store))
-            return refusal;
-        if (!connectors_.text().empty()) {
-            v1::ConnectorChangeReply reply;
-            if (auto refusal = client_.call({"Connectors.ConnectorPut"}, connectors_, reply))
-                return refusal;
-        }
-        for (const std::string& name : std::set(paused_)) {
-            if (std::ranges::count(pruned_, name) > 0) continue;
-            if (auto refusal = order("Connectors.ConnectorResume", name)) return refusal;
-            paused_.erase(name);
-        }
-        // Last, so that a connector under a new name misses no message.
-        return prune_connectors();
-    }
-
-    [[nodiscard]] const std::set<std::string>& paused() const { return paused_; }
-
     [[nodiscard]] ExitCode report() const {
         const bool people = request_.output.for_people();
         std::string text = changes_.empty() ? "no changes\n" : "";
@@ -210,7 +178,7 @@ class Reconciler {
         for (const ImportedUser& user : users)
             surplus.erase(user.name);
         std::erase_if(users, [](const ImportedUser& user) { return user.change == "unchanged"; });
-        // Removals first, so that old and new users are never valid together.
+        // Removals are listed first.
         const auto kept = std::ssize(users);
         for (const auto& [name, groups] : surplus)
             users.push_back({.name = name, .change = "removed", .groups_before = groups});
@@ -242,22 +210,12 @@ class Reconciler {
         return std::nullopt;
     }
 
-    // With a secret that nobody knows. A removal would let the next authentication method decide.
-    Outcome lock_users() {
-        const std::string hash = generate_secret().hash;
-        std::vector<ImportedUser> locked;
-        locked.reserve(users_.size());
-        for (const ImportedUser& user : users_)
-            locked.push_back(
-                {user.name, user.groups_before.empty() ? hash : hash + ":" + user.groups_before});
-        return import_users(client_, request_, locked, ImportStep::Store);
-    }
-
     Outcome plan_lists() {
         if (wanted_.lists.empty()) return std::nullopt;
         v1::AclListReply names;
         if (auto refusal = client_.call({"Admin.AclList"}, names)) return refusal;
         std::map<std::string, std::string> stored;
+        v1::AclApplyRequest trial;
         for (const v1::AclSummary& list : names.lists()) {
             v1::AclGetRequest asked;
             asked.set_name(list.name());
@@ -268,7 +226,7 @@ class Reconciler {
             const bool replaced =
                 wanted_.surplus_lists.contains(list.name()) && (own || list.owner().empty());
             if (((flags_.prune && own) || replaced) && !wanted_.lists.contains(list.name()))
-                lists_.add_remove(surplus_lists_.emplace_back(list.name()));
+                trial.add_remove(surplus_lists_.emplace_back(list.name()));
             if (own && !flags_.prune && wanted_.former_lists.contains(list.name()))
                 remark(
                     fmt::format("warning: the ACL list {} stays in force, and may be an earlier "
@@ -276,17 +234,15 @@ class Reconciler {
                                 list.name()));
         }
         for (const auto& [name, text] : wanted_.lists) {
-            if (stored[name] != text) (*lists_.mutable_put())[name] = text;
+            if (stored[name] != text) (*trial.mutable_put())[name] = text;
         }
         constexpr std::size_t kChangeBytesMax = 2U << 20U;  // the server's limit for a request
-        lists_.set_dry_run(true);
-        if (lists_.ByteSizeLong() > kChangeBytesMax)
+        trial.set_dry_run(true);
+        if (trial.ByteSizeLong() > kChangeBytesMax)
             return Refusal{ExitCode::Usage,
                            "the ACL lists that change exceed the limit of 2 MiB for one step"};
         v1::AclReply reply;
-        if (auto refusal = client_.call({"Admin.AclApply"}, lists_, reply)) return refusal;
-        lists_.set_dry_run(false);
-        if (reply.changed().empty()) lists_.Clear();
+        if (auto refusal = client_.call({"Admin.AclApply"}, trial, reply)) return refusal;
         for (const auto& [name, text] :
              std::map<std::string, std::string>(reply.changed().begin(), reply.changed().end()))
             note("acl", name, stored[name], text);
@@ -301,32 +257,27 @@ class Reconciler {
 
     Outcome plan_connectors() {
         if (wanted_.connectors.empty()) return std::nullopt;
-        connectors_.set_file(wanted_.connectors.begin()->first);
-        connectors_.set_text(wanted_.connectors.begin()->second);
-        connectors_.mutable_more_files()->insert(std::next(wanted_.connectors.begin()),
-                                                 wanted_.connectors.end());
-        v1::ConnectorPutRequest trial = connectors_;
+        v1::ConnectorPutRequest trial;
+        trial.set_file(wanted_.connectors.begin()->first);
+        trial.set_text(wanted_.connectors.begin()->second);
+        trial.mutable_more_files()->insert(std::next(wanted_.connectors.begin()),
+                                           wanted_.connectors.end());
         trial.set_dry_run(true);
         trial.set_show_definitions(true);
         v1::ConnectorChangeReply reply;
         if (auto refusal = client_.call({"Connectors.ConnectorPut"}, trial, reply)) return refusal;
         for (const std::string& warning : reply.warnings())
             remark("warning: " + warning);
-        const std::size_t earlier = changes_.size();
         std::set<std::string> defined;
         for (const v1::ConnectorChangeReply::Entry& each : reply.connectors()) {
-            // It has read only the first file, so the others' connectors would be pruned.
-            if (each.definition().empty())
-                return Refusal{ExitCode::Conflict, "the server runs an older version; upgrade it"};
             defined.insert(each.name());
             v1::ConnectorShowReply stored;
             if (auto refusal =
                     each.change() == "updated" ? show(each.name(), stored) : std::nullopt)
                 return refusal;
             if (each.change() != "unchanged")
-                note_connector(each.name(), stored, each.definition());
+                note("connector", each.name(), stored.definition(), each.definition());
         }
-        if (changes_.size() == earlier) connectors_.Clear();
         v1::ConnectorListReply all;
         if (auto refusal =
                 flags_.prune ? client_.call({"Connectors.ConnectorList"}, all) : std::nullopt)
@@ -338,26 +289,9 @@ class Reconciler {
                 continue;
             v1::ConnectorShowReply stored;
             if (auto refusal = check_prunable(each.name(), stored)) return refusal;
-            note_connector(pruned_.emplace_back(each.name()), stored, "");
+            note("connector", pruned_.emplace_back(each.name()), stored.definition(), "");
         }
         return std::nullopt;
-    }
-
-    Outcome order(const char* method, const std::string& name) {
-        v1::ConnectorRequest asked;
-        asked.set_name(name);
-        v1::ConnectorChangeReply reply;
-        return client_.call({method}, asked, reply);
-    }
-
-    void note_connector(const std::string& name, const v1::ConnectorShowReply& stored,
-                        const std::string& after) {
-        note("connector", name, stored.definition(), after);
-        const std::set<std::string> silent{"",       "history",     "kafka",    "postgres",
-                                           "paused", "quarantined", "withdrawn"};
-        if (!silent.contains(stored.connector().kind()) &&
-            !silent.contains(stored.connector().state()))
-            outdated_publishers_.push_back(name);
     }
 
     Outcome show(const std::string& name, v1::ConnectorShowReply& stored) {
@@ -377,16 +311,6 @@ class Reconciler {
                         held > 0 ? "holds " + counted(held, "message") : "may hold messages")};
     }
 
-    Outcome prune_connectors() {
-        for (const std::string& name : pruned_) {
-            v1::ConnectorShowReply stored;
-            if (auto refusal = check_prunable(name, stored)) return refusal;
-            if (auto refusal = order("Connectors.ConnectorRemove", name)) return refusal;
-            paused_.erase(name);
-        }
-        return std::nullopt;
-    }
-
     const ApplyFlags& flags_;
     const DesiredState& wanted_;
     AdminClient& client_;
@@ -395,23 +319,9 @@ class Reconciler {
     std::vector<std::string> pruned_tenants_;
     std::vector<v1::DeclaredQueueRequest> pruned_queues_;
     std::vector<std::string> surplus_lists_;
-    v1::AclApplyRequest lists_;
-    v1::ConnectorPutRequest connectors_;
     std::vector<std::string> pruned_;
-    std::vector<std::string> outdated_publishers_;  // connectors that change or go, and may publish
-    std::set<std::string> paused_;
     std::vector<Change> changes_;
 };
-
-std::optional<Refusal> carry_out_in_steps(Reconciler& reconciler) {
-    std::optional<Refusal> refusal = reconciler.carry_out();
-    if (!refusal) return refusal;
-    refusal->text += ". The files may be applied in part; repeat the command";
-    for (const std::string& name : reconciler.paused())
-        refusal->text +=
-            fmt::format(". Connector {0} is paused until `quoratectl connector resume {0}`", name);
-    return refusal;
-}
 
 v1::ApplyBeginRequest options_of(const ApplyFlags& flags, const DesiredState& wanted,
                                  bool dry_run) {
@@ -447,23 +357,14 @@ Answer<ExitCode> apply_once(const ApplyFlags& flags, const DesiredState& wanted,
                             AdminClient& client, const Request& request) {
     StagedApply staged(client, request);
     std::optional<Refusal> refusal = staged.begin(options_of(flags, wanted, request.dry_run));
-    const bool stages = !refusal;
-    if (refusal && !refusal->unimplemented) return *refusal;
-    if (!stages && !flags.owner.empty())
-        return Refusal{ExitCode::Conflict,
-                       "--owner needs feature level 17; upgrade all nodes first"};
-    if (!stages && (!wanted.tenants.empty() || !wanted.queues.empty()))
-        return Refusal{ExitCode::Conflict,
-                       fmt::format("{} need feature level 17; upgrade all nodes first",
-                                   wanted.tenants.empty() ? "declared queues" : "tenants")};
+    if (refusal) return *refusal;
     Reconciler reconciler(flags, wanted, client, request);
     refusal = reconciler.plan();
     // It may have read parts of two states.
-    if (refusal && stages && refusal->code != ExitCode::Unavailable)
+    if (refusal && refusal->code != ExitCode::Unavailable)
         refusal = staged.overtaken().value_or(*refusal);
     const Removals removals = reconciler.removals();
-    if (!refusal && stages) refusal = staged.carry_out(wanted, removals);
-    if (!refusal && !stages && !request.dry_run) refusal = carry_out_in_steps(reconciler);
+    if (!refusal) refusal = staged.carry_out(wanted, removals);
     if (!refusal && !request.dry_run && !wanted.queues.empty())
         refusal = await_queues(client, request);
     if (refusal) return *refusal;

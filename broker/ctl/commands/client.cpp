@@ -19,7 +19,7 @@ namespace {
 
 constexpr uint32_t kNever = 0xFFFFFFFF;
 
-// Of `client show`. What an older node does not report is left out.
+// Of `client show`. What the session's shard has not reported is left out.
 void add_flow_rows(const v1::Client& client, const Output& form, Rows& out) {
     const auto add = [&out](const char* what, const std::string& value) {
         out.rows.push_back({what, value});

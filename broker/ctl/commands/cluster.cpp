@@ -39,7 +39,6 @@ const char* check_goal(const std::string& text) {
 std::vector<std::string> warnings_of_overview(AdminClient& client) {
     v1::OverviewReply overview;
     std::vector<std::string> out;
-    // An older server has no overview.
     if (client.call({"Overview.ClusterOverview"}, overview)) return out;
     for (const v1::Problem& problem : overview.problems())
         out.push_back(problem.severity() + ": " + problem.text());

@@ -179,7 +179,7 @@ Answer<ExitCode> set_options(AdminClient& client, const Request& request) {
             return Refusal{
                 ExitCode::Usage,
                 request.file + ": expected YAML in UTF-8; to unset all options, apply {}"};
-        // A node of an earlier release would drop a second document in silence.
+        // Only here can a mistake be named with its file.
         if (const Status valid = broker::check_yaml({text, request.file}); !valid)
             return Refusal{ExitCode::Usage, valid.error().message};
         asked.set_replace(true);

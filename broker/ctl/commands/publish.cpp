@@ -242,10 +242,9 @@ class Client {
         note_progress();
         const bool commands = !request_.mqtt.target.empty();
         // Such a broker has taken the prefix for an ordinary topic.
-        if (ack.reason == ReasonCode::NoMatchingSubscribers && (commands || request_.mqtt.delay)) {
+        if (ack.reason == ReasonCode::NoMatchingSubscribers && !commands && request_.mqtt.delay) {
             return Error{ErrorCode::Io,
-                         commands ? "the broker does not know commands; upgrade it"
-                                  : "the broker does not delay messages; set mqtt.delayed_publish"};
+                         "the broker does not delay messages; set mqtt.delayed_publish"};
         }
         const auto why = ack.properties.text(mqtt::PropertyId::ReasonString);
         if (commands && why && why->starts_with("no session"))

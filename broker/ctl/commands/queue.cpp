@@ -59,11 +59,6 @@ Answer<ExitCode> show_queue(AdminClient& client, const Request& request) {
         "Shards.QueueShow", {"number", "topic", "qos", "bytes", "state", "seconds_left"}};
     add_origin_columns(list.columns, request.output);
     if (request.clients.shared) list.columns.emplace_back("part");
-    list.check = [&asked](const v1::QueueShowReply& page) -> std::optional<Refusal> {
-        const bool ignored = page.scanned() == 0 && !page.messages().empty();
-        if (!ignored || (asked.topic().empty() && !asked.newest_first())) return std::nullopt;
-        return Refusal{ExitCode::Failure, "this server ignores --topic and --newest; upgrade it"};
-    };
     list.adjust = [](Rows& rows) {
         rows.sort = false;
         name_sender_column(rows);

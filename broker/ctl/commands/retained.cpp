@@ -17,7 +17,7 @@ namespace {
 
 Answer<ExitCode> list_retained(AdminClient& client, const Request& request) {
     PagedList<v1::RetainedListReply> list{
-        "Shards.RetainedList", {"topic", "qos", "bytes", "seconds_left"}, {}, name_sender_column};
+        "Shards.RetainedList", {"topic", "qos", "bytes", "seconds_left"}, name_sender_column};
     add_origin_columns(list.columns, request.output);
     return list_pages(client, request, list_request(request), list);
 }

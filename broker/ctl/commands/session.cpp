@@ -13,18 +13,6 @@ namespace {
 
 constexpr uint32_t kSessionsPerBatch = 500;
 
-// An older server ignores the time away and lists all sessions: that is a Conflict.
-std::optional<Refusal> check_time_away(const v1::ListRequest& asked,
-                                       const v1::SessionListReply& page) {
-    for (const v1::Session& each : page.sessions()) {
-        if (each.away_seconds() >= asked.away_seconds_min()) continue;
-        return Refusal{ExitCode::Conflict,
-                       "--away-for: the server is an older version that does not know how long "
-                       "sessions have been offline"};
-    }
-    return std::nullopt;
-}
-
 // Scripts read CSV by position, so without a new option it has no new column.
 Answer<ExitCode> list_sessions(AdminClient& client, const Request& request) {
     std::vector<std::string> columns{"client_id",    "user",          "node",  "durable",
@@ -32,12 +20,8 @@ Answer<ExitCode> list_sessions(AdminClient& client, const Request& request) {
     if (request.clients.away_seconds != 0 ||
         (request.clients.away && request.output == OutputForm::Table))
         columns.emplace_back("away_seconds");
-    const v1::ListRequest asked = list_request(request);
-    const auto check = [&asked](const v1::SessionListReply& page) {
-        return check_time_away(asked, page);
-    };
-    return list_pages<v1::SessionListReply>(client, request, asked,
-                                            {"Shards.SessionList", columns, check});
+    return list_pages<v1::SessionListReply>(client, request, list_request(request),
+                                            {"Shards.SessionList", columns});
 }
 
 Answer<ExitCode> show_session(AdminClient& client, const Request& request) {
@@ -57,8 +41,7 @@ std::optional<Refusal> list_batch(AdminClient& client, const v1::ListRequest& as
         batch.set_next(page.next());
         return true;
     };
-    auto refusal = client.call({"Shards.SessionList", {}, add}, asked, page);
-    return refusal ? refusal : check_time_away(asked, batch);
+    return client.call({"Shards.SessionList", {}, add}, asked, page);
 }
 
 bool by_owner(const ClientQuery& query) {

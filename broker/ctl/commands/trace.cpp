@@ -29,7 +29,6 @@ std::string receivers_text(const v1::TraceLine& line, bool queued) {
 }
 
 std::string outcome_text(const v1::TraceLine& line) {
-    if (line.outcome().empty()) return "outcome not reported: the node has an older version";
     std::string out = line.outcome();
     if (line.queued_for() > 0)
         out += (out == "queued" ? " for " : ", but queued for ") + receivers_text(line, true);

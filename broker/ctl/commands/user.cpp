@@ -97,7 +97,6 @@ struct PutFlags {
 
 Answer<ExitCode> put_without_password(const PutFlags& flags, AdminClient& client,
                                       const Request& request) {
-    // An older server lacks this method, and would ignore `no_password` and keep the password.
     v1::UserShowRequest shown;
     shown.set_name(request.name);
     v1::User before;

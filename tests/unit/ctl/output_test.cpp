@@ -82,7 +82,7 @@ TEST_CASE("a table is sorted and has names and units, while CSV stays raw", "[ct
     CHECK(listed_as(reply, columns, named(OutputForm::Name)) == "c10\nc9\nc11\n");
 }
 
-TEST_CASE("a queue on an older node is listed without the figures that it lacks", "[ctl]") {
+TEST_CASE("a session that is not durable is listed without the limits of a queue", "[ctl]") {
     v1::SessionListReply reply = sessions_of({"a", "b"});
     reply.mutable_sessions(0)->set_queue_policy("pace");
     reply.mutable_sessions(0)->set_queue_messages_max(400);
