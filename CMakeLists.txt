@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(quorate LANGUAGES CXX)
 # The version of the programs and the package. A test keeps helm/quorate/Chart.yaml equal to it.
-set(QUORATE_VERSION 0.6.0)
+set(QUORATE_VERSION 0.7.0-dev)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/deploy/cmake")
 include(QuorateMemory)

@@ -2,8 +2,8 @@ apiVersion: v2
 name: quorate
 description: A clustered MQTT broker that acknowledges only what a quorum holds
 type: application
-version: 0.6.0
-appVersion: "0.6.0"
+version: 0.7.0-dev
+appVersion: "0.7.0-dev"
 kubeVersion: ">=1.25.0-0"
 keywords: [mqtt, broker, iot, raft]
 annotations:
