@@ -3,7 +3,6 @@
 # `N passed, N failed, N skipped`; the exit code is 0 only if none failed.
 #
 #   tests/run.sh                    style, unit tests, simulations, system and cluster tests
-#   tests/run.sh ci [PART]          what .ci/run runs after that, or its part plain or sanitized
 #   tests/run.sh sample [NAME ...]  jobs that CI omits, drawn by the seed; all suites, or these
 #   tests/run.sh all [PART ...]     everything with new seeds, or these parts of it
 #   tests/run.sh NAME ...           these suites or jobs: unit asan/cluster 'system/test_auth*'
@@ -13,7 +12,8 @@
 #   --minutes N      how long the jobs of `sample` take, after their builds; default 45
 #   --repeat N       run each job N times
 #   --strict         fail for a compiler warning, or a skip that runner/skips.txt does not list
-#   --no-repeats     leave out the jobs that `ci` runs under ASan
+#   --ci             add the rest of CI, in CI's order and with its deadline; with NAME, run only
+#                    CI's part plain or sanitized, or these jobs as CI runs them
 #   --record-times   write the jobs' times to tests/runner/times.txt
 #
 # Each job's output is in build/test-logs/. docs/testing.md lists the suites and the variables.
@@ -28,10 +28,11 @@ esac
 packages=--quick-tests
 for argument in "$@"; do
     case "$argument" in
+        --ci) packages=--tests ;;
         -* | [0-9]* | style | unit* | sim* | seeds*) ;;
         *) packages=--tests ;;
     esac
 done
 deploy/install-deps.sh "$packages"
 PATH+=:$PWD/build-tools/prometheus/usr/bin
-exec /usr/bin/python3 tests/runner/main.py "$@"
+exec /usr/bin/python3 tests/runner/main.py --elapsed "$SECONDS" "$@"

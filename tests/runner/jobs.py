@@ -13,10 +13,9 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILD = ROOT / os.environ.get("QUORATE_BUILD_DIR", "build")
 LOGS = BUILD / "test-logs"
-COSTS_LOG = "costs.txt"  # Each run appends the times of its jobs and builds to this file in LOGS.
 CORES = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or len(os.sched_getaffinity(0)))
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorate")
-TIMES, COLD_TIMES, LOCAL_TIMES = HERE / "times.txt", HERE / "cold_times.txt", CACHE / "times.txt"
+TIMES, LOCAL_TIMES = HERE / "times.txt", CACHE / "times.txt"
 PYTHON = "/usr/bin/python3"
 
 
@@ -97,9 +96,9 @@ def read_list(path: Path) -> dict[str, str]:
 class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
-    HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times and by cold.py. "
-              "Builds, clean roots, kubernetes, search and upgrade, which CI omits, may be "
-              "estimates. cold_times.txt has the builds of CI.\n")
+    HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times. Builds, clean "
+              "roots, kubernetes, search and upgrade may be estimates. Those of builds are with "
+              "empty caches.\n")
     UNKNOWN = Cost(20, 10)
     CPU_FACTORS = {"asan": 2, "tsan": 4}
 

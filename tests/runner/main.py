@@ -3,19 +3,22 @@
 import argparse
 import concurrent.futures as futures
 import contextlib
+import dataclasses
 import os
 import random
 import re
 import signal
+import subprocess
 import sys
 import time
 from pathlib import Path
 
+import deadline
 import plans
 import sample
 import speed
 from builds import ConfigureError, with_builds
-from jobs import COLD_TIMES, CORES, COSTS_LOG, HERE, LOCAL_TIMES, LOGS, TIMES
+from jobs import CORES, HERE, LOCAL_TIMES, LOGS, ROOT, TIMES
 from jobs import Cost, Costs, Job, Kind, matches, read_list
 from load import LoadMeter
 from process import GRACE_SECONDS, Outcome, Process
@@ -39,14 +42,20 @@ def run(schedule: Schedule, report: Report, logs: Path) -> None:
     with futures.ThreadPoolExecutor(max(1, len(schedule.waiting))) as pool:
         try:
             while schedule.waiting or schedule.running:
-                free_cores = load.free_cores()
-                if schedule.becomes_crowded(free_cores, time.monotonic()):
+                free_cores, now = load.free_cores(), time.monotonic()
+                if schedule.becomes_crowded(free_cores, now):
                     # Only root could raise the priority of a process that already runs.
                     print("other programs use all processors, so builds and simulations start "
                           "again at the usual priority; the run takes longer", flush=True)
                     stopped = set(processes)
                     for process in processes.values():
                         process.signal(signal.SIGTERM)
+                for future, process in processes.items():
+                    if schedule.deadline.stops(process.job, now):
+                        stopped.add(future)
+                        ignored = schedule.deadline.stops(process.job, now - GRACE_SECONDS)
+                        process.signal(signal.SIGKILL if ignored else signal.SIGTERM)
+                report.not_reached += schedule.expire(now)
                 for job in schedule.start(free_cores):
                     process = Process(job, logs, competes=schedule.crowded)
                     processes[pool.submit(process.wait)] = process
@@ -68,20 +77,22 @@ def run(schedule: Schedule, report: Report, logs: Path) -> None:
                 futures.wait(processes, GRACE_SECONDS)
 
 
-def rerun_alone(outcomes: list[Outcome], logs: Path) -> dict[str, str]:
+def rerun_alone(outcomes: list[Outcome], logs: Path, until: float) -> dict[str, str]:
     """Labels each failed job that had deadlines and neighbours. It has failed either way."""
     timed = [each for each in outcomes if each.job.kind is Kind.TIMED and each.log]
-    labels, left = {}, float(RERUN_SECONDS_MAX)
+    labels, left = {}, min(RERUN_SECONDS_MAX, until - time.monotonic())
     for each in timed if len(timed) > 1 else ():
         if each.tally.failed and each.cost.seconds <= left:
             print(f"running {each.job.name} again, alone", flush=True)
-            process = Process(each.job, logs)
+            limit = min(each.job.seconds_max, max(0, until - time.monotonic()))
+            process = Process(dataclasses.replace(each.job, seconds_max=limit), logs)
             try:
                 again = process.wait()
             finally:
                 process.signal(signal.SIGTERM)
             left -= again.cost.seconds
-            labels[each.job.name] = "fails alone too" if again.tally.failed else "passes alone"
+            if time.monotonic() < until:
+                labels[each.job.name] = "fails alone too" if again.tally.failed else "passes alone"
     return labels
 
 
@@ -98,10 +109,10 @@ def compiler_warnings(outcomes: list[Outcome]) -> list[str]:
             for line in COMPILER_WARNING.findall(each.log.read_text("utf-8", "replace"))]
 
 
-def record_times(outcomes: list[Outcome], logs: Path, commit: bool) -> None:
-    """For this machine, for cold.py and, with `commit`, in times.txt."""
-    sound = [each for each in outcomes if each.log and not each.tally.failed]
-    tests = {each.job.name: each.cost for each in sound if each.tally.passed}
+def record_times(outcomes: list[Outcome], commit: bool) -> None:
+    """For this machine and, with `commit`, in times.txt."""
+    tests = {each.job.name: each.cost for each in outcomes
+             if each.tally.passed and not each.tally.failed}
     local, committed = Costs(LOCAL_TIMES), Costs(TIMES)
     with contextlib.suppress(OSError):  # a home directory may be read-only
         local.record(tests)
@@ -109,10 +120,12 @@ def record_times(outcomes: list[Outcome], logs: Path, commit: bool) -> None:
         print(f"recording in {TIMES.name}, whose machine takes "
               f"{speed.slowdown(committed.known, local.known):.1f} times as long as this one")
         committed.record(speed.on_reference(tests, committed.known, local.known))
-    logs.mkdir(parents=True, exist_ok=True)
-    with (logs / COSTS_LOG).open("a", encoding="utf-8") as log:
-        log.writelines(f"{each.job.name} {each.cost.seconds:.1f} {each.cost.cpu_seconds:.1f}\n"
-                       for each in sound)
+
+
+def head_commit() -> str:
+    """Empty outside a clone."""
+    return subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True,
+                          check=False).stdout.strip()
 
 
 def announce(title: str, jobs: list[Job], costs: Costs) -> None:
@@ -144,17 +157,20 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
         if job not in left_out and any(each.name in job.after for each in left_out):
             left_out.append(job)
     jobs = with_builds([job for job in chosen if job not in left_out])
-    costs = Costs(COLD_TIMES, TIMES, LOCAL_TIMES)
+    costs = Costs(TIMES, LOCAL_TIMES)
     announce(title, jobs, costs)
     if options.list:
         print(*(f"  {job.name}" for job in jobs), sep="\n")
         return Tally()
-    report = Report(jobs + left_out)
+    report = Report(jobs + left_out, options.started if options.ci else None)
     for job in left_out:
         report.add(Outcome(job, Tally(skips=("all: left out by QUORATE_SKIP",)), NO_COST, None))
-    schedule = Schedule(jobs, costs, CORES)
+    due = (deadline.for_ci(jobs, head_commit(), options.started) if options.ci
+           else deadline.Deadline())
+    schedule = Schedule(jobs, costs, CORES, due)
     run(schedule, report, logs)
-    report.close(rerun_alone(report.outcomes, logs / "alone"))
+    report.close(rerun_alone(report.outcomes, logs / "alone", due.stop),
+                 "tests/run.sh --ci" if options.ci else "tests/run.sh")
     total = sum((each.tally for each in report.outcomes), Tally())
     if options.strict:
         for name in unlisted_skips(report.outcomes, list(read_list(HERE / "skips.txt"))):
@@ -165,7 +181,7 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
             total += Tally(failed=1)
     # Times from a crowded machine would make later runs start too many jobs at once.
     if not schedule.crowded:
-        record_times(report.outcomes, logs, options.record_times)
+        record_times(report.outcomes, options.record_times)
     elif options.record_times:
         print("FAILED: no times were recorded, because other programs used all processors")
         total += Tally(failed=1)
@@ -174,13 +190,15 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/run.sh", add_help=False)
-    for flag in ("--list", "--strict", "--no-repeats", "--record-times"):
+    for flag in ("--list", "--strict", "--ci", "--record-times"):
         parser.add_argument(flag, action="store_true")
     parser.add_argument("--seed", type=int, default=os.environ.get("QUORATE_SEED"))
     parser.add_argument("--repeat", type=int, default=1)
     parser.add_argument("--minutes", type=int)
+    parser.add_argument("--elapsed", type=int, default=0)  # the seconds that run.sh has used
     parser.add_argument("names", nargs="*")
     options = parser.parse_intermixed_args()
+    options.started = time.monotonic() - options.elapsed
     for flag, value in ("--repeat", options.repeat), ("--minutes", options.minutes):
         if value is not None and value < 1:
             parser.error(f"{flag} is {value}; expected 1 or more")
@@ -190,12 +208,11 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--minutes applies only to tests/run.sh sample")
     if options.seed is not None and not 0 <= options.seed < 2 ** 32:
         parser.error(f"the seed is {options.seed}; expected 0 to {2 ** 32 - 1}")
-    if options.no_repeats and options.names:
-        parser.error("--no-repeats applies only to tests/run.sh without names")
-    for command, parts in ("all", plans.PARTS), ("ci", plans.CI_PARTS):
-        for part in options.names[1:] if options.names[:1] == [command] else ():
-            if part not in parts:
-                parser.error(f"{part} is not a part of {command}; the parts are {' '.join(parts)}")
+    if options.ci and options.names[:1] in (["all"], ["sample"]):
+        parser.error(f"--ci does not apply to tests/run.sh {options.names[0]}")
+    for part in options.names[1:] if options.names[:1] == ["all"] else ():
+        if part not in plans.PARTS:
+            parser.error(f"{part} is not a part of all; the parts are {' '.join(plans.PARTS)}")
     return options
 
 
@@ -214,14 +231,12 @@ def main() -> int:
         chosen = {f"all {name}": plans.PARTS[name] for name in names[1:] or plans.PARTS}
     elif names[:1] == ["sample"]:
         chosen = {"sample": plans.Plan(tuple(names[1:] or ["*"]), beyond_ci=True)}
-    elif names == ["ci"]:
-        chosen = {"the rest of CI": plans.CI}
-    elif names[:1] == ["ci"]:
-        chosen = {f"ci {name}": plans.CI_PARTS[name] for name in names[1:]}
+    elif options.ci and len(names) == 1 and names[0] in plans.CI_PARTS:
+        chosen = {f"CI, {names[0]}": plans.CI_PARTS[names[0]]}
     elif names:
-        chosen = {"tests": plans.Plan(tuple(names))}
+        chosen = {"tests": plans.Plan(tuple(names), for_ci=options.ci)}
     else:
-        chosen = {"tests": plans.QUICK_IN_CI if options.no_repeats else plans.QUICK}
+        chosen = {"CI": plans.CI} if options.ci else {"tests": plans.QUICK}
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _frame: sys.exit(128 + received))
     total = Tally()

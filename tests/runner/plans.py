@@ -18,11 +18,11 @@ class Plan:
     take: tuple[str, ...]
     leave: tuple[str, ...] = ()
     beyond_ci: bool = False  # also leaves out what CI runs
-    for_ci: bool = False  # see Suites
+    for_ci: bool = False  # see Suites and deadline.py
 
     def has(self, name: str) -> bool:
         return (matches(name, self.take) and not matches(name, self.leave)
-                and not (self.beyond_ci and in_ci(name)))
+                and not (self.beyond_ci and CI.has(name)))
 
 
 def plan(take: str, leave: str = "") -> Plan:
@@ -38,15 +38,13 @@ SANITIZED = tuple(read_list(HERE / "ci_sanitized.txt"))
 # CI runs these jobs under ASan, so it does not run them against the release build as well.
 REPEATS = tuple(name for name in (each.removeprefix("asan/") for each in SANITIZED)
                 if not matches(name, read_list(HERE / "ci_twice.txt")))
-# .ci/run runs this plan, and then CI.
-QUICK_IN_CI = Plan(QUICK.take, QUICK.leave + REPEATS)
 # The two parts of CI can run on two machines. Only the first needs the test programs of the
 # release build, and only the second needs the sanitized build.
 CI_PARTS = {
-    "plain": Plan((*CI_ONLY, "cluster-conformance", "quic-conformance", "interop", "helm",
+    "plain": Plan((*QUICK_SUITES, "cluster-conformance", "quic-conformance", "interop", "helm",
                    "tenant-conformance/3/*_subscribe", "tenant-conformance/3/*_wills",
                    "chaos/selftest", "chaos/kill", "accounting/selftest", "accounting/fixed"),
-                  ALL_ONLY + REPEATS, for_ci=True),
+                  ALL_ONLY + MORE_SEEDS + REPEATS, for_ci=True),
     "sanitized": Plan((*SANITIZED, "asan/seeds", "lint"), ALL_ONLY, for_ci=True),
 }
 CI = Plan(CI_PARTS["plain"].take + CI_PARTS["sanitized"].take, CI_PARTS["plain"].leave, for_ci=True)
@@ -84,10 +82,6 @@ PARTS = {
     "debian-12": plan("clean-root/bookworm"),
     "debian-13": plan("clean-root", "clean-root/bookworm"),
 }
-
-
-def in_ci(name: str) -> bool:
-    return QUICK_IN_CI.has(name) or CI.has(name)
 
 
 def select(chosen: Plan, seed: int) -> list[Job]:

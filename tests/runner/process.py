@@ -32,7 +32,7 @@ class Process:
     gets the usual priority too."""
 
     def __init__(self, job: Job, logs: Path, competes: bool = False) -> None:
-        self._job = job
+        self.job = job
         self._log = logs / f"{job.name}.log"
         self._log.parent.mkdir(parents=True, exist_ok=True)
         for stale in self._sanitizer_reports():
@@ -59,7 +59,7 @@ class Process:
                 os.killpg(self._child.pid, number)
 
     def wait(self) -> Outcome:
-        late = not self._ends_within(self._job.seconds_max)
+        late = not self._ends_within(self.job.seconds_max)
         if late:
             self.signal(signal.SIGTERM)
             self._ends_within(GRACE_SECONDS)
@@ -72,13 +72,13 @@ class Process:
             for report in reports:
                 out.write(report.read_bytes())
             if late:
-                out.write(f"\nFAIL: the job took more than {self._job.seconds_max} s\n".encode())
-        tally = self._job.read(self._child.returncode,
-                               self._log.read_text(encoding="utf-8", errors="replace"))
+                out.write(f"\nFAIL: the job took more than {self.job.seconds_max} s\n".encode())
+        tally = self.job.read(self._child.returncode,
+                              self._log.read_text(encoding="utf-8", errors="replace"))
         found = any(SANITIZER_REPORT.search(report.read_bytes()) for report in reports)
         if (late or found) and not tally.failed:
             tally += Tally(failed=1)
-        return Outcome(self._job, tally, cost, self._log)
+        return Outcome(self.job, tally, cost, self._log)
 
     def _ends_within(self, seconds: float) -> bool:
         """Does not reap the process, so the ID of its group cannot be reused yet."""

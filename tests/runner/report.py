@@ -1,4 +1,4 @@
-"""What a run prints: an estimate, progress, failures, skips and the slowest files."""
+"""What a run prints: an estimate, progress, failures, skips, the slowest files and its time."""
 
 import collections
 import math
@@ -7,7 +7,8 @@ import re
 import time
 from pathlib import Path
 
-from jobs import ROOT, Job, Kind
+from deadline import LINTERS
+from jobs import CORES, ROOT, Job, Kind
 from process import Outcome
 from tally import Tally
 
@@ -53,11 +54,13 @@ def causes(log: Path) -> list[str]:
 class Report:
     """Of one plan."""
 
-    def __init__(self, jobs: list[Job]) -> None:
+    def __init__(self, jobs: list[Job], started: float | None = None) -> None:
         self.outcomes: list[Outcome] = []
+        self.not_reached: list[Job] = []
         self._count = len(jobs)
         self._left = collections.Counter(job.suite for job in jobs)
-        self._started = self._shown = time.monotonic()
+        self._shown = time.monotonic()
+        self._started = self._shown if started is None else started
 
     def add(self, outcome: Outcome) -> None:
         self.outcomes.append(outcome)
@@ -79,8 +82,8 @@ class Report:
             self._say(f"{len(self.outcomes)} of {self._count} done, about {minutes(seconds_left)} "
                       f"left; running {', '.join(job.name for job in running)}")
 
-    def close(self, labels: dict[str, str]) -> None:
-        """`labels` are remarks on failed jobs, by name."""
+    def close(self, labels: dict[str, str], command: str = "tests/run.sh") -> None:
+        """`labels` are remarks on failed jobs, by name. `command` runs jobs as this run did."""
         for outcome in self.outcomes:
             for skip in outcome.tally.skips:
                 print(f"skipped in {outcome.job.name}: {skip}")
@@ -91,15 +94,24 @@ class Report:
         for each in sorted(tests, key=self._duration, reverse=True)[:SLOWEST]:
             print(f"  {clock(each.cost.seconds):>6} {clock(each.cost.cpu_seconds):>6}  "
                   f"{each.job.name}")
+        if self.not_reached:
+            print(f"{len(self.not_reached)} jobs were not reached, or were stopped at the "
+                  f"deadline; to run them: {command}",
+                  *sorted(job.name for job in self.not_reached))
         if failed := {each.job.name: each.log for each in self.outcomes
                       if each.tally.failed and each.log}:
             print("what failed:")  # again, because a long CI log is cut in the middle
             for name, log in failed.items():
                 print(f"  {name} ({labels[name]})" if name in labels else f"  {name}",
                       *(f"    {line}" for line in causes(log)), sep="\n")
-            print("to repeat what failed: tests/run.sh", *failed)
+            print("to repeat what failed:", command, *failed)
         used = sum(each.cost.cpu_seconds for each in self.outcomes)
-        self._say(f"done, {clock(used)} of CPU time")
+        # They overlap with the tests, so their elapsed time would say little.
+        building = sum(each.cost.cpu_seconds for each in self.outcomes
+                       if each.job.kind is Kind.BUILD or each.job.suite in LINTERS)
+        self._say(f"done in {(time.monotonic() - self._started) / 60:.1f} minutes, of which builds "
+                  f"and linters took {building / CORES / 60:.1f} ({clock(building)} of "
+                  f"{clock(used)} of CPU time, on {CORES} cores)")
 
     @staticmethod
     def _duration(outcome: Outcome) -> float:

@@ -9,13 +9,14 @@ import re
 import select
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from unittest import mock
 
 import builds
 import cases
-import cold
+import deadline
 import load
 import main as runner
 import plans
@@ -31,10 +32,6 @@ from schedule import Schedule
 from tally import Tally
 
 PART_SECONDS_MAX = 30 * 60
-QUICK_SECONDS_MAX, CI_SECONDS_MAX = 15 * 60, 40 * 60
-COLD_CI_SECONDS_MAX = 80 * 60  # CI is stopped after 90 minutes, and CPU time leaves out the waits
-FAILOVER = re.compile(r"\.kill\(|\.pause\(|_kill\(|\bFaults\b")
-MANY_NODES = ("cluster", "sim", "chaos", "accounting")
 BUILDS = ("build", "*/build-*")
 
 
@@ -149,10 +146,12 @@ class Processes(WithFolder):
                       printed.getvalue())
 
 
-class Repeats(WithFolder):
-    def run_jobs(self, *jobs, repeat=1, logs="."):
+class Runs(WithFolder):
+    def run_jobs(self, *jobs, repeat=1, logs=".", elapsed=None):
+        """With `elapsed`, as a CI that began so many seconds ago."""
         options = argparse.Namespace(minutes=None, repeat=repeat, list=False, strict=False,
-                                     record_times=False)
+                                     record_times=False, ci=elapsed is not None,
+                                     started=time.monotonic() - (elapsed or 0))
         printed = io.StringIO()
         with (mock.patch.multiple(runner, LOGS=self.folder / logs,
                                   LOCAL_TIMES=self.folder / "times.txt"),
@@ -160,6 +159,8 @@ class Repeats(WithFolder):
               contextlib.redirect_stdout(printed)):
             return runner.run_plan("tests", plans.QUICK, 1, options), printed.getvalue()
 
+
+class Repeats(Runs):
     def failing_once(self):
         return shell("s/flaky", f"! mkdir -v {self.folder}/once")
 
@@ -180,6 +181,89 @@ class Repeats(WithFolder):
         self.assertIn("s/flaky (passes alone)", printed)
         self.assertIn("s/broken (fails alone too)", printed)
         self.assertEqual(list(read_list(self.folder / "times.txt")), ["s/sound"])
+
+
+class Deadlines(Runs):
+    def test_after_minute_78_only_what_must_finish_runs_and_the_rest_is_listed(self):
+        jobs = [shell("build/x", "true", kind=Kind.BUILD), shell("lint/a", "true", kind=Kind.BATCH),
+                shell("cluster/a", "true", after=("build/x",)), shell("system/a", "false"),
+                shell("sim/a", "false", kind=Kind.BATCH)]
+        total, printed = self.run_jobs(*jobs, elapsed=85 * 60)
+        self.assertEqual(total, Tally(3))
+        self.assertRegex(printed, r"2 jobs were not reached.*: tests/run.sh --ci sim/a system/a\n")
+        self.assertRegex(printed, r"done in 85.\d minutes, of which builds and linters took 0.0 ")
+        self.assertEqual(self.run_jobs(*jobs, elapsed=70 * 60)[0], Tally(3, 2))
+
+    def test_a_job_that_still_runs_at_the_end_is_stopped_even_if_it_ignores_that(self):
+        up, fifo = self.folder / "up", self.folder / "fifo"
+        os.mkfifo(fifo)
+        jobs = [shell("system/a", f"trap '' TERM; touch {up}; exec tail -f /dev/null"),
+                shell("cluster/a", f"cat {fifo}")]
+        ticks = iter(range(100 * 60, 200 * 60, 4))
+        clock = mock.Mock(monotonic=lambda: next(ticks) if up.exists() else 0)
+        report, put_back = Report(jobs), Schedule.put_back
+
+        def let_the_other_end(plan, job):
+            fifo.write_text("end")
+            put_back(plan, job)
+        with (mock.patch.object(runner, "time", clock),
+              mock.patch.object(load.LoadMeter, "free_cores", return_value=2),
+              mock.patch.object(Schedule, "put_back", let_the_other_end),
+              contextlib.redirect_stdout(io.StringIO())):
+            runner.run(Schedule(jobs, self.costs(), 2, deadline.for_ci(jobs, "", 0)), report,
+                       self.folder)
+        self.assertEqual(report.not_reached, jobs[:1])
+        self.assertEqual([(each.job, each.tally) for each in report.outcomes],
+                         [(jobs[1], Tally(1))])
+
+    def test_a_failed_job_is_not_run_again_after_the_deadline(self):
+        total, printed = self.run_jobs(shell("cluster/a", "false"), shell("cluster/b", "true"),
+                                       elapsed=80 * 60)
+        self.assertEqual(total, Tally(1, 1))
+        self.assertNotIn("again", printed)
+        self.assertIn("to repeat what failed: tests/run.sh --ci cluster/a\n", printed)
+
+
+class Order(WithFolder):
+    def turns(self, jobs, times="", commit=""):
+        """The jobs that start together, when those before have all ended."""
+        plan, turns = Schedule(jobs, self.costs(times), 2, deadline.for_ci(jobs, commit, 0)), []
+        while plan.waiting:
+            turns.append([job.name for job in plan.start()])
+            self.assertTrue(turns[-1], "no job can start")
+            for job in list(plan.running):
+                plan.finish(job, True)
+        return turns
+
+    def test_the_rest_takes_no_time_from_builds_and_linters(self):
+        jobs = [shell("system/a", ""), shell("sim/a", "", kind=Kind.BATCH), shell("cluster/a", ""),
+                shell("lint/a", "", kind=Kind.BATCH), shell("build/x", "", kind=Kind.BUILD)]
+        self.assertEqual(self.turns(jobs),
+                         [["build/x", "cluster/a"], ["lint/a"], ["system/a", "sim/a"]])
+
+    def test_only_idle_work_overtakes_a_test_of_three_nodes(self):
+        jobs = [shell(name, "") for name in ("system/a", "cluster/a", "cluster/b")]
+        self.assertEqual(self.turns([*jobs, shell("sim/a", "", kind=Kind.BATCH)],
+                                    "cluster/a 30 30\ncluster/b 20 20\nsystem/a 90 1"),
+                         [["cluster/a", "sim/a"], ["cluster/b", "system/a"]])
+
+    def test_a_job_that_others_need_does_not_wait_behind_them(self):
+        jobs = [shell("helm/tools", ""), shell("helm/a", "", after=("helm/tools",))]
+        with mock.patch.object(deadline, "ROUND_JOBS", 1):
+            for commit in "abcdef":
+                self.assertEqual(self.turns(jobs, commit=commit), [["helm/tools"], ["helm/a"]])
+
+    def test_the_commit_decides_the_order_and_each_job_is_first_and_last_for_some(self):
+        jobs = [shell("system/exclusive", "", kind=Kind.EXCLUSIVE), shell("system/heavy", ""),
+                *(shell(f"{suite}/{name}", "") for suite in ("system", "unit") for name in "ab")]
+
+        def order(commit):
+            return sum(self.turns(jobs, "system/heavy 10 20", str(commit)), [])
+        with mock.patch.object(deadline, "ROUND_JOBS", 1):
+            self.assertEqual(order(7), order(7))
+            for place in 0, -1:
+                self.assertEqual({order(commit)[place] for commit in range(100)},
+                                 {job.name for job in jobs})
 
 
 class Samples(WithFolder):
@@ -305,20 +389,6 @@ class Builds(unittest.TestCase):
             self.assertEqual("bench_programs" in job.targets, "/test_bench_" in job.name, job.name)
 
 
-class ColdTimes(WithFolder):
-    def test_the_builds_of_both_commands_add_up_and_grow_with_their_sources(self):
-        for folder in "broker", "tests/unit", "tests/fuzz":
-            (self.folder / folder).mkdir(parents=True)
-            (self.folder / folder / "a.cpp").write_text(100 * " ")
-        log, times = self.folder / "costs.txt", self.folder / "cold_times.txt"
-        log.write_text(2 * "".join(f"{job} 10 30\n" for job in cold.CACHED_JOBS))
-        cold.record(self.folder, cold.take_costs(log), times)
-        (self.folder / "broker/new.h").write_text(50 * " ")
-        self.assertEqual(cold.cpu_seconds(self.folder, times),
-                         {"build/release-programs": 90, "build/asan-programs": 90,
-                          "build/release-tests": 60, "build/asan-tests": 60, "lint/clang-tidy": 70})
-
-
 class Speed(unittest.TestCase):
     REFERENCE = {f"system/{number}": Cost(60, 12) for number in range(10)}
 
@@ -354,59 +424,36 @@ class Plans(unittest.TestCase):
                     if part.has(name) and not matches(name, ["clean-root"])]
             self.assertLess(Schedule(jobs, costs, 2).seconds_left(), PART_SECONDS_MAX, title)
 
-    def jobs_of(self, plan):
-        return [shell(name, "", kind=kind_of(name)) for name in self.names if plan.has(name)]
-
-    def test_the_quick_command_and_ci_fit_into_their_times(self):
-        costs = Costs(HERE / "times.txt")
-        quick, rest = (Schedule(self.jobs_of(plan), costs, 2).seconds_left()
-                       for plan in (plans.QUICK_IN_CI, plans.CI))
-        self.assertLess(quick, QUICK_SECONDS_MAX)
-        self.assertLess(quick + rest, CI_SECONDS_MAX)
-
-    def test_ci_ends_in_time_with_empty_caches(self):
-        """The compilers then keep both cores busy, so only CPU time counts. A change of a common
-        header makes clang-tidy check nearly every unit, so it counts in full."""
-        costs, cached = Costs(HERE / "times.txt"), cold.cpu_seconds()
-        tests = sum(costs.of(job).cpu_seconds for plan in (plans.QUICK_IN_CI, plans.CI)
-                    for job in self.jobs_of(plan) if job.name not in cached)
-        self.assertLess((tests + sum(cached.values())) / 2, COLD_CI_SECONDS_MAX)
-
-    def test_every_job_of_ci_and_of_the_quick_command_has_a_measured_time(self):
-        """The sums above would not see a job without one."""
-        sources = [("p", file) for file in CatchCases.FILES]
-        with mock.patch.object(suites, "test_sources", return_value=sources):
-            names = {job.name for plan in (plans.QUICK, plans.CI) for job in plans.select(plan, 1)
-                     if not matches(job.name, BUILDS)}
-        missing = sorted(names - self.names - {"helm/tools", *cold.CACHED_JOBS})
-        self.assertFalse(missing, f"run tests/run.sh --record-times {' '.join(missing)}")
-
     def test_the_two_parts_of_ci_share_no_job_and_omit_none(self):
         for name in self.names:
             self.assertEqual(sum(part.has(name) for part in plans.CI_PARTS.values()),
                              plans.CI.has(name), name)
 
-    def test_a_file_of_three_nodes_that_kills_one_is_not_excused_by_a_test_of_one_node(self):
-        for name, excuse in read_list(HERE / "all_only.txt").items():
-            for file in ROOT.glob(f"tests/system/{name.partition('/')[2]}.py"):
-                if file.name.startswith("test_cluster") and FAILOVER.search(file.read_text()):
-                    self.assertTrue(any(plans.in_ci(word) and matches(word, MANY_NODES)
-                                        for word in re.findall(r"[\w/-]+", excuse)), name)
+    def test_ci_runs_every_system_test_and_those_of_three_nodes_must_finish(self):
+        """A file that loses a test under ASan must run against the release build too."""
+        partial = [re.split("[.:]", entry)[0] for listing in ("sanitizer_exclusions", "skips")
+                   for entry in read_list(HERE / f"{listing}.txt") if re.match(".san/", entry)]
+        jobs = [*suites.Suites(1).system(), *suites.Suites(1).cluster(), shell("system/new", "")]
+        rounds = deadline.for_ci(jobs, "", 0).rounds
+        for job in jobs:
+            sanitized = f"asan/{job.name}"
+            self.assertTrue(plans.CI.has(job.name) or
+                            (plans.CI.has(sanitized) and not matches(sanitized, partial)), job.name)
+            self.assertEqual(job.name in rounds, job.suite == "system", job.name)
 
     def test_each_excuse_names_only_jobs_that_ci_runs(self):
         for name, excuse in read_list(HERE / "all_only.txt").items():
             for job in re.findall(r"\w+/[\w/]+", excuse):
-                self.assertTrue(plans.in_ci(job) and any(matches(each, [job])
-                                                         for each in self.names), f"{name}: {job}")
+                self.assertTrue(plans.CI.has(job) and any(matches(each, [job])
+                                                          for each in self.names), f"{name}: {job}")
 
     def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
         for name in self.names:
             if matches(name, plans.ALL_ONLY):
                 self.assertFalse(plans.QUICK.has(name) or plans.CI.has(name), name)
             elif matches(name, plans.QUICK_SUITES) and not matches(name, plans.MORE_SEEDS):
-                runs = [plans.QUICK_IN_CI.has(name), plans.CI.has(name),
-                        plans.CI.has(f"asan/{name}")]
-                twice = runs[2] and matches(name, read_list(HERE / "ci_twice.txt"))
+                runs = [plans.CI.has(name), plans.CI.has(f"asan/{name}")]
+                twice = runs[1] and matches(name, read_list(HERE / "ci_twice.txt"))
                 self.assertEqual(sum(runs), 1 + twice, name)
 
     def test_the_lists_name_python_files_that_exist(self):

@@ -5,11 +5,14 @@ without deadlines take the processor time that is left, at idle priority.
 
 If other programs use all processors, work at idle priority never ends. The schedule is then
 `crowded`: every job has the usual priority, and jobs with and without deadlines take turns.
+
+With CI's `Deadline`, jobs start round by round, and those that must finish are the first round.
 """
 
 import math
 from collections.abc import Iterable
 
+from deadline import Deadline
 from jobs import IDLE_KINDS, Costs, Job, Kind
 
 # The share of the cores that jobs with deadlines may use on average; the rest absorbs their bursts.
@@ -24,8 +27,9 @@ CROWDED_SHARE = 0.5
 
 
 class Schedule:
-    def __init__(self, jobs: Iterable[Job], costs: Costs, cores: int) -> None:
-        self._costs, self._cores = costs, cores
+    def __init__(self, jobs: Iterable[Job], costs: Costs, cores: int,
+                 deadline: Deadline = Deadline()) -> None:
+        self._costs, self._cores, self.deadline = costs, cores, deadline
         self.waiting = sorted(jobs, key=self._rank)
         self.running: list[Job] = []
         self.crowded = False
@@ -35,13 +39,32 @@ class Schedule:
     def start(self, free_cores: float = math.inf) -> list[Job]:
         """The jobs to start now. `free_cores` is what the machine has to spare at present."""
         started = []
+        # Any other job would take processor time from a build or linter that must finish.
+        building = any(job.kind in IDLE_KINDS and not self.deadline.round_of(job)
+                       for job in (*self.running, *self.waiting))
+        open_round = 0 if building else math.inf
         for job in list(self.waiting):
+            own_round = self.deadline.round_of(job)
+            # Work at idle priority delays no test, so it neither waits for one nor holds one up.
+            gives_way = job.kind in IDLE_KINDS and not self.crowded
+            if own_round > open_round and (building or not gives_way):
+                continue
             if self._passed.issuperset(job.after) and self._fits(job, free_cores):
                 self.waiting.remove(job)
                 self.running.append(job)
                 started.append(job)
                 free_cores -= self._load(job)
+            elif not gives_way:
+                open_round = min(open_round, own_round)
         return started
+
+    def expire(self, now: float) -> list[Job]:
+        """Removes and returns the waiting jobs for which it is too late."""
+        if now < self.deadline.last_start:
+            return []
+        late = [job for job in self.waiting if self.deadline.round_of(job)]
+        self.waiting = [job for job in self.waiting if not self.deadline.round_of(job)]
+        return late
 
     def becomes_crowded(self, free_cores: float, now: float) -> bool:
         """True once, when the running jobs starve; the caller must stop and `put_back` each."""
@@ -86,14 +109,15 @@ class Schedule:
         return (not self.crowded and free_cores < STARVED_SHARE * self._cores and bool(self.running)
                 and all(job.kind in IDLE_KINDS for job in self.running))
 
-    def _rank(self, job: Job) -> tuple[int, float]:
-        """Builds in their order, then the longest first, so that short jobs fill the end."""
-        cost = self._costs.of(job)
+    def _rank(self, job: Job) -> tuple[int, int, float]:
+        """In a round: builds in their order, then the longest first, so that short jobs fill the
+        end."""
+        cost, own_round = self._costs.of(job), self.deadline.round_of(job)
         if job.kind is Kind.BUILD:
-            return 0, 0
+            return own_round, 0, 0
         if job.kind is Kind.BATCH:
-            return 2, -cost.cpu_seconds
-        return {Kind.EXCLUSIVE: 1, Kind.TIMED: 2, Kind.ALONE: 3}[job.kind], -cost.seconds
+            return own_round, 2, -cost.cpu_seconds
+        return own_round, {Kind.EXCLUSIVE: 1, Kind.TIMED: 2, Kind.ALONE: 3}[job.kind], -cost.seconds
 
     def _load(self, job: Job) -> float:
         """The cores that a job with deadlines takes from the others."""

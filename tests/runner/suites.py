@@ -14,8 +14,8 @@ from jobs import matches, read_list
 from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip, from_unittest
 
 FIXED_SEED = 1
-PREVIOUS_RELEASES = ("cdd5ea1", "46a31caa", "4bb3b92d", "a7d2f1b7")
-LAST_WITHOUT_GRANTS = "a7d2f1b7"
+PREVIOUS_RELEASE = "21d7cad5"  # 0.6.0
+TOO_OLD_RELEASE = "a7d2f1b7"  # 0.5.0, the newest from which a running cluster cannot upgrade
 # Work at idle priority can wait long for a processor.
 BATCH_SECONDS_MAX = 3600
 SANITIZER_SLOWDOWN = 3  # of the longest files of system tests, and so of their time limit
@@ -112,7 +112,7 @@ class Suites:
 
     def lint(self) -> Iterator[Job]:
         lint = ("tests/lint/lint.py", "-j", str(CORES), "--build", str(BUILD))
-        since = ("--since", PREVIOUS_RELEASES[-1]) if self._for_ci else ()
+        since = ("--since", PREVIOUS_RELEASE) if self._for_ci else ()
         yield script("lint/clang-tidy", *lint, "--only", "c++", *since, configuration=RELEASE)
         yield script("lint/scripts", *lint, "--only", "scripts")
         yield script("lint/lint_test", "tests/lint/lint_test.py")
@@ -232,21 +232,18 @@ class Suites:
                       seconds=60 * float(ACCOUNTING_MINUTES))
 
     def upgrade(self) -> Iterator[Job]:
-        configure(RELEASE)
-        for release in PREVIOUS_RELEASES:
+        def against(release: str, name: str, program: str, *arguments: str) -> Iterator[Job]:
             built = Job(f"upgrade/build-{release}", (PYTHON, "tests/upgrade/releases.py", release),
                         Kind.BUILD, from_build, seconds_max=BUILD_SECONDS_MAX)
             yield built
-            yield Job(f"upgrade/from-{release}",
-                      (PYTHON, "tests/upgrade/run.py", f"{BUILD}/previous/{release}/build/bin",
-                       f"{BUILD}/bin", "--backlog", "100000"), Kind.EXCLUSIVE, from_exit_code,
-                      configuration=RELEASE, targets=("quorate", "quoratectl"), after=(built.name,))
-        yield Job(f"upgrade/repair-beside-{LAST_WITHOUT_GRANTS}",
-                  (PYTHON, "tests/upgrade/repair.py",
-                   f"{BUILD}/previous/{LAST_WITHOUT_GRANTS}/build/bin"), Kind.EXCLUSIVE,
-                  from_exit_code, {"QUORATE_BIN": RELEASE.program("quorate")},
-                  configuration=RELEASE, targets=("quorate", "quoratectl"),
-                  after=(f"upgrade/build-{LAST_WITHOUT_GRANTS}",))
+            yield Job(f"upgrade/{name}",
+                      (PYTHON, program, f"{BUILD}/previous/{release}/build/bin", *arguments),
+                      Kind.EXCLUSIVE, from_exit_code, self._server(RELEASE), configuration=RELEASE,
+                      targets=("quorate", "quoratectl"), after=(built.name,))
+        configure(RELEASE)
+        yield from against(PREVIOUS_RELEASE, "rolling", "tests/upgrade/run.py", f"{BUILD}/bin",
+                           "--backlog", "100000")
+        yield from against(TOO_OLD_RELEASE, "too-old", "tests/upgrade/too_old.py")
 
     def asan(self) -> Iterator[Job]:
         if self._for_ci:
