@@ -109,9 +109,7 @@ class Waiting(unittest.TestCase):
     def test_a_link_port_that_is_taken_is_a_failure_and_not_a_damaged_disk(self):
         nodes = Nodes(3)
         self.addCleanup(nodes.stop)
-        with socket.socket() as taken:
-            taken.bind(("127.0.0.1", nodes[0].link_port))
-            taken.listen()
+        with socket.create_server(("127.0.0.1", nodes[0].link_port)):
             nodes[0].launch()
             wait_until(lambda: not nodes[0].is_running(), "it ends")
             nodes[0].join()

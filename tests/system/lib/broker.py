@@ -20,7 +20,7 @@ import urllib.request
 from lib import transport
 from lib.certs import Certificates
 from lib.client import Client
-from lib.ports import free_port
+from lib.ports import free_port, release, release_udp, reserve_udp
 from lib.wait import NotInTime, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(
@@ -63,6 +63,7 @@ class Broker:
         self.data_dir = os.path.join(self.home, "data")
         self.ports = {name: free_port() for name in ("tcp", "ws", "tls", "wss", "quic")}
         self.metrics_port, self.admin_port, self.link_port = free_port(), free_port(), free_port()
+        reserve_udp(self.ports["quic"])
         self.socket_path = os.path.join(self.home, "mqtt.sock")
         self.certificates = None
         if {"tls", "wss", "quic"} & set(transports):
@@ -79,6 +80,7 @@ class Broker:
         command = self.command()
         if self.file_limit:
             command = ["prlimit", f"--nofile={self.file_limit}:{self.file_limit}", *command]
+        release_udp(*self.ports.values())
         self.process = subprocess.Popen(
             command, cwd=self.home, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             env={**os.environ, "LC_ALL": "C.UTF-8"})
@@ -100,7 +102,7 @@ class Broker:
             self.kill()
             raise StartFailed(None, "not ready in time: " + self.output()) from None
         if reached == "ended":
-            self.reader.join(5)
+            self.join()
             raise StartFailed(self.process.returncode, self.output())
         return self
 
@@ -204,6 +206,7 @@ class Broker:
     def join(self):
         if self.process:
             self.process.wait(30)
+            reserve_udp(*self.ports.values())
             self.reader.join(5)
 
     def restart_after_kill(self):
@@ -213,6 +216,7 @@ class Broker:
     def stop(self):
         """Ends the process and removes its files. Fails if a sanitizer found something."""
         self.kill()
+        release(*self.ports.values(), self.metrics_port, self.admin_port, self.link_port)
         shutil.rmtree(self.home, ignore_errors=True)
         for at, line in enumerate(self.lines):
             if REPORT.search(line):

@@ -18,7 +18,7 @@ from scapy.fields import ShortField
 from scapy.packet import Packet
 
 from lib.datagrams import decode_with_tshark
-from lib.ports import free_port
+from lib.ports import free_port, reserve_udp
 from lib.transport import Timeout
 from lib.wait import DEADLINE
 
@@ -48,6 +48,7 @@ def add_listeners(broker, listeners):
     entries = broker.listeners()
     for name, entry in listeners.items():
         port = broker.ports.setdefault(name, free_port())
+        reserve_udp(port)
         entries.append({"url": f"mqttsn{'s' if 'tls' in entry else ''}://127.0.0.1:{port}",
                         **entry})
     broker.options["listeners"] = entries

@@ -3,8 +3,14 @@
 A port found by binding number 0 is anybody's as soon as it is closed, and a broker that is killed
 and started again needs the one it had. So each process claims blocks of ports, below those that the
 kernel hands to clients: it keeps the first one of a block bound, which is what tells the others.
+
+Other programs know nothing of blocks, and a machine may hand any port to clients. So a socket also
+stays bound to each port, and the kernel then gives it to no bind to 0 and no outgoing connection.
+For TCP that socket does not listen: a server with SO_REUSEADDR binds beside it, and without a
+server a connection is refused. For UDP no server can, so it must go just before the server starts.
 """
 
+import contextlib
 import itertools
 import random
 import socket
@@ -13,12 +19,13 @@ FIRST, BLOCK = 10240, 64
 LAST = 32767  # clients get their ports above, unless the machine was told otherwise
 
 _guards = []  # the sockets that keep the blocks
+_holders = {}  # by port and kind of socket
 _left = iter(())
 
 
-def bound(port):
+def bound(port, kind=socket.SOCK_STREAM):
     """A socket that has this port, or None when somebody else does."""
-    holder = socket.socket()
+    holder = socket.socket(type=kind)
     try:
         holder.bind(("127.0.0.1", port))
         return holder
@@ -38,19 +45,41 @@ def claim():
     raise AssertionError("no block of ports is free")
 
 
-def is_free(port):
-    holder = bound(port)
+def reserve(port):
+    """False if somebody has the port, for TCP or for UDP."""
+    with bound(port, socket.SOCK_DGRAM) or contextlib.nullcontext() as probe:
+        holder = probe and bound(port)
     if holder:
-        holder.close()
+        # Only after the bind, which would otherwise succeed beside another holder.
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        _holders[port, socket.SOCK_STREAM] = holder
     return holder is not None
 
 
+def reserve_udp(*ports):
+    """Those of these ports that no server has, until `release_udp`."""
+    for port in ports:
+        if holder := bound(port, socket.SOCK_DGRAM):
+            holder.connect(holder.getsockname())  # so that the datagrams of others are refused
+            _holders[port, socket.SOCK_DGRAM] = holder
+
+
+def release(*ports, kinds=(socket.SOCK_STREAM, socket.SOCK_DGRAM)):
+    for key in itertools.product(ports, kinds):
+        if holder := _holders.pop(key, None):
+            holder.close()
+
+
+def release_udp(*ports):
+    release(*ports, kinds=(socket.SOCK_DGRAM,))
+
+
 def free_port():
-    """Each port once."""
+    """Each port once. It is reserved for TCP until `release`, or the end of the process."""
     global _left
     while True:
         for port in _left:
-            if is_free(port):
+            if reserve(port):
                 return port
         _left = iter(claim())
 
