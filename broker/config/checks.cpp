@@ -11,6 +11,7 @@
 #include "broker/config/address.h"
 #include "broker/config/option_list.h"
 #include "broker/config/udp_checks.h"
+#include "cluster/meta/features.h"
 #include "proto/base/ascii.h"
 #include "proto/mqtt/tenant_record.h"
 #include "proto/mqtt/topic.h"
@@ -403,6 +404,13 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
     if (!is_name(config.node.zone)) {
         problems.push_back(
             {"node.zone", "expected at most 128 letters, digits, dots, hyphens and underscores"});
+    }
+    if (const uint32_t level = config.cluster.feature_level;
+        level != 0 && level < cluster::kFeatureFloor) {
+        problems.push_back({"cluster.feature_level",
+                            fmt::format("expected 0 or at least {}, got {}, because this release "
+                                        "cannot serve at a lower level; see docs/upgrading.md",
+                                        cluster::kFeatureFloor, level)});
     }
     if (config.events.online && !config.events.clients) {
         problems.push_back(

@@ -134,9 +134,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "single node always holds one replica."),
     OPTION(
         cluster.feature_level, 0, 1000, Restart,
-        "Highest feature level that this node offers. 0: the highest of its version. The cluster "
-        "uses the highest level that all nodes offer, after which a node that offers less cannot "
-        "start. Set it to the current level before an upgrade that you may want to roll back."),
+        "Highest feature level that this node offers, 17 or more. 0: the highest of its version. "
+        "The cluster uses the highest level that all nodes offer, after which a node that offers "
+        "less cannot start. Set it to the current level before an upgrade that you may want to "
+        "roll back."),
     OPTION(cluster.topic_hash_levels, 0, 64, Bootstrap,
            "Number of leading topic levels that determine a topic's shard. 0: the whole topic."),
     OPTION(cluster.linger, 0, 20, Restart,

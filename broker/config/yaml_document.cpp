@@ -12,7 +12,6 @@
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
-#include "broker/config/units.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 
@@ -269,15 +268,6 @@ YamlFault syntax_fault(std::string_view text, const YAML::Exception& failure) {
     return {failed, "invalid YAML: " + cause + hint};
 }
 
-void respell_booleans(const YAML::Node& node, std::span<const std::string_view> keys) {
-    for (const auto& item : node) {
-        YAML::Node value = node.IsMap() ? item.second : item;
-        respell_booleans(value, keys);
-        if (!node.IsMap() || std::ranges::count(keys, item.first.Scalar()) == 0) continue;
-        if (const std::optional<bool> flag = parse_boolean(value.Scalar())) value = *flag;
-    }
-}
-
 }  // namespace
 
 Result<YAML::Node> read_yaml(const YamlSource& source) {
@@ -310,11 +300,9 @@ Status check_yaml(const YamlSource& source) {
     return document ? Status() : document.error();
 }
 
-Result<std::string> plain_yaml(const YamlSource& source,
-                               std::span<const std::string_view> boolean_keys) {
+Result<std::string> plain_yaml(const YamlSource& source) {
     const Result<YAML::Node> document = read_yaml(source);
     if (!document) return document.error();
-    respell_booleans(*document, boolean_keys);
     YAML::Emitter out;
     out << *document;
     if (!out.good()) return TextLine{source.name, 1, {}}.error(out.GetLastError());

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstddef>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -33,9 +32,7 @@ struct YamlSource {
 // What read_yaml() refuses, for callers that pass the text on.
 [[nodiscard]] Status check_yaml(const YamlSource& source);
 
-// The same document as every release reads it: one document in UTF-8, without merge keys or
-// comments, and with `true` or `false` for the values of `boolean_keys`. Line numbers change.
-[[nodiscard]] Result<std::string> plain_yaml(const YamlSource& source,
-                                             std::span<const std::string_view> boolean_keys = {});
+// The same as one document in UTF-8, without merge keys or comments. Line numbers change.
+[[nodiscard]] Result<std::string> plain_yaml(const YamlSource& source);
 
 }  // namespace quorate::broker

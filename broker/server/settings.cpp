@@ -329,7 +329,6 @@ cluster::ClusterOptions cluster_options(const Config& config, const MemoryPlan& 
     shard.queue_messages_max = config.mqtt.max_queued_messages;
     shard.queue_bytes_max = config.mqtt.max_queued_bytes.value;
     shard.queue_full = default_queue_limits(config).policy;
-    shard.flow_control = true;
     shard.client_events = config.events.clients;
     shard.online_events = config.events.online;
     shard.pace_delay_max = config.mqtt.max_pace_delay;

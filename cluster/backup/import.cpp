@@ -91,8 +91,7 @@ class Importer {
 };
 
 Status Importer::add_shard(const ShardShare& share, storage::StateView store) {
-    ShardOptions shard_options = options_.shard;
-    static_cast<ShardLimits&>(shard_options) = {};
+    ShardOptions shard_options = with_initial_limits(options_.shard);
     shard_options.tail_cache_bytes = 0;
     const ShardState::Identity identity{ShardId(static_cast<uint32_t>(shards_.size())),
                                         options_.layout};
@@ -193,11 +192,9 @@ Status form_meta(storage::StateView store, uint64_t cluster_id, const ShardLayou
     return write_imported(store, batch);
 }
 
-Status import_data(RestoreOptions options, uint32_t feature_level, const ImportData& data,
-                   const ImportProgress& progress) {
-    // From this level on, retained bytes have no fixed bound: a shard does not check the bound when
-    // it loads, and its first leader lifts it.
-    if (allows(feature_level, Feature::LayoutBounds)) options.shard.retained_bytes_max = UINT64_MAX;
+Status import_data(RestoreOptions options, const ImportData& data, const ImportProgress& progress) {
+    // A shard does not check the bound of retained bytes when it loads, and its leader lifts it.
+    options.shard.retained_bytes_max = UINT64_MAX;
     const std::vector<ShardShare> shares = divide(data, options.layout);
     for (const ShardShare& share : shares) {
         if (Status fits = check_share(share, data, options.shard); !fits.ok()) return fits;
@@ -205,7 +202,7 @@ Status import_data(RestoreOptions options, uint32_t feature_level, const ImportD
     return restore_built(options, [&](uint64_t cluster_id, const NewGroupState& new_state) {
         auto meta = new_state(kMetaGroup);
         if (!meta.ok()) return Status(meta.error());
-        if (Status built = form_meta(*meta, cluster_id, options.layout, feature_level);
+        if (Status built = form_meta(*meta, cluster_id, options.layout, options.feature_level);
             !built.ok()) {
             return built;
         }

@@ -18,7 +18,7 @@ namespace quorate::cluster {
 [[nodiscard]] Status form_meta(storage::StateView store, uint64_t cluster_id,
                                const ShardLayout& layout, uint32_t feature_level);
 
-[[nodiscard]] Status import_data(RestoreOptions options, uint32_t feature_level,
-                                 const ImportData& data, const ImportProgress& progress);
+[[nodiscard]] Status import_data(RestoreOptions options, const ImportData& data,
+                                 const ImportProgress& progress);
 
 }  // namespace quorate::cluster

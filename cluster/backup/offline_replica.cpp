@@ -7,9 +7,7 @@ namespace quorate::cluster {
 
 OfflineMachine::OfflineMachine(GroupId group, const ShardLayout& layout,
                                const ShardOptions& options)
-    : group_(group), layout_(layout), options_(options) {
-    // A shard without a record of limits has the stored defaults, whatever this node is set to.
-    static_cast<ShardLimits&>(options_) = {};
+    : group_(group), layout_(layout), options_(with_initial_limits(options)) {
     options_.tail_cache_bytes = 0;
     options_.users = nullptr;
 }

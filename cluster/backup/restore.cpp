@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/group/snapshot_stream.h"
@@ -20,8 +22,10 @@
 #include "cluster/shard/actions.h"
 #include "cluster/shard/command.h"
 #include "cluster/shard/wildcard_state.h"
+#include "cluster/topics/state_key.h"
 #include "proto/backup/backup_file.h"
 #include "storage/keys.h"
+#include "storage/overlay_state.h"
 #include "storage/read_only_engine.h"
 
 namespace quorate::cluster {
@@ -123,10 +127,7 @@ Status Restorer::settle() {
 // Connections, routes and lanes of earlier starts end as when their nodes are down.
 Status Restorer::settle_shard(ShardId shard) {
     storage::StateView store = view(group_of(shard));
-    // A shard without a record of limits has the stored defaults, whatever this node is set to.
-    ShardOptions stored = options_.shard;
-    static_cast<ShardLimits&>(stored) = {};
-    ShardState state({shard, options_.layout}, stored);
+    ShardState state({shard, options_.layout}, with_initial_limits(options_.shard));
     if (Status loaded = state.load(store); !loaded.ok()) return loaded;
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
@@ -247,6 +248,42 @@ Status check_layout(const BackupHead& head, const ShardLayout& layout) {
                      ", which cannot be changed; restore it with these values"};
 }
 
+// Finds the cluster's record among the first of `meta`, and keeps no more than it needs for that.
+class LevelFinder {
+  public:
+    Status take(const BackupPart& part) {
+        if (part.group != kMetaGroup || level_ != 0) return {};
+        if (Status added = writer_.add(part.bytes); !added.ok()) return added;
+        const StateKey key(Family::Meta);
+        return records_.scan(key.view(), family_end(Family::Meta),
+                             [this](std::string_view /*key*/, std::string_view value) {
+                                 RecordReader in(value);
+                                 MetaCluster cluster;
+                                 // A later version of the record has its level in the same place.
+                                 (void)read_record(in, cluster);
+                                 level_ = cluster.feature_level;
+                                 return false;
+                             });
+    }
+    [[nodiscard]] uint32_t level() const { return level_; }
+
+  private:
+    storage::OverlayState records_{nullptr};
+    SnapshotWriter writer_{records_, ""};
+    uint32_t level_ = 0;
+};
+
+Status check_level(const BackupHead& head, uint32_t level, uint32_t offered) {
+    if (level <= offered) return {};
+    return Error{
+        ErrorCode::InvalidArgument,
+        fmt::format("the backup was taken by release {} at feature level {}, but this node "
+                    "offers level {}; {}",
+                    head.version, level, offered,
+                    level <= kFeatureLevel ? "raise or remove cluster.feature_level"
+                                           : "restore it with that release or a later one")};
+}
+
 // Before the directory is opened for writing: it may be the last copy of something.
 Status check_vacant(const storage::StorageOptions& options) {
     const auto engine = storage::ReadOnlyEngine::open(options, storage::OnDamage::Refuse);
@@ -281,8 +318,12 @@ Status fill_directory(const RestoreOptions& options,
 
 Status restore(const RestoreOptions& options, const std::string& file) {
     BackupReader check;
-    const auto nothing = [](const BackupHead&, const BackupPart&) { return Status(); };
-    if (Status sound = read_backup(file, check, nothing); !sound.ok()) return sound;
+    LevelFinder finder;
+    const auto find = [&](const BackupHead&, const BackupPart& part) { return finder.take(part); };
+    if (Status sound = read_backup(file, check, find); !sound.ok()) return sound;
+    if (Status known = check_level(check.head(), finder.level(), options.feature_level);
+        !known.ok())
+        return known;
     if (Status same = check_layout(check.head(), options.layout); !same.ok()) return same;
 
     return fill_directory(options, [&file](Restorer& restorer, uint64_t /*cluster_id*/) {

@@ -7,14 +7,16 @@
 // restore, which begins again.
 //
 // Thread: main, in place of a server. Errors: NotFound and Corrupt of the backup; InvalidArgument
-// when it has another number of shards than `layout`; AlreadyExists, Locked and Io of the
-// directory. Bounded: the sessions and routes of one shard in memory. Spec; README.md.
+// when it has another number of shards than `layout`, or a higher feature level than the node;
+// AlreadyExists, Locked and Io of the directory. Bounded: the sessions and routes of one shard in
+// memory. Spec; README.md.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <string>
 
+#include "cluster/meta/features.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/result.h"
@@ -26,9 +28,10 @@ struct RestoreOptions {
     storage::StorageOptions storage;
     ShardLayout layout;
     ShardOptions shard;
-    uint64_t cluster_id = 0;  // of the new cluster
-    std::string node_name;    // of its only node
-    uint64_t wall_ms = 0;     // now, for the events of the connections that it ends
+    uint64_t cluster_id = 0;                 // of the new cluster
+    std::string node_name;                   // of its only node
+    uint64_t wall_ms = 0;                    // now, for the events of the connections that it ends
+    uint32_t feature_level = kFeatureLevel;  // the most that the node offers
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

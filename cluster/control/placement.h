@@ -3,7 +3,7 @@
 // Each node has a weight for each group; the nodes of the highest weights own it. So a node more or
 // less moves only what it gains or loses, about 1/N of the groups. Weights of unequal nodes are
 // reserved: every node counts as 1 today. Part of what a running cluster has agreed on: never
-// change the mix. From Feature::Zones on this only places a new cluster; spread.h does the rest.
+// change the mix. This only places a new cluster; spread.h does the rest.
 //
 // Pure functions; the answer depends on the sets alone, not on their order. Thread: any.
 // Spec: design §2 (idea 1), rules "Voters".

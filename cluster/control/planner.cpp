@@ -95,55 +95,6 @@ bool Planner::keeps(NodeId id) const {
     return node != nullptr && node->stays() && !dead(id);
 }
 
-// The owners by weight. One that is down and has no copy yet is not begun with: a present voter
-// fills in for it, so that nothing moves back and forth over a restart.
-Planner::Nodes Planner::wanted_of_shard(GroupId id, const Nodes& base) const {
-    Nodes counted;
-    Nodes able;
-    for (const auto& [node, each] : state_->nodes()) {
-        if (!each.stays()) continue;
-        counted.push_back(node);
-        if (keeps(node)) able.push_back(node);
-    }
-    const std::size_t count = voters_for(state_->cluster().replication_factor, counted.size());
-    const auto ready = [&](NodeId node) { return state_->node(node)->up() || has(base, node); };
-    Nodes wanted = owners(id, able, count);
-    std::erase_if(wanted, [&](NodeId node) { return !ready(node); });
-    const auto fill = [&](const Nodes& from, const auto& fits) {
-        if (wanted.size() >= count) return;
-        for (const NodeId node : ranked(id, from)) {
-            if (wanted.size() < count && !has(wanted, node) && fits(node)) wanted.push_back(node);
-        }
-    };
-    fill(able, [&](NodeId node) { return has(base, node); });
-    fill(able, ready);
-    // Rather a copy that is down than one copy fewer.
-    fill(counted, [&](NodeId node) { return has(base, node); });
-    return wanted.size() == count ? wanted : base;
-}
-
-// Present voters stay: they are where they are by chance, and everybody has a copy anyway.
-Planner::Nodes Planner::wanted_everywhere(GroupId id, const Nodes& base) const {
-    Nodes counted;
-    for (const auto& [node, each] : state_->nodes()) {
-        if (each.stays()) counted.push_back(node);
-    }
-    const std::size_t count = voters_for(kEverywhereVotersMax, counted.size());
-    Nodes wanted;
-    const auto fill = [&](const auto& fits) {
-        for (const NodeId node : ranked(id, counted)) {
-            if (wanted.size() < count && !has(wanted, node) && fits(node)) wanted.push_back(node);
-        }
-    };
-    fill([&](NodeId node) { return has(base, node) && keeps(node); });
-    fill([&](NodeId node) {
-        return state_->node(node)->up() && state_->node(node)->state == NodeState::Active;
-    });
-    fill([&](NodeId node) { return state_->node(node)->up(); });
-    fill([&](NodeId node) { return has(base, node); });
-    return wanted.size() == count ? wanted : base;
-}
-
 Planner::Nodes Planner::learners_everywhere(const Nodes& voters) const {
     Nodes out;
     for (const auto& [id, node] : state_->nodes()) {
@@ -159,39 +110,6 @@ bool Planner::holds_shard(NodeId id) const {
         const MetaGroup& group = entry.second;
         return group.target_on(id).value() != 0 || group.configured_on(id).value() != 0;
     });
-}
-
-// The next target on the way from the voters a group has to those it should have.
-Planner::Nodes Planner::step(GroupId id, const Nodes& base, const Nodes& wanted) const {
-    Nodes extra;
-    for (const NodeId node : ranked(id, base)) {
-        if (!has(wanted, node)) extra.push_back(node);
-    }
-    // To be dropped first: who is gone, then who weighs least.
-    std::ranges::reverse(extra);
-    std::ranges::stable_partition(extra, [this](NodeId node) { return !keeps(node); });
-    const bool to_one = wanted.size() == 1 && (base.size() == 1 || has(base, wanted.front()));
-    const std::size_t most = to_one ? extra.size() : minority(base);
-    if (extra.size() <= most) return wanted;
-    Nodes next;
-    for (const NodeId node : wanted) {
-        if (has(base, node)) next.push_back(node);
-    }
-    next.insert(next.end(), extra.begin() + static_cast<std::ptrdiff_t>(most), extra.end());
-    const std::size_t size = std::max(wanted.size(), next.size() | 1U);
-    for (const NodeId node : wanted) {
-        if (next.size() < size && !has(next, node)) next.push_back(node);
-    }
-    for (const NodeId node : extra) {
-        if (next.size() < size && !has(next, node)) next.push_back(node);
-    }
-    return next;
-}
-
-Planner::Nodes Planner::next_voters(GroupId id, const Nodes& base) const {
-    if (spread_ != nullptr)
-        return spread_->next_voters(id, base, [&](NodeId node) { return has_room(id, node); });
-    return step(id, base, everywhere(id) ? wanted_everywhere(id, base) : wanted_of_shard(id, base));
 }
 
 bool Planner::is_quick(GroupId id, const MetaGroup& group) const {
@@ -232,11 +150,11 @@ bool Planner::stuck(const MetaGroup& group) const {
         const NodeId node = node_of(replica);
         // A voter that is leaving still rebuilds its replica. Spread may keep it for another step,
         // and would choose other newcomers each time that it is asked.
-        const bool rebuilds = spread_ != nullptr && has(base, node) && state_->node(node)->up();
+        const bool rebuilds = has(base, node) && state_->node(node)->up();
         return !group.configured.votes(replica) && !keeps(node) && !rebuilds;
     });
     const bool too_many = dropped(base, nodes_of(group.voters)) > minority(base);
-    if (spread_ != nullptr && spread_->unsafe_in_vain(base, nodes_of(group.voters))) return true;
+    if (spread_->unsafe_in_vain(base, nodes_of(group.voters))) return true;
     return in_vain || (too_many && group.voters.size() > 1);
 }
 
@@ -263,12 +181,13 @@ void Planner::draft_voters(GroupId id, const MetaGroup& group, bool repairs) {
     const Nodes base = nodes_of(group.configured.voters);
     const bool lacks = !std::ranges::all_of(base, [this](NodeId node) { return keeps(node); });
     if (lacks != repairs) return;
-    const Nodes next = next_voters(id, base);
+    const Nodes next =
+        spread_->next_voters(id, base, [&](NodeId node) { return has_room(id, node); });
     if (!std::ranges::is_permutation(next, base)) {
         if (!draft_move(id, next, moving)) postponed_ = true;
     } else if (moving) {
         drafts_[id].voters = base;  // back: what it was waiting for will not come
-        if (spread_ != nullptr) spread_->place(id, base);
+        spread_->place(id, base);
     }
 }
 
@@ -285,7 +204,7 @@ bool Planner::draft_move(GroupId id, const Nodes& next, bool moving) {
     for (const NodeId node : fresh)
         ++traffic.to[node];
     drafts_[id].voters = next;
-    if (spread_ != nullptr) spread_->place(id, next);
+    spread_->place(id, next);
     return true;
 }
 
@@ -299,22 +218,20 @@ void Planner::draft_for_load() {
 }
 
 void Planner::draft_all_voters() {
-    std::optional<Spread> spread;
-    if (allows(state_->cluster().feature_level, Feature::Zones)) {
-        Spread::Absent absent;
-        for (const auto& [id, since] : down_since_) {
-            if (dead(id)) absent.dead.insert(id);
-            if (since + 2 * options_.replace_after <= now_) absent.overdue.insert(id);
-        }
-        spread_ = &spread.emplace(*state_, absent, zones_pending());
+    Spread::Absent absent;
+    for (const auto& [id, since] : down_since_) {
+        if (dead(id)) absent.dead.insert(id);
+        if (since + 2 * options_.replace_after <= now_) absent.overdue.insert(id);
     }
+    Spread spread(*state_, absent, zones_pending());
+    spread_ = &spread;
     postponed_ = false;
     for (const auto& [id, group] : state_->groups())
         draft_voters(id, group, true);
     for (const auto& [id, group] : state_->groups()) {
         if (drafts_[id].voters.empty()) draft_voters(id, group, false);
     }
-    if (spread) draft_for_load();
+    draft_for_load();
     for (const auto& [id, group] : state_->groups()) {
         if (drafts_[id].voters.empty()) drafts_[id].voters = nodes_of(group.voters);
     }

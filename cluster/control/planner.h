@@ -11,8 +11,7 @@
 // voter, its move is *quick*, and has wider limits of its own. A group without a running majority
 // cannot move, and takes no room from those that can.
 //
-// From Feature::Zones on, Spread chooses the voters. Below it they are the owners by weight, so
-// that an older leader of `meta` wants the same.
+// Spread chooses the voters.
 //
 // How it is driven: `begin` when this node becomes the leader of `meta`, then `plan` after each
 // applied entry and once a second; what it answers is proposed. Nothing is remembered but since
@@ -83,11 +82,7 @@ class Planner {
     // It is not to lose what it has: it stays, and is not down for too long.
     [[nodiscard]] bool keeps(NodeId id) const;
     [[nodiscard]] bool dead(NodeId id) const;
-    [[nodiscard]] Nodes wanted_of_shard(GroupId id, const Nodes& base) const;
-    [[nodiscard]] Nodes wanted_everywhere(GroupId id, const Nodes& base) const;
     [[nodiscard]] Nodes learners_everywhere(const Nodes& voters) const;
-    [[nodiscard]] Nodes step(GroupId id, const Nodes& base, const Nodes& wanted) const;
-    [[nodiscard]] Nodes next_voters(GroupId id, const Nodes& base) const;
     [[nodiscard]] bool is_quick(GroupId id, const MetaGroup& group) const;
     [[nodiscard]] bool can_move(const MetaGroup& group) const;
     [[nodiscard]] Traffic& traffic_of(GroupId id);
@@ -112,8 +107,8 @@ class Planner {
     // Of the plan being made.
     const MetaState* state_ = nullptr;
     std::chrono::nanoseconds now_{};
-    Spread* spread_ = nullptr;  // null below Feature::Zones
-    bool postponed_ = false;    // a move had no room
+    Spread* spread_ = nullptr;
+    bool postponed_ = false;  // a move had no room
     std::set<GroupId> quick_;
     Traffic traffic_;
     Traffic quick_traffic_;

@@ -30,8 +30,7 @@ class CommandBatch {
     [[nodiscard]] std::size_t bytes() const { return buffer_.size(); }
     // Of the commands alone, as they were added.
     [[nodiscard]] std::size_t command_bytes() const { return command_bytes_; }
-    // The entry's data; the batch is empty afterwards and holds no memory. `wall_ms` needs
-    // Feature::ClientEvents.
+    // The entry's data; the batch is empty afterwards and holds no memory.
     [[nodiscard]] SharedBytes seal(ClusterTime time, std::optional<uint64_t> wall_ms = {});
 
   private:

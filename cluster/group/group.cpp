@@ -32,7 +32,7 @@ Status Group::propose(std::string_view command, Growth growth) {
     }
     // In the log it would be sent for ever, and nothing behind it would be committed.
     if (context_.messages != nullptr && command.size() > GroupPost::kLargestEntry) {
-        if (!context_.messages->carries_large() || command.size() > GroupPost::kLargestFragmented)
+        if (command.size() > GroupPost::kLargestFragmented)
             return refuse(ErrorCode::InvalidArgument, "the command is too large to replicate");
         context_.messages->expect_pause(command.size());
     }

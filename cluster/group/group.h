@@ -119,9 +119,6 @@ struct GroupContext {
     bool log_torn = false;               // at this start: see raft::LogStart
     // A replica has become Diverged. On its worker; may be empty.
     std::function<void(GroupId, const std::string& why)> diverged{};
-    // Whether every leader sends a snapshot to a replica without a state (Feature::RepairGrants).
-    // Otherwise, or if null, a damaged state stops the replica.
-    const std::atomic<bool>* allows_stateless = nullptr;
     // The runner's own.
     Heartbeats* heartbeats = nullptr;
     AppendScheduler* appends = nullptr;
@@ -326,7 +323,8 @@ class Group {
     void take_applied(const AppliedRecord& record);
     [[nodiscard]] Result<AppliedRecord> find_state(EntryId base) const;
     [[nodiscard]] Status start_raft(const raft::HardState& hard_state, const raft::LogStart& start);
-    [[nodiscard]] bool allows_stateless() const;
+    // Without other replicas to send a snapshot, a damaged state stops this one.
+    [[nodiscard]] bool allows_stateless() const { return context_.messages != nullptr; }
     void lose_state(const Error& cause);
     void load_again();
     void become_sound();

@@ -182,7 +182,6 @@ void GroupHost::Impl::make_workers() {
     GroupContext context{engine_->log(), engine_->state(), clock_, disk_.get(), options_.messages};
     context.logger = options_.log;
     context.diverged = options_.diverged;
-    context.allows_stateless = options_.allows_stateless;
     context.log_torn = engine_->log_torn() || options_.repaired;
     for (uint32_t i = 0; i < options_.workers; ++i) {
         WorkerOptions worker;

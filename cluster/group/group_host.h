@@ -45,7 +45,6 @@ struct GroupHostOptions {
     // The disk failed in a way that nothing may follow. From any thread. Default: fatal.
     std::function<void(const Error&)> on_failure;
     decltype(GroupContext::diverged) diverged;
-    const std::atomic<bool>* allows_stateless = nullptr;  // see GroupContext
     bool repaired = false;  // before this start, which may have cut a torn write off the log
 };
 

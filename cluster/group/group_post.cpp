@@ -101,7 +101,7 @@ void GroupPost::offer(const link::Target& to, const std::string& item) {
 }
 
 void GroupPost::send(GroupId group, raft::Message message) {
-    if (needs_fragments(message) && carries_large()) return send_large(group, std::move(message));
+    if (needs_fragments(message)) return send_large(group, std::move(message));
     std::string bytes = begin_item(group);
     raft::encode_message(bytes, message);
     offer({node_of_(message.to), class_of(message)}, bytes);
@@ -120,10 +120,10 @@ void GroupPost::send_large(GroupId group, raft::Message message) {
 
 void GroupPost::expect_pause(std::size_t bytes) {
     link::LinkHost* links = links_.load(std::memory_order_acquire);
-    if (links == nullptr || !carries_large() || !grace_.extend(clock_.now(), bytes)) return;
+    if (links == nullptr || !grace_.extend(clock_.now(), bytes)) return;
     const std::string notice = GracePeriod::encode_notice(bytes);
     // Not gathered: the caller's turn is about to take long. A lost one risks only an election.
-    for (const NodeId node : large_.nodes())
+    for (const NodeId node : running_())
         (void)links->offer({node, TrafficClass::Consensus}, as_bytes(notice));
 }
 

@@ -52,17 +52,13 @@ class GroupPost final : public MessageSink {
     static constexpr std::size_t kLargestFragmented =
         link::kLargeItemBytesMax - (std::size_t{3} << 20U);
 
-    // Both from any thread.
-    struct LargeEntries {
-        std::function<bool()> allowed;               // by the feature level
-        std::function<std::vector<NodeId>()> nodes;  // that hear of grace periods
-    };
+    using Nodes = std::function<std::vector<NodeId>()>;
 
     // `whose` says on which node a replica is.
     explicit GroupPost(NodeId (*whose)(ReplicaId)) : node_of_(whose) {}
 
-    // Before any other thread uses it. Without this, large entries are refused.
-    void set_large_entries(LargeEntries large) { large_ = std::move(large); }
+    // The nodes that hear of grace periods, asked on any thread. Before another thread uses it.
+    void set_running(Nodes running) { running_ = std::move(running); }
     // Messages pass from now on. Requires: `links` and `host` live until disconnect().
     void connect(link::LinkHost& links, GroupHost& host);
     void disconnect();
@@ -71,7 +67,6 @@ class GroupPost final : public MessageSink {
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override { return node_of_(replica); }
     void send_beats(NodeId to, const Beats& beats) override;
     void flush() override;
-    [[nodiscard]] bool carries_large() const override { return large_.allowed && large_.allowed(); }
     void expect_pause(std::size_t bytes) override;
     [[nodiscard]] std::chrono::nanoseconds grace_until() const override {
         return grace_suspended_.load(std::memory_order_relaxed) ? std::chrono::nanoseconds()
@@ -103,7 +98,7 @@ class GroupPost final : public MessageSink {
     void refuse() { refused_.fetch_add(1, std::memory_order_relaxed); }
 
     NodeId (*node_of_)(ReplicaId);
-    LargeEntries large_;
+    Nodes running_ = [] { return std::vector<NodeId>(); };
     SystemClock clock_;
     GracePeriod grace_;
     std::atomic<bool> grace_suspended_{false};

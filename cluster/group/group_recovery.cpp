@@ -155,10 +155,6 @@ Result<Group::AppliedRecord> Group::find_state(EntryId base) const {
                                          " but the log begins after " + number(base.index)};
 }
 
-bool Group::allows_stateless() const {
-    return context_.allows_stateless != nullptr && context_.allows_stateless->load();
-}
-
 // The stored state stays as it is until a snapshot has replaced it, or needs its room.
 void Group::lose_state(const Error& cause) {
     if (!allows_stateless()) return fail(GroupHealth::Failed, cause.message);

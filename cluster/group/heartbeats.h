@@ -64,8 +64,6 @@ class MessageSink {
     // What was sent may wait until this is called: at the end of each turn at the latest.
     virtual void flush() {}
 
-    // Whether it carries entries that exceed one item of a link.
-    [[nodiscard]] virtual bool carries_large() const { return false; }
     // The caller begins to work on a message of this size; see GracePeriod. *Thread*: any.
     virtual void expect_pause(std::size_t /*bytes*/) {}
     [[nodiscard]] virtual std::chrono::nanoseconds grace_until() const { return {}; }
@@ -87,7 +85,6 @@ class Heartbeats final : public MessageSink {
     // Heartbeats and answers to them wait for `flush`, all else is passed on at once.
     void send(GroupId group, raft::Message message) override;
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override { return out_.node_of(replica); }
-    [[nodiscard]] bool carries_large() const override { return out_.carries_large(); }
     void expect_pause(std::size_t bytes) override { out_.expect_pause(bytes); }
     [[nodiscard]] std::chrono::nanoseconds grace_until() const override {
         return out_.grace_until();

@@ -267,7 +267,7 @@ std::size_t LinkCore::window_bytes(TrafficClass traffic) const {
 
 Hello LinkCore::hello(TrafficClass traffic, StreamEpoch epoch) const {
     Hello out;
-    out.version_min = kVersionMin;
+    out.version_min = self_.version_min;
     out.version_max = kVersionMax;
     out.cluster_id = self_.cluster_id;
     out.peer = {self_.node, self_.incarnation};

@@ -62,8 +62,11 @@ Verdict LinkCore::judge_question(const Hello& hello, const Proof& proof) const {
 
 void LinkCore::become(Self self) {
     if (stopping_) return;
+    const bool only_accepts_more = self.node == self_.node &&
+                                   self.incarnation == self_.incarnation &&
+                                   self.version_min < self_.version_min;
     self_ = std::move(self);
-    end_all(LinkEnd::Replaced);
+    if (!only_accepts_more) end_all(LinkEnd::Replaced);
     const TimePoint now = std::chrono::steady_clock::now();
     for (auto& [node, peer] : peers_)
         dial_soon(*peer, now);

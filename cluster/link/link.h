@@ -194,7 +194,7 @@ class LinkHost {
     // Where it listens.
     [[nodiscard]] uint16_t port() const;
     // Once this node is a member (its incarnation 0 until `meta` gave it one), or has a new one:
-    // all streams are opened anew.
+    // all streams are opened anew. They stay if it only accepts lower versions than before.
     void become(Self self);
     // The other nodes of the cluster; this node's own entry is ignored. Streams to and from nodes
     // that are not named end; a node with changed addresses is dialed at once. Entries beyond

@@ -174,6 +174,7 @@ void write_body(RecordWriter& out, const SwitchStage& body) {
 void write_body(RecordWriter& out, const DropStage& body) {
     write_body(out, SwitchStage{body.stage, body.parts});
 }
+void write_body(RecordWriter& /*out*/, const RaiseLevel& /*body*/) {}
 
 // An empty text is a removal.
 std::vector<TextChange> read_changes(RecordReader& in) {
@@ -328,12 +329,14 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return SwitchStage{in.u64(), in.u32()};
         case 27:
             return DropStage{in.u64(), in.u32()};
+        case 28:
+            return RaiseLevel{};
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 28);
+static_assert(std::variant_size_v<MetaCommandBody> == 29);
 
 }  // namespace
 
@@ -411,8 +414,7 @@ const char* to_string(MetaCode code) {
             return "the requested change is invalid";
         case MetaCode::LimitExceeded:
             return "a count or size limit of the cluster metadata is exceeded: 1,024 nodes, "
-                   "2,000,000 users (10,000 with bans and tokens until all nodes are upgraded), "
-                   "64 ACL lists of 256 KiB, 1,024 bytes for a name, a note or a "
+                   "2,000,000 users, 64 ACL lists of 256 KiB, 1,024 bytes for a name, a note or a "
                    "user";
         case MetaCode::TooFew:
             return "too few nodes would remain to hold all replicas";

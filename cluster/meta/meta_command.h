@@ -65,6 +65,9 @@ struct SetZone {
     NodeId node;
     std::string_view zone;  // not empty
 };
+// Raises an older cluster to kFeatureFloor without waiting for its missing members, once most of
+// the others have started at that level. Releases before 0.7.0 cannot read it: see LevelGate.
+struct RaiseLevel {};
 // `note`, of these three: who asked, when and why, for whoever looks at the node later.
 // Leads nothing and serves nobody; keeps its replicas. One node has to go on serving.
 struct DrainNode {
@@ -207,7 +210,7 @@ using MetaCommandBody =
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
                  Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode,
                  ChangeConnector, SetZone, ChangeUsers, ChangeRules, GrantRepair, EndRepair,
-                 StageChanges, SwitchStage, DropStage>;
+                 StageChanges, SwitchStage, DropStage, RaiseLevel>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random

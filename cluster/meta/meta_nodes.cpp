@@ -8,6 +8,9 @@
 namespace quorate::cluster {
 namespace {
 
+// A stored RaiseLevel must have the same effect in every later release.
+static_assert(kFeatureFloor == 17, "a higher floor needs a command that names its level");
+
 bool fits(std::string_view text) {
     return text.size() <= MetaState::kTextMax;
 }
@@ -275,6 +278,25 @@ void MetaState::raise_feature_level() {
     }
     if (oldest == UINT32_MAX || oldest <= cluster_.feature_level) return;
     cluster_.feature_level = oldest;
+    changed_.cluster = true;
+}
+
+// A majority of the voters of `meta` may be a few of many nodes, or one of two. Those could still
+// go back to their release, so they are not enough.
+bool MetaState::may_raise_level() const {
+    int lead = 0;
+    for (const auto& [id, node] : nodes_) {
+        if (node.stays() && node.has_started()) lead += node.is_below_floor() ? -1 : 1;
+    }
+    return cluster_.feature_level < kFeatureFloor && lead > 0;
+}
+
+void MetaState::on(const RaiseLevel& /*body*/, MetaAnswer& answer) {
+    if (!may_raise_level()) {
+        answer.code = MetaCode::Stale;
+        return;
+    }
+    cluster_.feature_level = kFeatureFloor;
     changed_.cluster = true;
 }
 

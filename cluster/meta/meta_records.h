@@ -59,6 +59,10 @@ struct MetaNode {
     std::string zone;                             // empty: none was reported
 
     [[nodiscard]] bool up() const { return running.value() != 0; }
+    [[nodiscard]] bool has_started() const { return next_incarnation > 1; }
+    [[nodiscard]] bool is_below_floor() const {
+        return has_started() && feature_level < kFeatureFloor;
+    }
     // It may be given replicas, and keeps those it has.
     [[nodiscard]] bool stays() const {
         return state == NodeState::Active || state == NodeState::Draining;

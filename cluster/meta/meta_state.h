@@ -77,7 +77,12 @@ class MetaState {
     [[nodiscard]] bool holds(NodeId id) const;
     // How many replicas the replication factor asks of a shard with the members that stay.
     [[nodiscard]] std::size_t shard_replicas() const;
+    // Whether RaiseLevel would raise the level.
+    [[nodiscard]] bool may_raise_level() const;
     [[nodiscard]] uint64_t digest() const;
+    // Fails with the first way in which the state contradicts itself. It walks the whole state, so
+    // it is for tests.
+    [[nodiscard]] Status check_invariants() const;
 
   private:
     // What the command under way has changed, to be written.
@@ -123,6 +128,7 @@ class MetaState {
     void on(const StartNode& body, MetaAnswer& answer);
     void on(const RenameNode& body, MetaAnswer& answer);
     void on(const SetZone& body, MetaAnswer& answer);
+    void on(const RaiseLevel& body, MetaAnswer& answer);
     void on(const DrainNode& body, MetaAnswer& answer);
     void on(const UndrainNode& body, MetaAnswer& answer);
     void on(const DecommissionNode& body, MetaAnswer& answer);

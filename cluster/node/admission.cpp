@@ -58,7 +58,7 @@ std::string encode(const AdmissionRequest& request) {
     out.u64(request.token);
     out.text(request.name);
     out.text(request.address);
-    if (request.feature_level != AdmissionRequest::kUnsaidLevel) out.u32(request.feature_level);
+    out.u32(request.feature_level);
     return bytes;
 }
 
@@ -69,7 +69,7 @@ Result<AdmissionRequest> decode_admission_request(std::string_view bytes) {
     request.token = in.u64();
     request.name = read_text(in);
     request.address = read_text(in);
-    if (!in.finished()) request.feature_level = in.u32();
+    request.feature_level = in.u32();
     if (version == kVersion && in.finished() && request.token != 0) return request;
     return Error{ErrorCode::Corrupt, "malformed join request"};
 }

@@ -25,13 +25,10 @@
 namespace quorate::cluster {
 
 struct AdmissionRequest {
-    // Of the builds that neither write nor read a level here.
-    static constexpr uint32_t kUnsaidLevel = 2;
-
     uint64_t token = 0;
     std::string name;
     std::string address;
-    uint32_t feature_level = kUnsaidLevel;  // below the cluster's it is refused before it joins
+    uint32_t feature_level = kFeatureLevel;  // below the cluster's it is refused before it joins
 };
 
 struct Admission {

@@ -72,9 +72,7 @@ Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& as
     const auto started = asker.ask_and_wait(new_token(), start, limit);
     if (!started.ok()) return started.error();
     if (started->code != MetaCode::Applied) return refused(*started);
-    // The level of a cluster of one is what its node has just offered.
-    if (view.state->nodes().begin()->second.name != called &&
-        allows(feature_level, Feature::RenameNode)) {
+    if (view.state->nodes().begin()->second.name != called) {
         const auto renamed = asker.ask_and_wait(new_token(), RenameNode{start.node, called}, limit);
         if (!renamed.ok()) return renamed.error();
     }

@@ -81,10 +81,8 @@ void CopyKeeper::drop_ungranted(const MetaState& meta, std::vector<KeeperStep>& 
     for (const KeeperStep& each : steps) {
         if (needs_grant(each)) lost.insert(group_of_step(each));
     }
-    const std::set<GroupId> allowed = context_.may_replace(std::move(lost));
-    std::erase_if(steps, [&](const KeeperStep& each) {
-        return needs_grant(each) && !allowed.contains(group_of_step(each));
-    });
+    context_.ask_grants(lost);
+    std::erase_if(steps, needs_grant);
 }
 
 // A node whose disk has stopped gets its answer, but does not see it in `meta`.

@@ -30,8 +30,8 @@ struct GroupHooks {
     std::function<void(GroupId, Group*)> here;
 };
 
-// As RepairGrants::may_replace. Thread: any.
-using MayReplace = std::function<std::set<GroupId>(std::set<GroupId> lost)>;
+// As RepairGrants::set_lost. Thread: any.
+using AskGrants = std::function<void(const std::set<GroupId>& lost)>;
 
 class CopyKeeper {
   public:
@@ -42,7 +42,7 @@ class CopyKeeper {
         GroupOptions base;  // of a group, but for who takes part in it
         NodeId self;
         std::function<void()> changed;  // something ended: step again. Thread: any
-        MayReplace may_replace;
+        AskGrants ask_grants;
     };
 
     CopyKeeper(Context context, const Log& log) : context_(std::move(context)), log_(log) {}

@@ -258,11 +258,24 @@ void MetaRunner::work() {
         propose(formation_).ignore_because("proposed again in a second");
         return;
     }
+    if (state_.cluster().feature_level < kFeatureFloor) return;
     if (now >= plan_at_) {
         plan_at_ = now + kAgain;
         plan(now);
     }
     end_incarnations(now);
+}
+
+void MetaRunner::raise_level() {
+    if (!leading_ || group_ == nullptr || !state_.may_raise_level()) return;
+    const Time now = worker_->clock().now();
+    if (now < raise_at_) return;
+    raise_at_ = now + kAgain;
+    log_.warn({"feature_level_raised_early",
+               "raising the feature level without the nodes that have not started; they can "
+               "return only with this release or a later one"},
+              {{"from", state_.cluster().feature_level}, {"to", kFeatureFloor}});
+    propose_own(RaiseLevel{});
 }
 
 void MetaRunner::plan(Time now) {

@@ -81,6 +81,8 @@ class MetaRunner final : public StateMachine {
     void end();
     // An encoded command. As Group::propose.
     [[nodiscard]] Status propose(std::string_view command);
+    // Proposes RaiseLevel if this node leads and it would have an effect. On the worker.
+    void raise_level();
     // Null: it does not run here.
     [[nodiscard]] Group* group() const { return group_; }
     // The clients of this node are treated as these say, which a view had. Before the first call
@@ -163,6 +165,7 @@ class MetaRunner final : public StateMachine {
     std::map<NodeId, std::pair<Incarnation, Time>> started_;
     std::map<NodeId, Time> ended_at_;  // proposed last
     Time form_at_{};
+    Time raise_at_{};
     Random tokens_;
 
     mutable std::mutex mutex_;

@@ -22,7 +22,6 @@ bool NameReconciler::pending(const MetaState& meta, NodeId self) const {
 }
 
 NameReconciler::Obstacle NameReconciler::obstacle_in(const MetaState& meta, NodeId self) const {
-    if (!allows(meta.cluster().feature_level, Feature::RenameNode)) return Obstacle::FeatureLevel;
     if (meta.node_named(name_) != NodeId()) return Obstacle::NameTaken;
     // If the certificate lacks the new name, the other nodes would refuse this node's new links.
     if (tls_ && !link::certificate_names(*tls_, link_cluster_id(meta.cluster_id()), self, name_))
@@ -34,10 +33,6 @@ void NameReconciler::report(Obstacle obstacle, const std::string& recorded) cons
     switch (obstacle) {
         case Obstacle::None:
             return;
-        case Obstacle::FeatureLevel:
-            return log_.info({"node_rename_deferred",
-                              "node rename is deferred until the cluster reaches feature level 5"},
-                             {{"recorded", recorded}, {"configured", name_}});
         case Obstacle::Certificate:
             return log_.warn(
                 {"node_rename_certificate_mismatch",

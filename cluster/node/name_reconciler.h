@@ -32,7 +32,7 @@ class NameReconciler {
     [[nodiscard]] bool pending(const MetaState& meta, NodeId self) const;
 
   private:
-    enum class Obstacle : uint8_t { None, FeatureLevel, Certificate, NameTaken };
+    enum class Obstacle : uint8_t { None, Certificate, NameTaken };
 
     [[nodiscard]] Obstacle obstacle_in(const MetaState& meta, NodeId self) const;
     void report(Obstacle obstacle, const std::string& recorded) const;

@@ -15,6 +15,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kStartEvery{50};
 constexpr std::chrono::seconds kStartFor{2};
+// When all nodes start together, the level rises with the last start and needs no RaiseLevel.
+constexpr std::chrono::seconds kRaiseLevelAfter{3};
 constexpr std::chrono::seconds kSilenceMax{2};  // two election timeouts
 
 std::vector<link::Member> members_of(const Arrival& arrival) {
@@ -30,6 +32,11 @@ std::vector<link::Member> members_of(const Arrival& arrival) {
         if (!member.address.empty()) out.push_back({member.node, member.name, {member.address}});
     }
     return out;
+}
+
+LevelGate::Origin origin_of(const Arrival& arrival) {
+    if (arrival.record.founded) return LevelGate::Origin::Member;
+    return arrival.founding ? LevelGate::Origin::Founder : LevelGate::Origin::Newcomer;
 }
 
 // The first start of the package's service fixes the layout before anybody has configured it.
@@ -114,7 +121,11 @@ Result<Identity> NodeControl::enter() {
                       {"founds", arrival_.founding.has_value()},
                       {"joins", arrival_.admitted.has_value()}});
     // Early, or others would be refused while the groups are opened.
-    links_.become({link_cluster_id(entered.cluster_id), entered.node, Incarnation()});
+    {
+        const std::lock_guard lock(mutex_);
+        gate_ = LevelGate(file_.level(), origin_of(arrival_));
+        introduce_self();
+    }
     set_members(members_of(arrival_));
     if (Status taken = take_disk(name); !taken.ok()) return taken.error();
     return identity_;
@@ -226,8 +237,12 @@ void NodeControl::form_what_it_founded(const NodeRecord& record) {
     meta_.set_formation(form);
 }
 
+void NodeControl::introduce_self() {
+    links_.become({link_cluster_id(identity_.cluster_id), identity_.node,
+                   Incarnation(incarnation_.load()), gate_.link_version_min()});
+}
+
 Result<Incarnation> NodeControl::start_incarnation() {
-    const std::string cluster = link_cluster_id(identity_.cluster_id);
     elsewhere_ = options_.bootstrap.seeds;
     for (const link::Member& member : members_) {
         if (member.node != identity_.node && !member.addresses.empty())
@@ -243,7 +258,7 @@ Result<Incarnation> NodeControl::start_incarnation() {
         CopyKeeper::Context{host_, asker_,
                             GroupHooks{hooks_.groups.machine,
                                        [this](GroupId id, Group* group) { group_here(id, group); }},
-                            options_.group, identity_.node, [this] { poke(); }, hooks_.may_replace},
+                            options_.group, identity_.node, [this] { poke(); }, hooks_.ask_grants},
         log_);
     tell_of_groups();
     // Not always the same first, who may be dead.
@@ -259,10 +274,11 @@ Result<Incarnation> NodeControl::start_incarnation() {
     for (;;) {
         const auto answer = asker_.ask_and_wait(start_token_, start, kStartFor);
         if (answer.ok() && answer->code == MetaCode::Applied) {
+            const std::lock_guard lock(mutex_);
             incarnation_.store(answer->incarnation.value());
-            links_.become({cluster, identity_.node, answer->incarnation});
-            wait_on("");
-            poke();
+            introduce_self();
+            poked_ = true;
+            changed_.notify_all();
             return answer->incarnation;
         }
         if (answer.ok() && answer->code == MetaCode::Gone) return node_was_removed(identity_.node);
@@ -283,6 +299,27 @@ Result<Incarnation> NodeControl::start_incarnation() {
             return Error{ErrorCode::Unavailable,
                          "the node was stopped while waiting for a leader of the meta group"};
         }
+    }
+}
+
+Status NodeControl::await_floor() {
+    const Time raise_at = clock_.now() + kRaiseLevelAfter;
+    for (;;) {
+        std::unique_lock lock(mutex_);
+        changed_.wait_for(lock, kStartEvery,
+                          [this] { return gate_.may_serve() || waiting_stopped_ || left_; });
+        if (gate_.may_serve()) {
+            waits_for_.clear();
+            return {};
+        }
+        if (left_) return node_was_removed(identity_.node);
+        if (waiting_stopped_)
+            return Error{ErrorCode::Unavailable, "the node was stopped while waiting for others"};
+        const bool cut_off_from_old_nodes = gate_.link_version_min() == link::kVersionMax;
+        lock.unlock();
+        wait_on("the cluster's metadata, and the start of its other nodes");
+        if (cut_off_from_old_nodes && clock_.now() >= raise_at)
+            host_.worker_of(kMetaGroup).post_reserved([this] { meta_.raise_level(); });
     }
 }
 
@@ -353,11 +390,12 @@ void NodeControl::poke() {
     changed_.notify_all();
 }
 
-void NodeControl::wait_on(const char* what) {
+void NodeControl::wait_on(std::string what) {
     const std::lock_guard lock(mutex_);
+    if (std::string advice = gate_.advice(); !advice.empty()) what = std::move(advice);
     if (waits_for_ == what) return;
-    waits_for_ = what;
-    if (*what != 0) log_.info({"startup_waiting", "startup is waiting"}, {{"for", what}});
+    waits_for_ = std::move(what);
+    log_.info({"startup_waiting", "startup is waiting"}, {{"for", waits_for_}});
 }
 
 std::string NodeControl::waits_for() const {

@@ -1,13 +1,14 @@
 // Makes this process a node of a cluster and keeps it one: what the Cluster needs of this folder.
 //
-//   enter ─► add_groups ─► (GroupHost::start) ─► start_incarnation ─► (serve) ─► stop
+//   enter ─► add_groups ─► (GroupHost::start) ─► start_incarnation ─► await_floor ─► (serve) ─►
+//   stop
 //
 // A thread of its own looks at each change of `meta`: who is a member of the links, which copies of
 // groups belong here, whether this incarnation still counts.
 //
-// Thread: enter, add_groups, start_incarnation, stop: one, which they may block; on_question: the
-// link thread; stop_waiting, standing, waits_for: any. Owner: the Cluster; stopped before links and
-// host are, destroyed after them.
+// Thread: the steps above: one, which they may block; on_question: the link thread; stop_waiting,
+// standing, waits_for: any. Owner: the Cluster; stopped before links and host are, destroyed after
+// them.
 // Errors: texts for the operator; Corrupt and InvalidArgument where he has to change something.
 // Bounded: kNewcomersMax that ask for admission at a time.
 // Spec: design §6 (Join, drain, leave); rules "Bootstrap", R-0, R-8; G10 (standing).
@@ -33,6 +34,7 @@
 #include "cluster/node/address_cache.h"
 #include "cluster/node/bootstrap_driver.h"
 #include "cluster/node/copy_keeper.h"
+#include "cluster/node/level_gate.h"
 #include "cluster/node/meta_asker.h"
 #include "cluster/node/meta_renewal.h"
 #include "cluster/node/meta_runner.h"
@@ -69,7 +71,7 @@ struct PeerState {
 
 struct NodeControlHooks {
     GroupHooks groups;
-    MayReplace may_replace;
+    AskGrants ask_grants;
     // An error ends enter() before the data directory is changed. May be null.
     std::function<Status(const BootstrapRecord&)> may_enter;
     // All nodes, after each change. Thread: the one of this object.
@@ -113,6 +115,8 @@ class NodeControl {
     // Tells everybody of the groups that are open, then blocks until `meta` has given this start of
     // the node its incarnation, or stop_waiting(). Requires: the host has started.
     [[nodiscard]] Result<Incarnation> start_incarnation();
+    // Blocks until the cluster is at kFeatureFloor, or stop_waiting(). Requires: an incarnation.
+    [[nodiscard]] Status await_floor();
     void stop_waiting();
     // Nothing is looked after any more. Idempotent.
     void stop();
@@ -136,6 +140,8 @@ class NodeControl {
                                    const raft::Configuration& configuration);
     [[nodiscard]] Error unknown_to_cluster() const;
     void form_what_it_founded(const NodeRecord& record);
+    // Requires: mutex_ is held, so that the links get the last of concurrent changes.
+    void introduce_self();
     void tell_of_groups();
     void group_here(GroupId id, Group* group);
     void watch_contact();
@@ -143,6 +149,7 @@ class NodeControl {
     // The thread.
     void run();
     void look();
+    void learn_level(const MetaState& meta);
     void name_members(const MetaView& now);
     [[nodiscard]] bool is_lost();
     [[nodiscard]] std::vector<std::string> seeds_elsewhere() const;
@@ -158,13 +165,14 @@ class NodeControl {
     void tell_that_it_left();
     void renew_meta();
     void note_founded();
-    void keep_files(const MetaState& meta);
+    void keep_files();
     void widen(const MetaState& meta);
     void poke();
 
     void admit(const link::QuestionView& question, link::AnswerDoor door);
     void admitted(uint64_t token, const Result<MetaAnswer>& answer);
-    void wait_on(const char* what);
+    // Says `what`, unless the LevelGate knows a better reason.
+    void wait_on(std::string what);
 
     const NodeControlOptions options_;
     GroupHost& host_;
@@ -212,6 +220,7 @@ class NodeControl {
     bool stopped_ = false;
     bool poked_ = false;
     std::string waits_for_;
+    LevelGate gate_;
     NodeView view_;
     std::optional<link::Fencing> ended_;  // as the others say
     bool fenced_ = false;

@@ -43,6 +43,7 @@ void NodeControl::run() {
 void NodeControl::look() {
     const MetaView now = meta_.view();
     const MetaState& meta = *now.state;
+    learn_level(meta);
     name_members(now);
     if (meta.node(identity_.node) == nullptr) return;
     look_at(meta);
@@ -52,13 +53,21 @@ void NodeControl::look() {
     // It holds what was committed after this start.
     const Incarnation running = meta.node(identity_.node)->running;
     if (own.value() != 0 && running >= own) caught_up_ = true;
-    if (!caught_up_) return;
+    if (!caught_up_ || meta.cluster().feature_level < kFeatureFloor) return;
     name_reconciler_.step(meta, identity_.node, clock_.now());
     zone_reconciler_.step(meta, identity_.node, clock_.now());
     widen(meta);
     if (!arrival_.record.founded) note_founded();
-    keep_files(meta);
+    keep_files();
     keeper_->step(meta, arrival_.record.founded);
+}
+
+void NodeControl::learn_level(const MetaState& meta) {
+    const std::lock_guard lock(mutex_);
+    const uint32_t version_min = gate_.link_version_min();
+    gate_.learn(meta, identity_.node);
+    if (gate_.link_version_min() != version_min) introduce_self();
+    changed_.notify_all();
 }
 
 // A node that was away may not know yet who has joined, and who leads `meta` now: it could hear of
@@ -240,12 +249,13 @@ void NodeControl::note_founded() {
 
 // A start needs both files before it can hear of `meta`. If one is deleted or damaged while the
 // node runs, it is written again.
-void NodeControl::keep_files(const MetaState& meta) {
-    const uint32_t level = meta.cluster().feature_level;
+void NodeControl::keep_files() {
+    // Only this thread changes the gate.
+    const uint32_t level = gate_.level_to_keep();
     if (clock_.now() < files_at_ && level == level_kept_) return;
     files_at_ = clock_.now() + kLookEvery;
     level_kept_ = level;
-    Status written = file_.keep_level(level);
+    Status written = level != 0 ? file_.keep_level(level) : Status();
     const auto stored = file_.read();
     const bool lost = stored.ok() ? !*stored : stored.error().code == ErrorCode::Corrupt;
     if (lost) written = file_.write(arrival_.record);
@@ -294,7 +304,7 @@ void NodeControl::on_question(const link::QuestionView& question, link::AnswerDo
         if (!request.ok()) return door.answer(request.error());
         const MetaView view = meta_.view();
         StandingReply reply{has_left(*view.state, *request), {}, {}};
-        // An error, which older versions ignore: told that it has left, a pod clears its volume.
+        // It is an error, because told that it has left, a pod clears its volume.
         if (is_unknown(*view.state, *request) && standing() == NodeStanding::Serving)
             return door.answer(Error{ErrorCode::Stale, "the cluster has no record of this node"});
         if (question.from.member && !reply.left && view.state->node(request->node) != nullptr) {
@@ -315,6 +325,8 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
     if (view.state->cluster_id() == 0) {
         return door.answer(Error{ErrorCode::Unavailable, "the node has not joined a cluster yet"});
     }
+    if (view.state->cluster().feature_level < kFeatureFloor)
+        return door.answer(Error{ErrorCode::Unavailable, "the node is still starting"});
     // Whoever joins under the name of a node that does not run takes its place.
     if (!question.from.may_be(link_cluster_id(view.state->cluster_id()), request->name)) {
         return door.answer(Error{ErrorCode::NotAuthorized,

@@ -2,7 +2,6 @@
 
 #include <cerrno>
 #include <charconv>
-#include <cstdio>
 #include <string_view>
 #include <utility>
 
@@ -76,12 +75,8 @@ uint32_t NodeFile::level() const {
 }
 
 Status NodeFile::keep_level(uint32_t level) const {
-    if (!allows(level, Feature::RepairGrants)) level = 0;
     if (level == this->level()) return {};
-    if (level != 0)
-        return storage::replace_file(directory_, kLevelName, std::to_string(level) + "\n");
-    const std::string path = directory_ + "/" + kLevelName;
-    return std::remove(path.c_str()) == 0 ? Status() : storage::system_error(path);
+    return storage::replace_file(directory_, kLevelName, std::to_string(level) + "\n");
 }
 
 Status check_runs_alone(const std::string& data_dir) {

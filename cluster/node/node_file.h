@@ -1,7 +1,7 @@
 // What a node keeps about its membership besides its groups: two small files in its data directory.
 //
 //     <data_dir>/node    version, checksum, BootstrapRecord, whether its first copies were made
-//     <data_dir>/LEVEL   the cluster's feature level in decimal, from Feature::RepairGrants on
+//     <data_dir>/LEVEL   the cluster's feature level in decimal; see LevelGate
 //
 // Written whole, synced and renamed into place, and the directory synced: a power loss leaves the
 // old content or the new one. A process that runs alone has no such file.
@@ -33,7 +33,7 @@ class NodeFile {
     [[nodiscard]] Result<std::optional<NodeRecord>> read() const;
     // On stable storage when it returns.
     [[nodiscard]] Status write(const NodeRecord& record) const;
-    // For a start whose `meta` may be damaged. 0: it is not known, or below Feature::RepairGrants.
+    // For a start whose `meta` may be damaged. 0: it is not known.
     [[nodiscard]] uint32_t level() const;
     [[nodiscard]] Status keep_level(uint32_t level) const;
 

@@ -91,12 +91,8 @@ std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) const {
     if (own.stake == Stake::Settled) return std::nullopt;
     std::optional<Rival> best;
     for (const auto& [address, answer] : answers) {
-        std::optional<Precedence> other;
-        if (answer.ok()) {
-            other = Precedence::decode(*answer, clusters[address]);
-        } else if (answer.error().code == ErrorCode::InvalidArgument) {
-            other = {Stake::Settled, true, clusters[address]};  // release 0.4.0 or older
-        }
+        if (!answer.ok()) continue;
+        const std::optional<Precedence> other = Precedence::decode(*answer, clusters[address]);
         if (!other || (best && other->below(best->precedence))) continue;
         const bool outranks = own.below(*other);
         // A lower cluster that is still starting ought to yield, and is no rival until it serves.

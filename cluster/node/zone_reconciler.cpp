@@ -6,28 +6,16 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::seconds kSetZoneEvery{2};
-// A new cluster lacks Feature::Zones until its last founder has started, so the log line waits.
-constexpr std::chrono::seconds kReportDeferralAfter{10};
 
 }  // namespace
 
 ZoneReconciler::ZoneReconciler(std::string zone, MetaAsker& asker, const Log& log)
     : zone_(std::move(zone)), asker_(asker), log_(log) {}
 
-void ZoneReconciler::report_deferred(std::chrono::nanoseconds now) {
-    if (!deferred_since_) deferred_since_ = now;
-    if (now < *deferred_since_ + kReportDeferralAfter) return;
-    if (std::exchange(deferral_reported_, true)) return;
-    log_.info({"node_zone_deferred",
-               "node.zone has no effect until the cluster reaches feature level 10"},
-              {{"zone", zone_}});
-}
-
 void ZoneReconciler::step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now) {
     const MetaNode* node = meta.node(self);
     if (node == nullptr || node->state == NodeState::Gone) return;
     if (zone_.empty() || node->zone == zone_) return;
-    if (!allows(meta.cluster().feature_level, Feature::Zones)) return report_deferred(now);
     if (now < next_attempt_) return;
     next_attempt_ = now + kSetZoneEvery;
     asker_.ask(SetZone{self, zone_}, kSetZoneEvery,

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <chrono>
-#include <optional>
 #include <string>
 
 #include "cluster/meta/meta_state.h"
@@ -22,14 +21,10 @@ class ZoneReconciler {
     void step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now);
 
   private:
-    void report_deferred(std::chrono::nanoseconds now);
-
     const std::string zone_;
     MetaAsker& asker_;
     const Log log_;
     std::chrono::nanoseconds next_attempt_{0};
-    std::optional<std::chrono::nanoseconds> deferred_since_;
-    bool deferral_reported_ = false;
 };
 
 }  // namespace quorate::cluster

@@ -144,7 +144,6 @@ Status Cluster::Impl::open() {
         auto clustered = std::make_unique<ClusterNodes>(
             options, log, disk->stake, disk->member_seed, [this] { return shards_hold_data(); });
         options.host.messages = &clustered->messages();
-        options.host.allows_stateless = &clustered->allows_stateless();
         nodes = std::move(clustered);
     } else {
         nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
@@ -241,8 +240,7 @@ void Cluster::Impl::make_threads() {
             options.trace_will ? &options.trace_will : nullptr,
             options.shard.tenants,
             &queues}));
-        enforcers.push_back(
-            std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
+        enforcers.push_back(std::make_unique<BudgetEnforcer>(*routers.back(), *budgets));
     }
 }
 
@@ -552,9 +550,10 @@ Status Cluster::backup(const std::string& version,
 
 Status restore_backup(const ClusterOptions& options, const std::string& file) {
     const auto wall_ms = static_cast<uint64_t>(SystemClock().wall() / std::chrono::milliseconds(1));
-    return restore({options.host.storage, options.layout, options.shard,
-                    std::max<uint64_t>(options.seed, 1), options.node.name, wall_ms},
-                   file);
+    return restore(
+        {options.host.storage, options.layout, options.shard, std::max<uint64_t>(options.seed, 1),
+         options.node.name, wall_ms, options.node.feature_level},
+        file);
 }
 
 Status salvage_backup(const ClusterOptions& options, std::vector<std::string> others,
@@ -565,9 +564,10 @@ Status salvage_backup(const ClusterOptions& options, std::vector<std::string> ot
 
 Status import_state(const ClusterOptions& options, const ImportData& data,
                     const ImportProgress& progress) {
-    return import_data({options.host.storage, options.layout, options.shard,
-                        std::max<uint64_t>(options.seed, 1), options.node.name},
-                       options.node.feature_level, data, progress);
+    return import_data(
+        {options.host.storage, options.layout, options.shard, std::max<uint64_t>(options.seed, 1),
+         options.node.name, 0, options.node.feature_level},
+        data, progress);
 }
 
 // style-exempt(shared_ptr): see there.
@@ -613,8 +613,6 @@ Result<MetaCode> Cluster::change_user(const std::string& name,
 }
 
 Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
-    const uint32_t level = impl_->nodes->meta().view().state->cluster().feature_level;
-    if (!allows(level, Feature::ReplaceUser)) return MetaCode::TooOld;
     return impl_->nodes->change(command, kReplaceLimit);
 }
 
@@ -623,34 +621,23 @@ bool Cluster::has(Feature feature) const {
 }
 
 Result<MetaCode> Cluster::change_users(std::vector<TextChange> changes) {
-    if (!has(Feature::Fleets)) return MetaCode::TooOld;
     return impl_->nodes->change(ChangeUsers{std::move(changes)});
 }
 
 Result<MetaCode> Cluster::change_rules(std::vector<TextChange> changes) {
-    if (changes.size() == 1) {
-        const TextChange& one = changes.front();
-        return impl_->nodes->change(one.text ? MetaCommandBody(PutRules{one.name, *one.text})
-                                             : MetaCommandBody(RemoveRules{one.name}));
-    }
-    if (!has(Feature::Fleets)) return MetaCode::TooOld;
     return impl_->nodes->change(ChangeRules{std::move(changes)});
 }
 
 Result<MetaCode> Cluster::stage(const StageChanges& command) {
-    if (!has(Feature::StagedChanges)) return MetaCode::TooOld;
     return impl_->nodes->change(command);
 }
 
 Result<MetaCode> Cluster::switch_stage(const SwitchStage& command) {
-    if (!has(Feature::StagedChanges)) return MetaCode::TooOld;
     return impl_->nodes->change(command, kSwitchLimit);
 }
 
 Result<MetaCode> Cluster::change_connector(const std::string& name,
                                            const std::optional<std::string>& text, uint64_t was) {
-    // Not left to `meta`: an older node could not read the command.
-    if (!has(Feature::Connectors)) return MetaCode::TooOld;
     if (text && text->empty()) return MetaCode::Invalid;
     if (text && text->size() > MetaState::kConnectorBytesMax) return MetaCode::LimitExceeded;
     return impl_->nodes->change(ChangeConnector{name, text ? *text : std::string_view(), was});

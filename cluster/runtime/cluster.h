@@ -244,17 +244,16 @@ class Cluster {
                                                const std::optional<std::string>& text);
     // The same for what can be tried again another time: it waits for two seconds at most.
     [[nodiscard]] Result<MetaCode> replace_user(const ReplaceUser& command);
-    // The same for several users, or lists of rules, at once. TooOld below Feature::Fleets, but
-    // for one list.
+    // The same for several users, or lists of rules, at once.
     [[nodiscard]] Result<MetaCode> change_users(std::vector<TextChange> changes);
     [[nodiscard]] Result<MetaCode> change_rules(std::vector<TextChange> changes);
-    // A switch is answered like those. Both are TooOld below Feature::StagedChanges.
+    // A switch is answered like those.
     [[nodiscard]] Result<MetaCode> stage(const StageChanges& command);
     [[nodiscard]] Result<MetaCode> switch_stage(const SwitchStage& command);
     // By `meta` as it is known here. Thread: any.
     [[nodiscard]] bool has(Feature feature) const;
     // The same for a connector, if its record is still the one that was read, else Stale. `was`:
-    // hash64 of that text, or 0 if there was none. TooOld below Feature::Connectors.
+    // hash64 of that text, or 0 if there was none.
     [[nodiscard]] Result<MetaCode> change_connector(const std::string& name,
                                                     const std::optional<std::string>& text,
                                                     uint64_t was);
@@ -291,8 +290,7 @@ class Cluster {
     // As of the last check. Thread: any; it never waits.
     [[nodiscard]] storage::DiskState disk_state() const;
     // Replaces ShardLimits::client_events and online_events of ClusterOptions::shard. The shards
-    // that are led here follow at once, or when the cluster has Feature::ClientEvents. Thread: any,
-    // between start() and stop().
+    // that are led here follow at once. Thread: any, between start() and stop().
     void set_client_events(bool clients, bool online);
     // The messages in the shards that this node leads, by the share names of declared queues and of
     // their dead letters. Thread: any.

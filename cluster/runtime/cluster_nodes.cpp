@@ -106,11 +106,8 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
                [this](NodeId from, std::string_view item) {
                    return commit_watch_.heard(clock_.now(), item) ||
                           disk_judge_.heard(clock_.now(), from, item);
-               }}),
-      allows_stateless_(
-          allows(NodeFile(options.host.storage.data_dir).level(), Feature::RepairGrants)) {
-    group_post_.set_large_entries(
-        {[this] { return peers_.all_have(Feature::LargeMessages); }, [this] { return running(); }});
+               }}) {
+    group_post_.set_running([this] { return running(); });
     meta_.set_leadership(
         [this](Term term) {
             if (meta_lease_ != nullptr && meta_.group() != nullptr)
@@ -134,7 +131,6 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log, Stake 
     meta_.set_small_probe([this](GroupId group) { return stewards_.at(group)->is_small(); });
     meta_.watch([this](const MetaView& view) {
         peers_.learn_feature_level(view.state->cluster().feature_level);
-        if (peers_.all_have(Feature::RepairGrants)) allows_stateless_.store(true);
         for (const auto& [id, node] : view.state->nodes())
             log_.names().set_node(id, node.name);
         if (meta_lease_ != nullptr) meta_lease_->committed(view.applied);
@@ -205,9 +201,7 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     hooks.may_enter = [this](const BootstrapRecord& self) { return check_seeds(self); };
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };
     hooks.groups.here = [this](GroupId id, Group* group) { group_here(id, group); };
-    hooks.may_replace = [this](std::set<GroupId> lost) {
-        return grants_.load()->may_replace(std::move(lost));
-    };
+    hooks.ask_grants = [this](const std::set<GroupId>& lost) { grants_.load()->set_lost(lost); };
     hooks.peers = [this](const std::vector<PeerState>& peers) { peers_changed(peers); };
     hooks.speakers = [this](const std::vector<ReplicaId>& replicas) {
         host_->worker_of(kMetaGroup).post_reserved([this, replicas] {
@@ -320,15 +314,6 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     if (!incarnation.ok()) return incarnation.error();
     founding_.store(*incarnation == make_incarnation(others_->self, 1));
     out_of_touch_at_.store(clock_.now());
-    incarnation_.store(*incarnation);
-    if (seed_watch_ && options_.node.fenced) {
-        // The next start decides, when no client can add data any more.
-        seed_watch_->start([this](const SeedWatch::Rival& rival) {
-            if (!leaving_.load()) options_.node.fenced({rival.what});
-        });
-    }
-    ingress_ = std::make_unique<Ingress>(exchange, options_.layout, *incarnation);
-    office_.open(*ingress_);
     exchange_ = &exchange;
     const auto begin = [&](GroupId group, TableLease& lease) {
         host_->worker_of(group).post_reserved([&lease, self = *incarnation] { lease.begin(self); });
@@ -339,14 +324,24 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
         const WorkerId id(static_cast<uint16_t>(worker));
         host_->worker(id).post_reserved([this, id] { tick(id, 0); });
     }
+    // The leases run meanwhile, or a newcomer with much to catch up on would be marked down.
+    if (Status raised = control_->await_floor(); !raised.ok()) return raised.error();
+    incarnation_.store(*incarnation);
+    if (seed_watch_ && options_.node.fenced) {
+        // The next start decides, when no client can add data any more.
+        seed_watch_->start([this](const SeedWatch::Rival& rival) {
+            if (!leaving_.load()) options_.node.fenced({rival.what});
+        });
+    }
+    ingress_ = std::make_unique<Ingress>(exchange, options_.layout, *incarnation);
+    office_.open(*ingress_);
     return *incarnation;
 }
 
 void ClusterNodes::judge_disk(const NodeCondition& condition) {
     const bool was_slow = disk_is_slow();
     const DiskJudge::Step step =
-        disk_judge_.tick(clock_.now(), host_->log_writer().pace(), condition.heard_peers,
-                         peers_.all_have(Feature::SelfRepair));
+        disk_judge_.tick(clock_.now(), host_->log_writer().pace(), condition.heard_peers);
     if (step.probe && host_->disk_watch().last_state() != storage::DiskState::Stop)
         host_->log_writer().submit({});
     for (std::size_t i = 0; !step.report.empty() && i < condition.heard_peers.size(); ++i)
@@ -365,7 +360,7 @@ void ClusterNodes::judge_disk(const NodeCondition& condition) {
 void ClusterNodes::watch_commits(const NodeCondition& condition) {
     const Metrics* metrics = options_.host.metrics;
     Cadence* cadence = options_.host.cadence;
-    if (metrics == nullptr || cadence == nullptr || !peers_.all_have(Feature::CommitLinger)) return;
+    if (metrics == nullptr || cadence == nullptr) return;
     const CommitWatch::Step step =
         commit_watch_.tick(clock_.now(),
                            {metrics->total(Metric::RaftProposals),
@@ -449,8 +444,7 @@ void ClusterNodes::watch_founding(const MetaState& meta, const NodeCondition& co
 bool ClusterNodes::zone_unrecorded(const MetaState& meta) const {
     const std::string& zone = options_.node.zone;
     const MetaNode* own = meta.node(others_->self);
-    return own != nullptr && !zone.empty() && own->zone != zone &&
-           allows(meta.cluster().feature_level, Feature::Zones);
+    return own != nullptr && !zone.empty() && own->zone != zone;
 }
 
 void ClusterNodes::lease_arrived(NodeId from, std::string item) {

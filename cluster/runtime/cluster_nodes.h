@@ -44,7 +44,6 @@ class ClusterNodes final : public Membership, private TableLeases {
 
     // For the host's options, before it is opened.
     [[nodiscard]] MessageSink& messages() { return group_post_; }
-    [[nodiscard]] const std::atomic<bool>& allows_stateless() const { return allows_stateless_; }
 
     Result<ShardLayout> enter(GroupHost& host, Machine machine, Here here) override;
     std::string seed_to_join() const override { return seed_to_join_; }
@@ -165,7 +164,6 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<StateCuts*> cuts_{nullptr};              // those about backups,
     std::atomic<const BrokerAnswer*> brokers_{nullptr};  // and those of brokers
     std::atomic<RepairGrants*> grants_{nullptr};
-    std::atomic<bool> allows_stateless_;
     FoundingWait founding_wait_;
     std::atomic<bool> founding_{false};
     // The last tick at which it did not serve, and so may not have heard the leaders of groups.

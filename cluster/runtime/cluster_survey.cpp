@@ -96,9 +96,7 @@ ClusterSurvey survey_cluster(Membership& nodes, const OwnSurvey& own) {
         if (listed.ok() && list.ParseFromString(*listed)) add_replicas(list, node, survey);
         const Result<std::string> why = await_survey(answers.second, deadline);
         if (why.ok() && !why->empty()) survey.impaired[node] = *why;
-        // An older release lacks this request and answers InvalidArgument. That is no impairment.
-        if (!why.ok() && why.error().code != ErrorCode::InvalidArgument)
-            survey.impaired[node] = why.error().message;
+        if (!why.ok()) survey.impaired[node] = why.error().message;
     }
     return survey;
 }

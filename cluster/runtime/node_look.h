@@ -97,7 +97,7 @@ class NodeLook {
                                                     bool with_subscriptions) const;
     [[nodiscard]] TopicLook topic(const std::string& name) const;
     // One page, wherever the history is led. It asks again until `within` has passed, and then
-    // answers Unavailable. Requires: Feature::Histories.
+    // answers Unavailable.
     [[nodiscard]] HistoryPage read_history(const HistoryQuery& query,
                                            std::chrono::milliseconds within) const;
     // Requires: the layout has it.

@@ -14,14 +14,7 @@ namespace {
 constexpr std::chrono::seconds kAskForGrantEvery{1};
 constexpr std::chrono::seconds kGrantWithin{2};
 constexpr std::chrono::minutes kLogWaitingEvery{1};
-// Below Feature::RepairGrants, a node waits this long for each running node with a lower ID, so
-// that nodes which find damage together do not restart together.
-constexpr std::chrono::seconds kRepairTurn{4};
 constexpr const char* kOtherRestarts = "another node is about to restart for its repair";
-
-bool has_grants(const MetaState& meta) {
-    return allows(meta.cluster().feature_level, Feature::RepairGrants);
-}
 
 }  // namespace
 
@@ -41,12 +34,9 @@ void RepairGrants::stop() {
     questions_.clear();
 }
 
-std::set<GroupId> RepairGrants::may_replace(std::set<GroupId> lost) {
+void RepairGrants::set_lost(const std::set<GroupId>& lost) {
     const std::lock_guard lock(mutex_);
-    std::set<GroupId> granted = std::exchange(replaceable_, {});
-    std::erase_if(lost, [&granted](GroupId group) { return granted.contains(group); });
     if (std::exchange(lost_, lost) != lost) changed_.notify_all();
-    return granted;
 }
 
 std::optional<std::set<GroupId>> RepairGrants::may_restart(bool wanted) {
@@ -103,7 +93,6 @@ void RepairGrants::step(const std::set<GroupId>& lost, bool restart) {
     const MetaView view = context_.nodes.meta().view();
     end_grants(*view.state, restart);
     std::string objection;
-    if (!restart) safe_since_.reset();
     if (restart || !lost.empty()) {
         const ClusterSurvey survey = context_.survey();
         if (!lost.empty()) objection = ask_to_replace(lost, *view.state, survey);
@@ -130,9 +119,7 @@ RepairGrants::Verdict RepairGrants::check(NodeId node, const std::set<GroupId>& 
     return verdict;
 }
 
-std::string RepairGrants::commit(const GrantRepair& grant, const MetaState& meta) {
-    if (!has_grants(meta))
-        return context_.nodes.summary().stale ? "the cluster's metadata is not current here" : "";
+std::string RepairGrants::commit(const GrantRepair& grant) {
     const Result<MetaCode> code = context_.nodes.change(grant, kGrantWithin);
     if (!code.ok()) return code.error().message;
     if (*code == MetaCode::Running) return kOtherRestarts;
@@ -143,12 +130,8 @@ std::string RepairGrants::ask_to_replace(const std::set<GroupId>& lost, const Me
                                          const ClusterSurvey& survey) {
     const Verdict verdict = check(node_of(self_), lost, meta, survey);
     if (verdict.grant.groups.empty()) return verdict.objection;
-    if (std::string refusal = commit(verdict.grant, meta); !refusal.empty()) return refusal;
-    const std::lock_guard lock(mutex_);
-    // With Feature::RepairGrants, the caller of may_replace() finds the grants in `meta` instead.
-    for (std::size_t at = 0; !has_grants(meta) && at < verdict.grant.groups.size(); ++at)
-        replaceable_.insert(verdict.grant.groups[at].group);
-    return verdict.objection;
+    const std::string refusal = commit(verdict.grant);
+    return refusal.empty() ? verdict.objection : refusal;
 }
 
 std::string RepairGrants::ask_to_restart(const MetaState& meta, const ClusterSurvey& survey) {
@@ -166,20 +149,10 @@ std::string RepairGrants::ask_to_restart(const MetaState& meta, const ClusterSur
         if (verdict.objection.empty() && !why.empty())
             verdict.objection = group_display_name(id) + " " + why;
     }
-    if (!verdict.objection.empty()) {
-        safe_since_.reset();
-        return verdict.objection;
-    }
-    if (!has_grants(meta)) {
-        safe_since_ = safe_since_.value_or(clock_.now());
-        const auto before = std::ranges::count_if(meta.nodes(), [node](const auto& each) {
-            return each.first < node && each.second.up();
-        });
-        if (clock_.now() - *safe_since_ < kRepairTurn * before) return {};
-    }
+    if (!verdict.objection.empty()) return verdict.objection;
     verdict.grant.restarts = self_;
     verdict.grant.last_restart = meta.cluster().restarting;
-    if (std::string refusal = commit(verdict.grant, meta); !refusal.empty()) return refusal;
+    if (std::string refusal = commit(verdict.grant); !refusal.empty()) return refusal;
     const std::lock_guard lock(mutex_);
     if (restart_wanted_) restart_granted_ = std::move(damaged);
     return {};
@@ -188,7 +161,7 @@ std::string RepairGrants::ask_to_restart(const MetaState& meta, const ClusterSur
 void RepairGrants::answer(const Question& question) {
     const MetaView view = context_.nodes.meta().view();
     Verdict verdict = check(question.node, question.groups, *view.state, context_.survey());
-    if (verdict.objection.empty()) verdict.objection = commit(verdict.grant, *view.state);
+    if (verdict.objection.empty()) verdict.objection = commit(verdict.grant);
     question.reply(std::move(verdict.objection));
 }
 

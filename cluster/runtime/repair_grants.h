@@ -3,8 +3,8 @@
 //   a replica is lost, or a file is damaged ─► survey ─► safe without it? ─► GrantRepair in `meta`
 //   ─► it is discarded and rebuilt ─► EndRepair, or the group is configured without its old ID
 //
-// Below Feature::RepairGrants the check alone decides. A node whose stores do not open has no
-// `meta` to check with, so it asks another node to do all of this for it (kRepairQuestion).
+// A node whose stores do not open has no `meta` to check with, so it asks another node to do all of
+// this for it (kRepairQuestion).
 //
 // Thread: any; the work runs on the thread `repair`. Owner: the DamageWatch; the Cluster stops it
 // before the links. Errors: a refused request is repeated each second, and waits_for() says why.
@@ -51,9 +51,8 @@ class RepairGrants {
     void start(Incarnation self);
     void stop();
 
-    // Sets the groups whose replicas here are lost and have no grant in `meta`. Returns those that
-    // may be replaced without one (below Feature::RepairGrants), each only once.
-    [[nodiscard]] std::set<GroupId> may_replace(std::set<GroupId> lost);
+    // Sets the groups whose replicas here are lost and have no grant in `meta`.
+    void set_lost(const std::set<GroupId>& lost);
     // Sets whether damaged files require a restart. Once that is granted, returns the groups whose
     // replicas the repair may discard.
     [[nodiscard]] std::optional<std::set<GroupId>> may_restart(bool wanted);
@@ -83,22 +82,19 @@ class RepairGrants {
     [[nodiscard]] static Verdict check(NodeId node, const std::set<GroupId>& groups,
                                        const MetaState& meta, const ClusterSurvey& survey);
     // Commits the grant in `meta`. Returns why it was refused, or "" if it is granted.
-    [[nodiscard]] std::string commit(const GrantRepair& grant, const MetaState& meta);
+    [[nodiscard]] std::string commit(const GrantRepair& grant);
     void note_waiting(std::string objection);
 
     const Context context_;
     const Log log_;
     const SystemClock clock_{};
     Incarnation self_;
-    // Since when a restart has been safe. Used only below Feature::RepairGrants.
-    std::optional<std::chrono::nanoseconds> safe_since_;
     std::optional<std::chrono::nanoseconds> logged_at_;  // when the wait was last logged
 
     mutable std::mutex mutex_;  // guards the rest
     std::condition_variable changed_;
     bool stopping_ = false;
     std::set<GroupId> lost_;
-    std::set<GroupId> replaceable_;
     bool restart_wanted_ = false;
     std::optional<std::set<GroupId>> restart_granted_;
     std::deque<Question> questions_;

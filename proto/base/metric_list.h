@@ -427,7 +427,7 @@
     METRIC(DelayedReleased, Counter, None, "quorate_delayed_messages_due_total", NoLabel, \
            "Delayed messages that fell due and left their wait.") \
     METRIC(DelayedRefused, Counter, None, "quorate_delayed_messages_refused_total", NoLabel, \
-           "Delayed messages refused for an invalid delay, a quota or the feature level.") \
+           "Delayed messages refused for an invalid delay or a quota.") \
     METRIC(ClientEventsPending, Gauge, None, "quorate_client_events_pending", NoLabel, \
            "Committed client events and online messages that wait to be published.") \
     METRIC(ClientEventsSkipped, Counter, None, "quorate_client_events_skipped_total", \

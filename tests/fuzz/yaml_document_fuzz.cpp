@@ -11,7 +11,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const YamlSource source{{reinterpret_cast<const char*>(data), size}, "f"};
     const quorate::Status read = check_yaml(source);
     if (!read.ok() && !read.error().message.starts_with("f:")) std::abort();
-    constexpr std::string_view kBooleans[] = {"flag"};
-    if (plain_yaml(source, kBooleans).ok() && !read.ok()) std::abort();
+    if (plain_yaml(source).ok() && !read.ok()) std::abort();
     return 0;
 }

@@ -32,11 +32,12 @@ std::string range(uint32_t low, uint32_t high) {
 // What every greeting must fulfil.
 Verdict judge_basics(const Hello& hello, const Self& self) {
     if (hello.version_min > hello.version_max || hello.version_min > kVersionMax ||
-        hello.version_max < kVersionMin) {
-        return refused(
-            LinkRefusal::Version,
-            "incompatible link protocol: versions " + range(hello.version_min, hello.version_max) +
-                " were offered, but only " + range(kVersionMin, kVersionMax) + " are supported");
+        hello.version_max < self.version_min) {
+        return refused(LinkRefusal::Version, "incompatible link protocol: versions " +
+                                                 range(hello.version_min, hello.version_max) +
+                                                 " were offered, but only " +
+                                                 range(self.version_min, kVersionMax) +
+                                                 " are supported; see docs/upgrading.md");
     }
     Verdict verdict;
     verdict.version = std::min(kVersionMax, hello.version_max);

@@ -14,9 +14,10 @@
 namespace quorate::link {
 
 // The protocol versions this build speaks: of the links themselves. What travels on them is gated
-// by cluster/meta/features.h.
+// by cluster/meta/features.h. Version 3 carries the same bytes as 2, and tells a node of 0.7.0 or
+// later from all earlier ones.
 inline constexpr uint32_t kVersionMin = 2;
-inline constexpr uint32_t kVersionMax = 2;
+inline constexpr uint32_t kVersionMax = 3;
 
 // TrafficClass (Consensus, Publishes, Bulk) is a label of the metrics, in proto/base/metric_list.h.
 inline constexpr std::size_t kTrafficClasses = 3;
@@ -51,6 +52,7 @@ struct Self {
     std::string cluster_id;  // empty: of no cluster yet
     NodeId node;
     Incarnation incarnation;
+    uint32_t version_min = kVersionMin;  // the lowest that it offers and accepts
 };
 
 // A node that this one dials and accepts.

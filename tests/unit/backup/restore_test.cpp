@@ -1,10 +1,12 @@
 // A data directory that begins with a backup, through a power loss at any moment.
 #include "cluster/backup/restore.h"
 
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <string>
 
+#include "cluster/backup/import.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/group/snapshot_stream.h"
 #include "proto/backup/backup_file.h"
@@ -18,18 +20,44 @@ using namespace quorate::cluster;
 
 namespace {
 
-// Of a cluster that holds nothing yet.
-std::string a_backup() {
+// Of a cluster that holds nothing yet, but for `meta`.
+std::string a_backup(const storage::MemoryStateStore& meta = {}) {
     const storage::MemoryStateStore nothing;
     const SharedBytes state = *SnapshotReader(nothing).next(1'000);
     BackupWriter writer;
     std::string out = writer.begin({77, 1, 0, 1'700'000'000, "0.1.0"});
-    for (const GroupId group : {kMetaGroup, kWildcardsGroup, group_of(ShardId(0))})
+    for (SnapshotReader reader(meta); !reader.done();) {
+        const SharedBytes bytes = *reader.next(7);
+        out += writer.part({kMetaGroup, reader.done(), bytes.text()});
+    }
+    for (const GroupId group : {kWildcardsGroup, group_of(ShardId(0))})
         out += writer.part({group, true, state.text()});
     return out + writer.end();
 }
 
 }  // namespace
+
+TEST_CASE("a backup above the node's feature level is refused before anything is written") {
+    const auto [level, offered, remedy] = GENERATE(table<uint32_t, uint32_t, std::string>(
+        {{kFeatureLevel + 1, kFeatureLevel, "that release or a later one"},
+         {kFeatureLevel, kFeatureFloor, "cluster.feature_level"},
+         {kFeatureFloor, kFeatureFloor, ""}}));
+    storage::MemoryStateStore meta;
+    REQUIRE(form_meta({meta, ""}, 77, {1, 0}, level).ok());
+    const quorate::test::TempDir folder;
+    const std::string backup = folder.path() + "/backup";
+    std::ofstream(backup, std::ios::binary) << a_backup(meta);
+    const quorate::test::TempDir dir;
+    RestoreOptions options;
+    options.cluster_id = 5;
+    options.node_name = "n1";
+    options.storage.data_dir = dir.path();
+    options.feature_level = offered;
+    const Status restored = restore(options, backup);
+    REQUIRE(restored.ok() == remedy.empty());
+    CHECK(std::filesystem::is_empty(dir.path()) != restored.ok());
+    if (!restored.ok()) CHECK(restored.error().message.ends_with(remedy));
+}
 
 TEST_CASE("an interrupted restore leaves everything, nothing, or what no start opens") {
     const quorate::test::TempDir folder;

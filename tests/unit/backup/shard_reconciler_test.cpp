@@ -104,7 +104,6 @@ TEST_CASE("a route gets the selector that its subscribers need", "[R-4]") {
     const ShardId owner = shard_of_topic("a", kTwoShards);
     const ShardId home = other_than(owner);
     ShardLimits limits;
-    limits.flow_control = limits.level9 = limits.level12 = true;
     shards[home].apply(SetLimits{limits});
     const SessionId session = shards.attach(home, QueueLimits{10, 1000, QueuePolicy::Reject, 2, 4});
     shards[home].apply(Subscribe{session, shards.epoch, {{"a"}, {"b/#"}}});

@@ -1,6 +1,5 @@
 #include "broker/config/yaml_document.h"
 
-#include <array>
 #include <string>
 
 #include "broker/config/yaml_loader.h"
@@ -15,8 +14,7 @@ std::string yaml_error(const std::string& text) {
 }
 
 std::string rewritten(const std::string& text) {
-    constexpr std::array<std::string_view, 1> kBooleans = {"flag"};
-    const Result<std::string> plain = plain_yaml({text, "f"}, kBooleans);
+    const Result<std::string> plain = plain_yaml({text, "f"});
     return plain.ok() ? *plain : plain.error().message;
 }
 
@@ -78,8 +76,8 @@ TEST_CASE("the limits of YAML are named", "[config]") {
 
 TEST_CASE("a merge key adds what a mapping does not say itself", "[config]") {
     CHECK(rewritten("x-a: &a {p: 1, q: 1}\nx-b: &b {<<: *a, q: 2, r: 2}\n"
-                    "c: {<<: [*b, {r: 3, s: 3}], flag: Yes, other: Yes}\n") ==
-          "c: {flag: true, other: Yes, q: 2, r: 2, p: 1, s: 3}\n");
+                    "c: {<<: [*b, {r: 3, s: 3}], other: Yes}\n") ==
+          "c: {other: Yes, q: 2, r: 2, p: 1, s: 3}\n");
     // A value keeps the line where it is written.
     CHECK(parse_config("x-q: &q\n  max_qos: 3\nmqtt:\n  <<: *q\n", "f")
               .error()

@@ -23,7 +23,6 @@ class ZonedCluster {
         std::string layout;
         uint32_t factor = 3;
         uint32_t shards = 64;
-        uint32_t level = kFeatureLevel;
         uint64_t seed = 1;
     };
 
@@ -37,7 +36,7 @@ class ZonedCluster {
         form.groups = founding_groups(count, shape.factor, shape.shards);
         REQUIRE(meta.code(form) == MetaCode::Applied);
         for (uint32_t node = 1; node <= count; ++node)
-            meta.ask(StartNode{NodeId(node), "n", shape.level});
+            meta.ask(StartNode{NodeId(node), "n"});
     }
 
     [[nodiscard]] char zone_of(NodeId node) const { return layout_[node.value() - 1]; }
@@ -187,16 +186,9 @@ TEST_CASE("Thirty nodes differ by one replica at most, with zones or without", "
     }
 }
 
-TEST_CASE("Below feature level 10 the owners by weight stay, however uneven", "[zones]") {
-    ZonedCluster cluster({std::string(9, '-'), 3, 64, 9});
-    cluster.settle_for_good();
-    CHECK(cluster.copied == 0);
+TEST_CASE("The uneven placement of a new cluster is evened out", "[zones]") {
+    ZonedCluster cluster({std::string(9, '-')});
     REQUIRE(cluster.load_gap("-") > 1);
-    for (uint32_t node = 1; node <= 8; ++node)
-        cluster.start(NodeId(node));
-    cluster.settle();
-    CHECK(cluster.copied == 0);
-    cluster.start(NodeId(9));
     cluster.settle();
     CHECK(cluster.load_gap("-") == 1);
 }
@@ -306,7 +298,7 @@ TEST_CASE("A rolling restart that sets the zones makes no safe group unsafe", "[
         Random random(seed);
         const std::string layout = random_layout(random, "abcd");
         INFO("seed " << seed << ": " << layout);
-        ZonedCluster cluster({layout, 3, 16, kFeatureLevel, seed});
+        ZonedCluster cluster({layout, 3, 16, seed});
         cluster.settle();
         cluster.safety_lost = 0;
         for (uint32_t node = 1; node <= layout.size(); ++node) {
@@ -356,7 +348,7 @@ TEST_CASE("Joins, removals and restarts keep every group safe and end with even 
         Random random(seed);
         const std::string layout = random_layout(random, "abcd-");
         INFO("seed " << seed << ": " << layout);
-        SettledCluster cluster({layout, 3, 16, kFeatureLevel, seed});
+        SettledCluster cluster({layout, 3, 16, seed});
         REQUIRE(cluster.unsafe_groups() == 0);
         for (int i = 0; i < 12; ++i)
             disturb(cluster, random);

@@ -53,7 +53,6 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
         cluster::GroupContext context{log, state, clock, &disk, this, this, logger};
         context.metrics = metrics;
         context.log_torn = log_torn;
-        context.allows_stateless = &allows_stateless;
         runner = std::make_unique<GroupRunner>(context, *this, runner_options);
         const auto added = runner->add(options, machine);
         REQUIRE(added.ok());
@@ -101,7 +100,6 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
     const Log* logger = nullptr;  // all three from the next start on
     MetricsShard* metrics = nullptr;
     bool log_torn = false;
-    std::atomic<bool> allows_stateless{false};
     storage::MemoryLogStore log;
     std::size_t log_writes = 0;
     storage::MemoryStateStore state;

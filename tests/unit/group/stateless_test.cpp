@@ -13,10 +13,8 @@ namespace quorate::cluster::test::stateless_test {
 struct CutNodes : Nodes {
     explicit CutNodes(const storage::DiskPlan& plan = {}) : Nodes(4096, plan) {
         propose(10);
-        for (auto& [number, each] : nodes) {
-            each->allows_stateless = true;
+        for (auto& [number, each] : nodes)
             cut(*each);
-        }
     }
     uint32_t leader() { return static_cast<uint32_t>(elect().group->self().value()); }
     // As a repair leaves it.
@@ -209,16 +207,6 @@ TEST_CASE("a stateless replica makes room for a snapshot without giving up its l
     nodes.pass(100);
     CHECK(one.group->health() == GroupHealth::Sound);
     CHECK(one.machine.number(1) == 10);
-}
-
-TEST_CASE("below the feature level a damaged state stops the replica") {
-    CutNodes nodes;
-    const uint32_t number = nodes.follower();
-    nodes.node(number).allows_stateless = false;
-    Node& one = nodes.restart_without_state(number);
-    nodes.pass(30);
-    CHECK(one.group->health() == GroupHealth::Failed);
-    CHECK(one.group->term() == Term());
 }
 
 TEST_CASE("the pause after a failed read doubles, and is forgotten when reads work") {

@@ -59,6 +59,19 @@ TEST_CASE("a greeting reads back as it was written", "[link]") {
     CHECK_FALSE(decode(message, again));
 }
 
+TEST_CASE("a node of link version 2 is accepted unless a higher one is required", "[link]") {
+    Hello hello = good_hello();
+    hello.version_max = 2;
+    const Known known = known_two();
+    Self self = kSelf;
+    CHECK(judge_dialer(hello, self, &known, {}).version == 2);
+    self.version_min = 3;
+    CHECK(judge_dialer(hello, self, &known, {}).refusal == LinkRefusal::Version);
+    CHECK(judge_acceptor(hello, self, NodeId(2), known, {}).refusal == LinkRefusal::Version);
+    CHECK(judge_question(hello, self, nullptr, {}).refusal == LinkRefusal::Version);
+    CHECK(judge_dialer(good_hello(), self, &known, {}).version == 3);
+}
+
 TEST_CASE("a member's greeting is accepted, each fault in it is refused by its name", "[link]") {
     CHECK_FALSE(refusal_of(good_hello()));
     Hello hello = good_hello();

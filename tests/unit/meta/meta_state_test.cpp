@@ -310,6 +310,7 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
             {{RecordKind::User, "a", "w", false, "x", 3}, {RecordKind::Rules, "b", "w", true}}},
         SwitchStage{7, 2},
         DropStage{7, 2},
+        RaiseLevel{},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {
@@ -441,6 +442,30 @@ TEST_CASE("The feature level is that of the oldest member, and starts no node be
     REQUIRE(meta.state.load(meta.store).ok());
     CHECK(meta.state.cluster().feature_level == 7);
     CHECK(start(1, 6) == MetaCode::TooOld);
+}
+
+TEST_CASE("A majority of the members raises the level to 17, and only all of them beyond") {
+    Meta meta;
+    REQUIRE(meta.code(form_of({"a", "b", "c", "d"}, 3, 1)) == MetaCode::Applied);
+    const auto start = [&](uint32_t node, uint32_t level) {
+        return meta.code(StartNode{NodeId(node), "h:1", level});
+    };
+    for (uint32_t node = 1; node <= 4; ++node)
+        start(node, 12);
+    start(1, 18);
+    start(2, 18);
+    CHECK(meta.code(RaiseLevel{}) == MetaCode::Stale);
+    start(3, 18);
+    CHECK(meta.state.cluster().feature_level == 12);
+    CHECK(meta.code(RaiseLevel{}) == MetaCode::Applied);
+    REQUIRE(meta.state.load(meta.store).ok());
+    CHECK(meta.state.cluster().feature_level == 17);
+    CHECK(meta.code(RaiseLevel{}) == MetaCode::Stale);
+    CHECK(start(4, 12) == MetaCode::TooOld);
+    start(4, 17);
+    CHECK(meta.state.cluster().feature_level == 17);
+    start(4, 18);
+    CHECK(meta.state.cluster().feature_level == 18);
 }
 
 }  // namespace

@@ -120,7 +120,7 @@ void NodeInWorld::start(std::vector<std::string> seeds, uint32_t expect) {
     hooks.groups.here = [this](GroupId id, Group* group) {
         if (group != nullptr) lead(id);
     };
-    hooks.may_replace = [](std::set<GroupId> lost) { return lost; };
+    hooks.ask_grants = [](const std::set<GroupId>&) {};
     hooks.fenced = [this](const link::Fencing& fencing) {
         const std::lock_guard lock(mutex_);
         fenced_ = (fencing.superseded ? "superseded: " : "ended: ") + fencing.why;
@@ -154,7 +154,9 @@ Result<Incarnation> NodeInWorld::bring_up() {
     if (Status added = control_->add_groups(); !added.ok()) return added.error();
     if (Status running = host_->start(); !running.ok()) return running.error();
     post_.connect(*links_, *host_);
-    return control_->start_incarnation();
+    const Result<Incarnation> incarnation = control_->start_incarnation();
+    const Status raised = incarnation.ok() ? control_->await_floor() : Status();
+    return raised.ok() ? incarnation : raised.error();
 }
 
 bool NodeInWorld::starting() const {
