@@ -4,9 +4,8 @@
 import unittest
 
 from lib import fixture_case
-from lib.broker import BINARY
 from lib.case import quorate_only
-from lib.feature_level import level_of_build, level_of_cluster
+from lib.feature_level import CURRENT_LEVEL, level_of_cluster
 from lib.fixture_apply import ApplyChecks
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
@@ -27,15 +26,14 @@ class ThreeNodes(fixture_case.FixtureCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        level = level_of_build(CTL, BINARY)
         folder, nodes = cls.unpack(f"{cls.release}/three-nodes.tar.xz"), Nodes(3, OPTIONS)
         cls.addClassCleanup(nodes.stop)
         for node in nodes:
             node.data_dir = str(folder / f"n{node.number}")
             cls.configure(node)
         cls.nodes = list(nodes.start())
-        wait_until(lambda: level_of_cluster(CTL, nodes[0]) == level,
-                   f"the cluster has feature level {level}", FORM_DEADLINE)
+        wait_until(lambda: level_of_cluster(CTL, nodes[0]) == CURRENT_LEVEL,
+                   f"the cluster has feature level {CURRENT_LEVEL}", FORM_DEADLINE)
         wait_until(cls.leaders_rest, "each shard has its preferred leader", FORM_DEADLINE)
 
     @classmethod

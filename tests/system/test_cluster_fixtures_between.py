@@ -47,13 +47,5 @@ class ThreeNodesOfLevel14(HistoryChecks, ThreeNodesOfLevel13):
     release = "level14"
 
 
-class ThreeNodesOfEarlyLevel16(released.ThreeNodesOfLevel15):
-    release = "level16-early"
-
-
-class ThreeNodesOfEarlyLevel17(released.ThreeNodesOfLevel15):
-    release = "level17-early"
-
-
 if __name__ == "__main__":
     unittest.main()

@@ -102,21 +102,5 @@ class OneNodeOfLevel15(test_fixtures.OneNodeOfLevel16):
     release = "level15"
 
 
-class OneNodeOfEarlyLevel16(test_fixtures.OneNodeOfLevel16):
-    release = "level16-early"
-
-
-class BackupOfEarlyLevel16(test_fixtures.BackupOfLevel16):
-    release = "level16-early"
-
-
-class OneNodeOfEarlyLevel17(test_fixtures.OneNodeOfLevel16):
-    release = "level17-early"
-
-
-class BackupOfEarlyLevel17(test_fixtures.BackupOfLevel16):
-    release = "level17-early"
-
-
 if __name__ == "__main__":
     unittest.main()

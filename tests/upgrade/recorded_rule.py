@@ -25,16 +25,6 @@ class RecordedRule:
     def __init__(self, ctl: str, load: Workload) -> None:
         self.ctl, self.load, self.stay = ctl, load, Stay(0, time.monotonic())
 
-    def expect_refusal(self, node: Broker) -> None:
-        for name, definition in DEFINITIONS.items():
-            try:
-                put_definitions(self.ctl, node, {name: definition})
-            except AssertionError as refusal:
-                if "exit code 6" not in str(refusal):
-                    raise
-            else:
-                raise AssertionError(f"the connector {name} was stored beside an old node")
-
     def define(self, node: Broker) -> None:
         put_definitions(self.ctl, node, DEFINITIONS)
         self.stay.subscribed = time.monotonic()

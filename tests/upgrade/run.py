@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Upgrades a cluster of three nodes, one node at a time, under load.
+"""Upgrades a cluster of three nodes from the previous release, one node at a time, under load.
 
 Checks that no acknowledged message is lost or reordered and that no QoS 2 message is repeated,
-also for subscribers that stay connected while the feature level rises. A shared group keeps its
-backlog throughout, and spreads only when the last node is upgraded. Client events begin then too,
-and a rule and a history can be defined; if the old build has them, they run throughout.
+also for subscribers that stay connected while the feature level rises. A spread group with a
+backlog, client events, a rule and a history run throughout. On the way one node goes back to the
+old release, and one holds the level. Last, a new node joins a cluster of the old release.
 Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 
@@ -17,24 +17,19 @@ from pathlib import Path
 from lib import mqtt_wire as wire
 from lib.broker import ROOT
 from lib.client import Closed
-from lib.feature_level import level_of_build, level_of_cluster
+from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL, level_of_cluster
 from lib.fixture_state import ask
 from lib.nodes import Node, Nodes
 from lib.presence import EVENTS_ON, Monitor
 from lib.shared_group import Group
 from lib.wait import NotInTime, let_pass, wait_until
 from lib.workload.driver import Workload
-from lib.workload.history import Delivery
 from lib.workload.readers import MqttReader
 from lib.workload.site import Site
 from lib.workload.specs import Reader, Source, shared, single
 from recorded_rule import RecordedRule
 
 DEADLINE = 90.0
-SPREAD_LEVEL = 12
-EVENTS_LEVEL = 13
-RULES_LEVEL = 14
-SPREAD_SECONDS = 3  # a busy group spreads after two
 KINDS = {"durable": {}, "v4": {"version": 4}, "clean": {"durable": False},
          "retained": {"retained": 1}}
 # The first source is for the session that is offline throughout.
@@ -55,20 +50,14 @@ class Subscriber(MqttReader):
             raise Closed
         super().take_publish(packet)
 
-    def record(self, packet: wire.Packet, delivery: Delivery) -> None:
-        # An old release may send a retained copy beside the live message, and in any order.
-        if not packet.retain:
-            super().record(packet, delivery)
-
 
 class Upgrade:
-    def __init__(self, old: Path, new: Path, old_level: int) -> None:
-        self.binary, self.ctl = str(new / "quorate"), str(new / "quoratectl")
-        # The default of 0.1.0 holds 10,000 messages, which is less than the backlog.
-        self.nodes = Nodes(3, {"cluster.feature_level": old_level,
-                               "mqtt.max_queued_messages": 1_000_000})
+    def __init__(self, old: Path, new: Path) -> None:
+        self.old, self.new = str(old / "quorate"), str(new / "quorate")
+        self.ctl = str(new / "quoratectl")
+        self.nodes = Nodes(3, EVENTS_ON)
         for node in self.nodes:
-            node.binary = str(old / "quorate")
+            node.binary = self.old
         self.began = time.monotonic()
         self.site = Site(list(self.nodes))
         # After a restart, a new session may get repeats of what was sent before it began.
@@ -85,40 +74,25 @@ class Upgrade:
 
     def run(self, seconds: float, backlog: int) -> list[str]:
         """Returns the problems that it found."""
-        level = level_of_build(self.ctl, self.binary)
-        self.nodes.start()
-        # Releases up to 0.4.0 are ready before their leaders spread.
-        wait_until(lambda: all(node.metric("quorate_raft_groups", role="leader")
-                               for node in self.nodes), "every node leads", DEADLINE)
+        first, second, third = self.nodes.start()
         self.monitor.begin()
         self.build_backlog(backlog)
         durable = self.start_load()
-        self.say(f"the old build runs at level {level_of_cluster(self.ctl, self.nodes[0])}")
-        rules_wait = level_of_cluster(self.ctl, self.nodes[0]) < RULES_LEVEL
-        if not rules_wait:
-            self.rule.define(self.nodes[0])
-        self.keep_load(seconds)
-        for node in self.nodes[:-1]:
-            self.replace(node)
+        self.rule.define(first)
+        for node, binary, held in ((first, self.new, 0), (third, self.new, 0), (third, self.old, 0),
+                                   (second, self.new, 0), (third, self.new, FLOOR_LEVEL)):
             self.keep_load(seconds)
-        if level_of_cluster(self.ctl, self.nodes[0]) < SPREAD_LEVEL:
-            self.check_group_stays_whole()
+            self.replace(node, binary, held)
+            if (level := level_of_cluster(self.ctl, node)) != FLOOR_LEVEL:
+                raise AssertionError(f"the level is {level} although a node offers {FLOOR_LEVEL}")
         # The level rises when the last node starts. These two are connected to another node.
         staying = self.load.subscribe(single("staying-durable", "load"),
                                       single("staying-clean", "load", durable=False),
                                       kind=Subscriber)
-        events_wait = level_of_cluster(self.ctl, self.nodes[0]) < EVENTS_LEVEL
-        if events_wait and self.monitor.events:
-            raise AssertionError(f"an event beside an old node: {self.monitor.events[0]}")
-        if rules_wait:
-            self.rule.expect_refusal(self.nodes[0])
-        self.replace(self.nodes[-1])
-        wait_until(lambda: all(level_of_cluster(self.ctl, node) == level for node in self.nodes),
-                   f"the cluster has feature level {level}", DEADLINE)
-        self.say(f"the new build runs at level {level}")
-        if rules_wait:
-            self.rule.define(self.nodes[0])
-        self.spread_and_deliver_backlog()
+        self.replace(third, self.new, 0)
+        wait_until(lambda: all(level_of_cluster(self.ctl, node) == CURRENT_LEVEL
+                               for node in self.nodes), f"level {CURRENT_LEVEL}", DEADLINE)
+        self.deliver_backlog()
         self.keep_load(seconds)
         for subscriber in durable:
             subscriber.interrupt = True
@@ -126,23 +100,13 @@ class Upgrade:
         self.keep_load(seconds)
         self.finish_load()
         return (self.load.findings() + self.retained_problems() + self.replica_problems() +
-                self.event_problems(staying, events_wait) +
+                self.event_problems(staying) +
                 [f"{each.client_id} lost its connection" for each in staying if each.reconnects])
 
     def build_backlog(self, count: int) -> None:
         self.workers.leave(self.workers.join(4))
         self.workers.publish(count // 20, publishers=2, qos=2)
         self.workers.publish(count * 9 // 20, publishers=2, window=500)
-        self.say(f"a group has a backlog of {len(self.workers.missing())}")
-
-    def check_group_stays_whole(self) -> None:
-        feeder = self.workers.feed()
-        let_pass(SPREAD_SECONDS)
-        self.workers.finish(feeder)
-        if self.workers.queue()["parts"]:
-            raise AssertionError("a group has spread beside an old node")
-
-    def spread_and_deliver_backlog(self) -> None:
         feeder = self.workers.feed(window=500)
         self.workers.await_parts()
         self.workers.finish(feeder)
@@ -150,7 +114,9 @@ class Upgrade:
         parts = self.workers.in_parts()
         if not parts or 0 in parts:
             raise AssertionError(f"some parts got no message: {parts}")
-        self.say(f"the group has spread, with a backlog of {self.workers.queue()['queued']}")
+        self.say(f"a group has spread, with a backlog of {self.workers.queue()['queued']}")
+
+    def deliver_backlog(self) -> None:
         for member in self.workers.members:
             member.away = False
         self.workers.await_delivery()
@@ -174,16 +140,14 @@ class Upgrade:
         let_pass(seconds)
         self.load.await_progress()
 
-    def replace(self, node: Node) -> None:
+    def replace(self, node: Node, binary: str, held_level: int) -> None:
         self.site.nodes = self.nodes.others(node)
         if status := node.terminate():
             raise AssertionError(f"n{node.number} stopped with exit code {status}")
-        node.binary = self.binary
-        del node.options["cluster.feature_level"], node.options["mqtt.max_queued_messages"]
-        node.options.update(EVENTS_ON)
+        node.binary, node.options["cluster.feature_level"] = binary, held_level
         self.nodes.await_ready([node.launch()])
         self.site.nodes = list(self.nodes)
-        self.say(f"n{node.number} runs the new build")
+        self.say(f"n{node.number} runs the {'old' if binary == self.old else 'new'} build")
 
     def finish_load(self) -> None:
         self.load.drain(DEADLINE / 3)
@@ -204,14 +168,15 @@ class Upgrade:
                     problems.append(f"{last.topic} retains the old message {kept}")
         return problems
 
-    def event_problems(self, staying: list[Subscriber], late: bool) -> list[str]:
+    def event_problems(self, staying: list[Subscriber]) -> list[str]:
         try:
-            firsts = [self.monitor.await_events(each.client_id, 1)[0] for each in staying]
+            for each in staying:
+                self.monitor.await_events(each.client_id, 1)
             self.monitor.wait(lambda: not self.monitor.problems(), self.monitor.problems)
         except NotInTime as error:
             return [f"client events: {error}"]
         self.say(f"{len(self.monitor.events)} client events agree with the online list")
-        return [f"an event is not late: {each}" for each in firsts if late and not each["late"]]
+        return []
 
     def replica_problems(self) -> list[str]:
         def compared() -> list[dict[str, str]]:
@@ -228,6 +193,18 @@ class Upgrade:
         self.nodes.stop()
 
 
+def join_old_cluster(old: str, new: str) -> None:
+    """As when a lost machine is replaced in the middle of an upgrade."""
+    nodes = Nodes(3, {"cluster.bootstrap_expect": 2})
+    for node, binary in zip(nodes, (old, old, new), strict=True):
+        node.binary = binary
+    try:
+        nodes.await_ready([nodes[0].launch(), nodes[1].launch()])
+        nodes.await_ready([nodes[2].launch()]).await_spread()
+    finally:
+        nodes.stop()
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", metavar="OLD_BIN_DIR", type=Path, help="folder with the old quorate")
@@ -237,16 +214,14 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=4, help="load between two steps (4)")
     parser.add_argument("--backlog", type=int, default=5000, metavar="MESSAGES",
                         help="of a shared group whose members are away (5000)")
-    parser.add_argument("--old-level", type=int, default=0, metavar="LEVEL",
-                        help="cluster.feature_level of the old nodes, so that the level also "
-                             "rises between two equal builds")
     chosen = parser.parse_args()
     for program in (chosen.old / "quorate", chosen.new / "quorate", chosen.new / "quoratectl"):
         if not program.is_file():
             parser.error(f"{program} does not exist")
-    upgrade = Upgrade(chosen.old.resolve(), chosen.new.resolve(), chosen.old_level)
+    upgrade = Upgrade(chosen.old.resolve(), chosen.new.resolve())
     try:
         problems = upgrade.run(chosen.seconds, chosen.backlog)
+        join_old_cluster(upgrade.old, upgrade.new)
     except AssertionError as failure:
         problems = [str(failure)]
     finally:
