@@ -6,7 +6,7 @@ set -euo pipefail
 bin=$1 root=$2
 
 # What the chart's scripts and its runbook call. `kubectl cp` needs tar and test.
-tools=(awk bash cat cksum curl find getent grep head mkdir mv od openssl rm sed sh sleep sort tar
+tools=(awk bash cat curl find getent grep head mkdir mv od openssl rm sed sh sleep sort tar
     test timeout touch tr wc)
 programs=("$bin/quorate" "$bin/quoratectl")
 [ ! -e "$bin/quorate-bench" ] || programs+=("$bin/quorate-bench")

@@ -59,10 +59,9 @@ quick_requirements=(
 )
 # The only feature that the tests can do without.
 on_debian_12 || features[libopen62541-1.4-dev]='the OPC UA connector'
-# The suite `upgrade` builds an earlier release, which needs libmodbus.
 test_requirements=(
     llvm:clang-@ llvm:libclang-rt-@-dev 'clang-tidy-22|clang-tidy-19'
-    python3-flake8 python3-mypy cmd:shellcheck=shellcheck libmodbus-dev
+    python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
 # What a test is skipped without: a proxy, a large browser, a bare root, a client library.
 quick_optional_requirements=(haproxy curl)

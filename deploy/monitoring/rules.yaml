@@ -272,8 +272,7 @@ groups:
         }} is free
       description: When it is full, writes that add data are refused.
   - alert: QuorateDiskFull
-    expr: quorate_disk_state >= 1 or (quorate_disk_free_bytes / (quorate_disk_free_bytes + quorate_disk_used_bytes)
-      < 0.1 unless quorate_disk_state)
+    expr: quorate_disk_state >= 1
     for: 1m
     labels:
       severity: critical
@@ -282,9 +281,8 @@ groups:
       description: Publishes that must be stored, new durable sessions and retained messages are refused
         (0x97, Quota exceeded).
   - alert: QuorateDiskFullTomorrow
-    expr: (predict_linear(quorate_disk_headroom_bytes[6h], 86400) or predict_linear(quorate_disk_free_bytes[6h],
-      86400)) < 0 and on (namespace, job, cluster, pod, instance) time() - process_start_time_seconds
-      > 21600
+    expr: predict_linear(quorate_disk_headroom_bytes[6h], 86400) < 0 and on (namespace, job, cluster,
+      pod, instance) time() - process_start_time_seconds > 21600
     for: 1h
     labels:
       severity: warning
@@ -570,8 +568,7 @@ groups:
 - name: quorate-operation
   rules:
   - alert: QuorateCertificateEnds
-    expr: quorate_tls_certificate_ending > 0 or (quorate_tls_certificate_expiry_timestamp_seconds > 0)
-      - time() < 14 * 86400 unless on (namespace, job, cluster, pod, instance) quorate_tls_certificate_ending
+    expr: quorate_tls_certificate_ending > 0
     for: 10m
     labels:
       severity: warning
@@ -579,8 +576,7 @@ groups:
       summary: A certificate on {{ or $labels.pod $labels.instance }} is due for renewal
       description: After that, clients, administrators or other nodes cannot connect.
   - alert: QuorateCertificateEndsSoon
-    expr: quorate_tls_certificate_ending > 1 or (quorate_tls_certificate_expiry_timestamp_seconds > 0)
-      - time() < 3 * 86400 unless on (namespace, job, cluster, pod, instance) quorate_tls_certificate_ending
+    expr: quorate_tls_certificate_ending > 1
     for: 10m
     labels:
       severity: critical

@@ -106,7 +106,7 @@ HEALTHY = {
     'quorate_connects_total{result="accepted"}': rising(60),
     'quorate_connections{protocol="5.0"}': level(800),
     'quorate_tls_handshake_failures_total{reason="protocol"}': rising(3),
-    "quorate_tls_certificate_expiry_timestamp_seconds": level(0),
+    "quorate_tls_certificate_ending": level(0),
     'quorate_config_reload_total{result="failed"}': level(0),
     'quorate_log_messages_total{level="error"}': level(0),
     **observed("quorate_raft_commit_seconds", 0.01),
@@ -191,10 +191,8 @@ FAULTS = (
     ("QuorateClientsReconnect", {'quorate_connects_total{result="accepted"}': rising(60000)}, 20),
     ("QuorateTlsFails",
      {'quorate_tls_handshake_failures_total{reason="protocol"}': rising(600)}, 25),
-    ("QuorateCertificateEnds",
-     {"quorate_tls_certificate_expiry_timestamp_seconds": level(13 * 86400)}, 15),
-    ("QuorateCertificateEndsSoon",
-     {"quorate_tls_certificate_expiry_timestamp_seconds": level(2 * 86400)}, 15),
+    ("QuorateCertificateEnds", {"quorate_tls_certificate_ending": level(1)}, 15),
+    ("QuorateCertificateEndsSoon", {"quorate_tls_certificate_ending": level(2)}, 15),
     ("QuorateReloadFailed", {'quorate_config_reload_total{result="failed"}': "0x10 1x100"}, 12),
     ("QuorateErrorsLogged", {'quorate_log_messages_total{level="error"}': "0x10 1x100"}, 12),
     ("QuorateConnectorNotRunning",
@@ -328,20 +326,17 @@ class Rules(chart.ChartCase):
         self.assertEqual(set(re.findall(r'alertname="(\w+)"', self.promtool([scenario(fault)])[1])),
                          {"QuorateReloadFailed", "QuorateDiskFull", "QuorateAppendsRefused"})
 
-    def test_a_node_that_knows_the_lifetime_of_its_certificate_decides_when_it_is_due(self):
-        tests = [scenario({"quorate_tls_certificate_expiry_timestamp_seconds": level(2 * 86400),
-                           "quorate_tls_certificate_ending": level(ending)}, 15)
+    def test_the_node_decides_when_its_certificate_is_due(self):
+        tests = [scenario({"quorate_tls_certificate_ending": level(ending)}, 15)
                  for ending in range(3)]
         self.assertEqual(sorted(re.findall(r'alertname="(\w+)"', self.promtool(tests)[1])),
                          ["QuorateCertificateEnds"] * 2 + ["QuorateCertificateEndsSoon"])
 
-    def test_a_starting_node_hides_no_leaderless_shard_and_an_old_one_no_full_disk(self):
+    def test_a_starting_node_hides_no_leaderless_shard(self):
         starting = {"*quorate_raft_leaderless_groups": level(4),
                     "quorate_raft_leaderless_groups": level(0), "quorate_cluster_view_stale": "_"}
-        old = {"quorate_disk_state": "_", "quorate_disk_free_bytes": level(1e8)}
-        out = self.promtool([scenario(starting, 5), scenario(old, 5)])[1]
-        self.assertEqual(re.findall(r'alertname="(\w+)"', out),
-                         ["QuorateShardsWithoutLeader", "QuorateDiskFull"])
+        out = self.promtool([scenario(starting, 5)])[1]
+        self.assertEqual(re.findall(r'alertname="(\w+)"', out), ["QuorateShardsWithoutLeader"])
 
     def test_a_cluster_whose_targets_vanish_has_no_majority_although_another_is_healthy(self):
         def node(last):

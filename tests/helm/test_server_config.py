@@ -37,14 +37,17 @@ class ServerConfig(chart.ChartCase):
                 os.makedirs(os.path.join(folder, part))
                 for name, target in links.items():
                     os.symlink(target, os.path.join(folder, part, name))
-            os.makedirs(os.path.join(folder, "psk"))
+            for part in ("psk", "users"):
+                os.makedirs(os.path.join(folder, part))
             file = os.path.join(folder, "quorate.yaml")
             for name in sorted(each[:-5] for each in os.listdir(VALUES)):
                 objects = chart.render(values_of(name))
                 config = yaml.safe_dump(chart.server_config(objects))
+                config = config.replace("/etc/quorate-users", "/etc/quorate/users")
                 for place in ("/etc/quorate", "/run/quorate", "/var/lib/quorate"):
                     config = config.replace(place, folder)
-                files = {**chart.server_files(objects), "quorate.yaml": config, "users": USERS,
+                files = {**chart.server_files(objects), "quorate.yaml": config,
+                         "users/password_file": USERS,
                          "psk/keys": "a:" + "5a" * 16, "jwt/admin/keys": key_set(b"k" * 32)}
                 for each, text in files.items():
                     with open(os.path.join(folder, each), "w", encoding="utf-8") as out:

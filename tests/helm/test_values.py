@@ -21,6 +21,8 @@ BAD = (
     ({"image": {"repository": ""}}, "image.repository"),
     ({"image": {"pullPolicy": "always"}}, "image.pullPolicy"),
     ({"image": {"tag": "a b"}}, "image.tag"),
+    ({"image": {"tag": "0.5.0"}}, "image.tag: this chart needs 0.6.0 or later"),
+    ({"config": {"cluster": {"feature_level": 16}}}, "feature_level: must be 0, or at least 17"),
     ({"nameOverride": "Quorate"}, "nameOverride"),
     ({"fullnameOverride": "a_b"}, "fullnameOverride"),
     ({"fullnameOverride": "x" * 46}, "fullnameOverride"),
@@ -104,6 +106,12 @@ class BadValues(chart.ChartCase):
         for values, word in BAD:
             with self.subTest(values=values):
                 self.refused(values, word)
+
+    def test_the_previous_release_and_tags_of_another_numbering_are_accepted(self):
+        for tag, level in ("0.6.0", 17), ("0.1.204", 0):
+            objects = chart.render({"image": {"tag": tag},
+                                    "config": {"cluster": {"feature_level": level}}})
+            self.assertEqual(chart.server_config(objects)["cluster"]["feature_level"], level)
 
 
 class Generated(unittest.TestCase):

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 import chart
-from lib.broker import BINARY
 from lib.certs import make_authority, make_leaf
 
 LABEL = "topology.kubernetes.io/zone"
@@ -114,21 +113,20 @@ class Scripts(unittest.TestCase):
             self.assertIn(words, done.stdout)
             self.assertEqual(file.read_text() if file.exists() else None, zone)
 
-    def chosen(self, label: str, server: str = f'"{BINARY}" "$@"') -> str:
+    def chosen(self, label: str) -> str:
         start = Path(chart.CHART, "files", "start.sh").read_text("utf-8")
-        function = start[start.index("knows() {"):start.index("run_server() {")]
-        script = (f"set -uo pipefail; run={self.folder}; quorate() {{ {server}; }}\n{function}"
+        function = start[start.index("choose_zone() {"):start.index("run_server() {")]
+        script = (f"set -uo pipefail; run={self.folder}\n{function}"
                   "choose_zone; printenv QUORATE_NODE__ZONE || echo unset")
         return subprocess.run(["bash", "-c", script], check=True, text=True, capture_output=True,
                               env={"PATH": os.environ["PATH"], "QUORATE_NODE__ZONE": label},
                               timeout=60).stdout.strip()
 
-    def test_the_server_gets_a_zone_only_if_there_is_one_and_it_knows_the_option(self) -> None:
+    def test_the_server_gets_a_zone_only_if_there_is_one(self) -> None:
         self.assertEqual(self.chosen(""), "unset")
         (self.folder / "zone").write_text("looked-up")
         self.assertEqual(self.chosen(""), "looked-up")
         self.assertEqual(self.chosen("labelled"), "labelled")
-        self.assertEqual(self.chosen("labelled", server="echo node.name"), "unset")
 
 
 if __name__ == "__main__":

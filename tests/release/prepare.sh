@@ -2,7 +2,7 @@
 # usage: prepare.sh artifacts|system
 # The steps of the suite `release` that need a Debian mirror. No image is pulled.
 #   artifacts  runs deploy/release.sh into QUORATE_RELEASE, on a base image from debootstrap
-#   system     makes QUORATE_RELEASE-system, a root with systemd and the package of 0.4.0
+#   system     makes QUORATE_RELEASE-system, a root with systemd and the package of 0.6.0
 # The base image and that root are kept for later runs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -37,8 +37,9 @@ artifacts() {
 
 # Of this machine's Debian release, since the old package uses the system's libraries.
 system() {
-    local previous=4bb3b92d build
-    [ ! -d "$QUORATE_RELEASE-system" ] || return 0
+    local previous=21d7cad5 build
+    [ ! -e "$QUORATE_RELEASE-system/srv/$previous.deb" ] || return 0
+    rm -rf --one-file-system "$QUORATE_RELEASE-system"
     if [ -n "${QUORATE_PREVIOUS_BIN_DIR:-}" ]; then
         build=$QUORATE_PREVIOUS_BIN_DIR/..
     else
@@ -49,9 +50,9 @@ system() {
     (cd "$build" && cpack -B "$work")
     bare_root "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)"
     echo '127.0.0.1 localhost' >"$work/root/etc/hosts"
-    mv "$work"/quorate_0.4.0_*.deb "$work/root/srv/previous.deb"
+    mv "$work"/quorate_0.6.0_*.deb "$work/root/srv/$previous.deb"
     DEBIAN_FRONTEND=noninteractive unshare --pid --fork --mount-proc="$work/root/proc" \
-        chroot "$work/root" apt-get install -y -q --no-install-recommends /srv/previous.deb \
+        chroot "$work/root" apt-get install -y -q --no-install-recommends "/srv/$previous.deb" \
         iproute2 logrotate mosquitto-clients sudo systemd
     mv "$work/root" "$QUORATE_RELEASE-system"
 }

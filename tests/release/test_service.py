@@ -1,4 +1,4 @@
-"""The package and the tarball under systemd, on a system that runs the package of 0.4.0."""
+"""The package and the tarball under systemd, on a system that runs the package of 0.6.0."""
 
 import shutil
 import unittest
@@ -16,16 +16,16 @@ await() { timeout 60 grep -q -m 1 "$1" <("${@:2}"); }
 await 'quorate ready' journalctl -u quorate -f -n all
 """
 BEFORE_UPGRADE = """
-test "$(quorate --version)" = 'quorate 0.4.0'
+test "$(quorate --version)" = 'quorate 0.6.0'
 mosquitto_sub -i me -c -q 2 -t orders -E
-mosquitto_pub -q 2 -t orders -m 'sent to 0.4.0'
+mosquitto_pub -q 2 -t orders -m 'sent to 0.6.0'
 sed -i '/^#log:/,+1s/^#//' /etc/quorate/quorate.yaml
 """
 AFTER_UPGRADE = f"""
 log=/var/log/quorate/quorate.log
 await server_ready tail -n +1 -F $log
 grep version={VERSION} $log
-test "$(mosquitto_sub -i me -c -q 2 -t orders -C 1 -W 30)" = 'sent to 0.4.0'
+test "$(mosquitto_sub -i me -c -q 2 -t orders -C 1 -W 30)" = 'sent to 0.6.0'
 logrotate --force /etc/logrotate.d/quorate
 await reloaded tail -n +1 -F $log
 dpkg --purge quorate
@@ -56,7 +56,7 @@ class Service(unittest.TestCase):
         self.assertTrue((root / "srv/log").exists(), done.stdout + done.stderr)
         self.assertTrue((root / "srv/passed").exists(), (root / "srv/log").read_text())
 
-    def test_the_package_upgrades_0_4_0_with_its_messages_and_configuration(self):
+    def test_the_package_upgrades_0_6_0_with_its_messages_and_configuration(self):
         self.boot(BEFORE_UPGRADE + example("docs/install.md", "_*_*.deb") + AFTER_UPGRADE)
 
     def test_the_package_starts_its_service_on_a_system_without_the_libraries(self):

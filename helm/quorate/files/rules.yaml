@@ -258,12 +258,9 @@
       annotations:
         summary: "Only {{ $value | humanizePercentage }} of the disk on {{ NODE }} is free"
         description: "When it is full, writes that add data are refused."
-    # This rule and the next fall back on the free bytes for nodes that are not upgraded yet.
     - alert: QuorateDiskFull
       expr: >-
-        quorate_disk_state{SELF} >= 1 or (quorate_disk_free_bytes{SELF} /
-        (quorate_disk_free_bytes{SELF} + quorate_disk_used_bytes{SELF}) < 0.1 unless
-        quorate_disk_state{SELF})
+        quorate_disk_state{SELF} >= 1
       for: 1m
       labels: {severity: critical}
       annotations:
@@ -271,8 +268,7 @@
         description: "Publishes that must be stored, new durable sessions and retained messages are refused (0x97, Quota exceeded)."
     - alert: QuorateDiskFullTomorrow
       expr: >-
-        (predict_linear(quorate_disk_headroom_bytes{SELF}[6h], 86400) or
-        predict_linear(quorate_disk_free_bytes{SELF}[6h], 86400)) < 0 and on (NODE) time() -
+        predict_linear(quorate_disk_headroom_bytes{SELF}[6h], 86400) < 0 and on (NODE) time() -
         process_start_time_seconds{SELF} > 21600
       for: 1h
       labels: {severity: warning}
@@ -546,12 +542,9 @@
         description: "Clients may not trust the CA, or a scanner is probing the port."
 - name: quorate-operation
   rules:
-    # Nodes up to 0.5 do not report how near the end is for the lifetime, so days count for them.
     - alert: QuorateCertificateEnds
       expr: >-
-        quorate_tls_certificate_ending{SELF} > 0 or
-        (quorate_tls_certificate_expiry_timestamp_seconds{SELF} > 0) - time() < 14 * 86400
-        unless on (NODE) quorate_tls_certificate_ending{SELF}
+        quorate_tls_certificate_ending{SELF} > 0
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -559,9 +552,7 @@
         description: "After that, clients, administrators or other nodes cannot connect."
     - alert: QuorateCertificateEndsSoon
       expr: >-
-        quorate_tls_certificate_ending{SELF} > 1 or
-        (quorate_tls_certificate_expiry_timestamp_seconds{SELF} > 0) - time() < 3 * 86400
-        unless on (NODE) quorate_tls_certificate_ending{SELF}
+        quorate_tls_certificate_ending{SELF} > 1
       for: 10m
       labels: {severity: critical}
       annotations:

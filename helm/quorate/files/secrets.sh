@@ -9,12 +9,6 @@ account=/var/run/secrets/creator
 server=$KUBERNETES_SERVICE_HOST
 if [[ $server == *:* ]]; then server="[$server]"; fi
 
-if ! type -P curl >/dev/null; then
-    echo "An image before 0.5.0 cannot create Secrets. Unless they exist already, create your own" \
-        "and set admin.secretName and auth.usersSecret."
-    exit 0
-fi
-
 create() { # NAME TYPE FILE...
     local file code
     {

@@ -17,7 +17,6 @@ users=/etc/quorate-users # a file for each user, with the password; or one named
 run=/run/quorate # as old as the pod, not as the container
 volume=/var/lib/quorate
 name=$QUORATE_NODE__NAME
-options=$config/quorate.yaml
 
 # The data lies at the root of the volume. An image without QUORATE_NODE__DATA_DIR has put it into
 # data/ under earlier versions of this chart; there it stays.
@@ -48,20 +47,14 @@ await_child() {
     done
 }
 
-knows() { # TEXT-OF-THE-OPTION-REFERENCE
-    quorate --print-config-reference | grep -F "$1" >/dev/null
-}
-
 # From the pod's label, or from the init container. An empty variable would override the
-# configuration file, and a server that does not know the option would refuse it.
+# configuration file.
 choose_zone() {
     if [ -z "${QUORATE_NODE__ZONE:-}" ] && [ -e "$run/zone" ]; then
         export QUORATE_NODE__ZONE
         QUORATE_NODE__ZONE=$(<"$run/zone")
     fi
-    if [ -z "${QUORATE_NODE__ZONE:-}" ] || ! knows node.zone; then
-        unset QUORATE_NODE__ZONE
-    fi
+    if [ -z "${QUORATE_NODE__ZONE:-}" ]; then unset QUORATE_NODE__ZONE; fi
 }
 
 run_server() {
@@ -69,7 +62,6 @@ run_server() {
     "${server[@]}" "${founding[@]}" 2>"$run/refusal" &
     child=$!
     if $stopping; then kill -TERM "$child"; fi
-    if $old_server; then reload_on_change "$child" & fi
     await_child
 }
 
@@ -133,19 +125,10 @@ echo $$ >"$run/pid"
 if [ -e "$run/left" ]; then await_deletion; fi
 if [ -e "$volume/CLEARING" ]; then clear_volume; fi
 choose_zone
-# Pods of two versions read quorate.yaml during an upgrade or a rollback. So it names the password
-# file of the older ones, and what only newer servers know is set here.
-if knows auth.password_dir; then
-    old_server=false
-    : >"$run/users" # for commands that an operator runs with quorate.yaml
-    server=(quorate --config "$options" --set node.watch_files=true
-        --set "auth.password_file=''" --set "auth.password_dir=$users")
-else
-    old_server=true
-    # shellcheck source-path=SCRIPTDIR source=before-0.5.sh
-    . "$config/before-0.5.sh"
-    server=(quorate --config "$options")
-fi
+# After a rollback to the chart of 0.6.0 this server reads its quorate.yaml, which names a password
+# file instead of the directory.
+server=(quorate --config "$config/quorate.yaml" --set node.watch_files=true
+    --set "auth.password_file=''" --set "auth.password_dir=$users")
 if [ "${1:-}" = --check-config ]; then exec "${server[@]}" "${founding[@]}" "$1"; fi
 if [ -e "$config/await-restore" ] && [ "${name##*-}" = 0 ]; then await_backup; fi
 serve

@@ -9,10 +9,10 @@ given=/etc/quorate-new
 made=/run/quorate/stand-ins
 cd /etc/quorate
 
-commands=$(quoratectl --help)
-if [[ $commands != *"  cert "* ]]; then
-    echo "this image is too old for the check; the configuration was not checked"
-    exit 0
+version=$(quorate --version 2>/dev/null)
+if [[ $version == 'quorate 0.'[1-5].* ]]; then
+    echo "Refused: the image has $version, and this chart needs 0.6.0 or later."
+    exit 2
 fi
 quoratectl cert ca --dir "$made" >/dev/null
 quoratectl cert node "$QUORATE_NODE__NAME" --dir "$made" >/dev/null

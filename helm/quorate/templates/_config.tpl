@@ -164,6 +164,27 @@
 {{- end -}}
 {{- end -}}
 
+{{/* Not empty if this image is of a release before 0.6.0. Other tags may be of any numbering. */}}
+{{- define "quorate.isOldImage" -}}
+{{- regexFind ":v?0\\.[1-5]\\.0(-dev)?$" . -}}
+{{- end -}}
+
+{{/* Not empty if these options hold the feature level below that of 0.6.0. */}}
+{{- define "quorate.holdsOldLevel" -}}
+{{- $level := dig "feature_level" 0 (default dict .cluster) | int -}}
+{{- if and (gt $level 0) (lt $level 17) -}}{{ $level }}{{- end -}}
+{{- end -}}
+
+{{/* With --reuse-values, either may be left from an earlier upgrade. */}}
+{{- define "quorate.checkVersion" -}}
+{{- if include "quorate.isOldImage" (include "quorate.image" . | trimAll "\"") -}}
+{{- fail (printf "image.tag: this chart needs 0.6.0 or later; run %s with the chart of that release" .Values.image.tag) -}}
+{{- end -}}
+{{- with include "quorate.holdsOldLevel" .Values.config -}}
+{{- fail (printf "config.cluster.feature_level: must be 0, or at least 17. A cluster that runs at level %s cannot be upgraded pod by pod; see docs/kubernetes.md, Upgrades and restarts" .) -}}
+{{- end -}}
+{{- end -}}
+
 {{/* quorate.yaml. What differs from pod to pod comes by the environment, what depends on the number
      of pods by start.sh. */}}
 {{- define "quorate.config" -}}
@@ -188,7 +209,7 @@
     "cluster" $cluster
     "admin" (dict "listen" (printf "%s:7401" $any) "tls" $adminTls)
     "metrics" (dict "listen" (ternary "*:9641" "0.0.0.0:9641" .Values.ipv6))
-    "auth" (dict "allow_anonymous" .Values.auth.allowAnonymous "password_file" "/run/quorate/users") -}}
+    "auth" (dict "allow_anonymous" .Values.auth.allowAnonymous "password_dir" "/etc/quorate-users") -}}
 {{- if .Values.grpcProbes -}}{{- $_ := set $config.metrics "grpc_health" (printf "%s:9642" $any) -}}{{- end -}}
 {{- if dig "enabled" false (default dict .Values.console) -}}
 {{- $console := dict "listen" "127.0.0.1:9643" -}}
@@ -209,13 +230,11 @@
 {{- $connectors := dict -}}
 {{- range $name, $each := .Values.connectors -}}{{- if kindIs "map" $each -}}{{- $_ := set $connectors $name $each -}}{{- end -}}{{- end -}}
 {{- with $connectors -}}{{- $_ := set $config "connectors" . -}}{{- end -}}
-{{- /* Six write buffers may exist, and a password takes 64 MiB while it is checked. Servers
-       before 0.5.0 do not size these themselves, and none sees the CPU request. */ -}}
+{{- /* A password takes 64 MiB while it is checked, and the server does not see the CPU request. */ -}}
 {{- $memory := include "quorate.memory" . | int -}}
 {{- $defaults := dict
     "auth" (dict "password_workers" (min $threads (max 1 (div $memory 512))))
-    "node" (dict "loops" $threads "workers" (div (add1 $threads) 2))
-    "storage" (dict "write_buffer" (printf "%dMiB" (min 64 (max 4 (div $memory 40))))) -}}
+    "node" (dict "loops" $threads "workers" (div (add1 $threads) 2)) -}}
 {{- /* With a file of tokens, even an empty one, every request needs a token or a certificate. */ -}}
 {{- if eq $adminTls.verify_client "optional" -}}{{- $_ := set $defaults "admin" (dict "tokens_file" "/etc/quorate/no-tokens") -}}{{- end -}}
 {{- mustMergeOverwrite $defaults (deepCopy .Values.config) $config | toYaml -}}
@@ -259,9 +278,8 @@ acl: | {{- . | nindent 2 }}
 {{- end }}
 start.sh: | {{- .Files.Get "files/start.sh" | nindent 2 }}
 stop.sh: | {{- .Files.Get "files/stop.sh" | nindent 2 }}
-before-0.5.sh: | {{- .Files.Get "files/before-0.5.sh" | nindent 2 }}
 no-tokens: ""
-{{- $taken := splitList " " "await-restore replicas seeds quorate.yaml acl start.sh stop.sh before-0.5.sh no-tokens admin console jwt links psk tls" }}
+{{- $taken := splitList " " "await-restore replicas seeds quorate.yaml acl start.sh stop.sh no-tokens admin console jwt links psk tls" }}
 {{- range $name, $text := .Values.configFiles }}
 {{- if has $name $taken }}{{ fail (printf "configFiles.%s: the chart uses this name; choose another" $name) }}{{ end }}
 {{- if kindIs "string" $text }}

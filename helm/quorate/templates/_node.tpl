@@ -149,6 +149,19 @@ spec:
 {{- end -}}
 {{- end -}}
 
+{{/* Refuses a rolling update of nodes that are too old to run beside the new ones. */}}
+{{- define "quorate.checkRunningVersion" -}}
+{{- $name := include "quorate.name" . -}}
+{{- $data := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace $name) -}}
+{{- $old := include "quorate.holdsOldLevel" (get $data "quorate.yaml" | fromYaml) -}}
+{{- with dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+{{- $old = print $old (include "quorate.isOldImage" (first .).image) -}}
+{{- end -}}
+{{- if and $old (gt (get $data "replicas" | int) 1) -}}
+{{- fail "only a cluster of 0.6.0 or later, at feature level 17 or higher, can be upgraded pod by pod. Nothing was changed. Bring it there with the chart of 0.6.0, or repeat the upgrade with updateStrategy=OnDelete, delete all pods at once, then set updateStrategy=RollingUpdate" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Refuses a rolling update while a pod is down. The controller goes from the highest ordinal
      downwards and waits only for the pods that it has passed, so it would stop a second one.
      Takes (dict "root" $ "checksum" CHECKSUM-OF-THE-NEW-POD-TEMPLATE). */}}

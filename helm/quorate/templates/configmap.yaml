@@ -1,4 +1,5 @@
 {{- include "quorate.checkOwnOptions" . -}}
+{{- include "quorate.checkVersion" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -6,6 +6,7 @@
 {{- /* With --reuse-values, a release of an earlier chart has no such value. */ -}}
 {{- $strategy := default "RollingUpdate" .Values.updateStrategy -}}
 {{- if and .Release.IsUpgrade (eq $strategy "RollingUpdate") -}}
+{{- include "quorate.checkRunningVersion" . -}}
 {{- include "quorate.checkLinkTls" . -}}
 {{- include "quorate.checkRollout" (dict "root" . "checksum" (sha256sum $pod)) -}}
 {{- end -}}

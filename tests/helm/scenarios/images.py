@@ -1,5 +1,5 @@
-"""Images as a tree's deploy/Dockerfile describes them, without a container engine; and the trees
-and programs of earlier releases."""
+"""Images as a tree's deploy/Dockerfile describes them, without a container engine; and the tree
+and programs of the previous release."""
 
 import json
 import os
@@ -8,7 +8,6 @@ import shlex
 import shutil
 import subprocess
 import tempfile
-from pathlib import Path
 
 import yaml
 
@@ -69,9 +68,6 @@ def install(lab, tree, programs, name):
         command = collect.replace(" /image", " " + shlex.quote(root))
         command = command.replace(" /build/bin", " " + shlex.quote(programs))
         subprocess.run(["bash", "-ec", command], check=True, cwd=tree)
-        # Earlier releases leave a library where their build has it, and a pod has its own /tmp.
-        for library in Path(root, "tmp").rglob("*.so*"):
-            shutil.copy(library, Path(root, "usr", "lib"))
         subprocess.run([os.path.join(HERE, "lab", "import.sh"), lab, root, name,
                         json.dumps(image_config(final))], check=True)
 
@@ -120,5 +116,4 @@ class Earlier:
             releases.build(tree, "quorate", "quoratectl")
 
 
-FIRST = Earlier("0.1.0", "cdd5ea1", "QUORATE_FIRST_BIN_DIR")
-PREVIOUS = Earlier("0.4.0", "4bb3b92d", "QUORATE_PREVIOUS_BIN_DIR")
+PREVIOUS = Earlier("0.6.0", "21d7cad5", "QUORATE_PREVIOUS_BIN_DIR")

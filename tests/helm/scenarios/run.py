@@ -37,13 +37,11 @@ SCENARIOS = {each.__name__.replace("_", "-"): each for each in (
     scaling.single_node, scaling.rebalance,
     installs.zones, installs.dual_stack, installs.tls, installs.strict_acl,
     web_console.console, options.many_users, options.subchart, syncs.argo_sync, syncs.kubectl_apply,
-    state.upgrade_from_previous, state.previous_server, state.upgrade_from_first)}
+    state.upgrade_from_previous, state.previous_server, state.stopped_upgrade)}
 
 
-def earlier_releases(names):
-    needed = {"upgrade-from-previous": images.PREVIOUS, "previous-server": images.PREVIOUS,
-              "upgrade-from-first": images.FIRST}
-    return {needed[name] for name in names if name in needed}
+def needs_previous(names):
+    return bool({"upgrade-from-previous", "previous-server", "stopped-upgrade"} & set(names))
 
 
 def lab_script(name):
@@ -80,9 +78,8 @@ def run_in(lab, names):
     images.install_current(lab)
     if "zones" in names:
         images.install_tools(lab, images.CURL, ("sh", "sed", "head", "cat", "curl"))
-    for earlier in earlier_releases(names):
-        if os.path.exists(earlier.tree):
-            images.install(lab, earlier.tree, earlier.programs, earlier.image)
+    if needs_previous(names) and os.path.exists(images.PREVIOUS.tree):
+        images.install(lab, images.PREVIOUS.tree, images.PREVIOUS.programs, images.PREVIOUS.image)
     return subprocess.run([lab_script("inside.sh"), lab, sys.executable, __file__, "--inside",
                            "--lab", lab, *names], check=False).returncode
 
@@ -127,8 +124,8 @@ def main():
     if usable.returncode == 77:
         print(f"SKIPPED all: {usable.stdout}0 passed, 0 failed, {len(names)} skipped")
         return 0
-    for earlier in earlier_releases(names):
-        earlier.prepare()
+    if needs_previous(names):
+        images.PREVIOUS.prepare()
     return run_in(arguments.lab, names) if arguments.lab else run_in_new_lab(names)
 
 

@@ -3,6 +3,9 @@
 import glob
 import os
 import re
+import shutil
+import tempfile
+from pathlib import Path
 
 import images
 from chart import CHART
@@ -135,17 +138,18 @@ def restore(testbed):
     check_queue(release)
 
 
-def install_earlier(release, earlier, *values):
-    if not os.path.exists(earlier.tree):
-        raise Skipped(f"this clone lacks the commit {earlier.commit}")
-    release.install(*values, chart=os.path.join(earlier.tree, "helm", "quorate"))
+def previous_chart():
+    if not os.path.exists(images.PREVIOUS.tree):
+        raise Skipped(f"this clone lacks the commit {images.PREVIOUS.commit}")
+    return os.path.join(images.PREVIOUS.tree, "helm", "quorate")
 
 
-def await_chart(release, pod, is_new):
-    """Until the pod has the files of this chart, or of 0.4.0."""
+def await_chart(release, pod, chart):
+    """Until the pod has the files of that chart."""
     release.refresh_volumes()
-    poll(lambda: is_new == ("password_dir" in release.kubectl(
-        "exec", pod.name, "--", "cat", "/etc/quorate/start.sh")), "the other chart's files")
+    wanted = Path(chart, "files", "start.sh").read_text("utf-8").split()
+    poll(lambda: wanted == release.kubectl(
+        "exec", pod.name, "--", "cat", "/etc/quorate/start.sh").split(), "the other chart's files")
 
 
 def restart_container(release, pod):
@@ -155,10 +159,10 @@ def restart_container(release, pod):
 
 
 def upgrade_from_previous(testbed):
-    """From 0.4.0, back to it, and forward again with the new chart's defaults."""
+    """From 0.6.0, back to it, and forward again with the new chart's defaults."""
     release = testbed.fresh()
     with testbed.fault():
-        install_earlier(release, images.PREVIOUS, "config.cluster.feature_level=15")
+        release.install("config.cluster.feature_level=17", chart=previous_chart())
         release.await_settled()
     set_password(release, "second", "earlier")
     secrets, identities = release.secrets(), [each["id"] for each in release.members()]
@@ -169,7 +173,7 @@ def upgrade_from_previous(testbed):
         with testbed.load(), testbed.fault():
             last = release.pod(0)
             release.helm(*command)
-            await_chart(release, last, command[0] == "upgrade")
+            await_chart(release, last, CHART if command[0] == "upgrade" else previous_chart())
             release.await_settled()
         assert not last.logged("reload_failed") and not last.logged("not_authorized"), last.lines
         assert {each.item["spec"]["containers"][0]["image"] for each in release.pods()} == {image}
@@ -181,14 +185,14 @@ def upgrade_from_previous(testbed):
 
 
 def previous_server(testbed):
-    """One node of 0.4.0 under this chart: in its old pod, then by image.tag; then its upgrade."""
+    """One node of 0.6.0 under this chart: in its old pod, then by image.tag; then its upgrade."""
     release = testbed.fresh()
     with testbed.fault():
-        install_earlier(release, images.PREVIOUS, "replicas=1", "image.tag=0.4.0")
+        release.install("replicas=1", "image.tag=0.6.0", chart=previous_chart())
         release.await_settled(1)
     with testbed.load() as load, testbed.fault():
         release.upgrade("updateStrategy=OnDelete")
-        await_chart(release, release.pod(0), True)
+        await_chart(release, release.pod(0), CHART)
         restart_container(release, release.pod(0))
         load.await_progress()
         release.upgrade("updateStrategy=RollingUpdate")
@@ -201,20 +205,27 @@ def previous_server(testbed):
     assert release.secrets() == secrets
 
 
-def upgrade_from_first(testbed):
-    """0.1.0 has its data at the volume's root, and its users in the manifest."""
+def stopped_upgrade(testbed):
+    """From below level 17, and with the users in the manifest, where the first charts put them."""
     release = testbed.fresh()
-    with testbed.fault():
-        install_earlier(release, images.FIRST, "image.tag=0.1.0")
+    with tempfile.TemporaryDirectory() as folder, testbed.fault():
+        chart = shutil.copytree(previous_chart(), Path(folder, "quorate"))
+        template = chart / "templates" / "users-secret.yaml"
+        template.write_text(re.sub(r".*helm.sh/hook.*\n", "", template.read_text("utf-8")), "utf-8")
+        release.install("config.cluster.feature_level=16", chart=str(chart))
         release.await_settled()
         set_password(release, "second", "earlier")
         users, before = release.secret("users"), release.uids()
         identities = [each["id"] for each in release.members()]
         queue_messages(release)
+    assert "must be 0, or at least 17" in release.refused()
+    assert "delete all pods at once" in release.refused("config.cluster.feature_level=0")
+    assert release.uids() == before
     with testbed.load(), testbed.fault():
-        release.upgrade("image.tag=")
+        release.upgrade("updateStrategy=OnDelete", "image.tag=", "config.cluster.feature_level=0")
+        release.delete_pods(0, 1, 2)
         release.await_settled()
-    assert not set(before) & set(release.uids()), "a pod was not replaced"
+        release.upgrade("updateStrategy=RollingUpdate")
     assert [each["id"] for each in release.members()] == identities
     assert release.secret("users") == users
     check_queue(release)
