@@ -53,7 +53,7 @@ bool overtake(const Group& group, std::deque<std::string>& waiting, const Propos
 
 void GroupRunnerBase::propose(std::string_view command) {
     // Among other nodes whoever asked looks for the leader again; alone there is no other.
-    if (!led_ && policy().lanes_resend) return;
+    if (!led() && policy().lanes_resend) return;
     if (!defers(command)) propose_now(command);
 }
 
@@ -150,15 +150,31 @@ bool GroupRunnerBase::run_turn() {
 }
 
 void GroupRunnerBase::on_leader(Term term) {
-    led_ = true;
+    office_ = Office::Elected;
     if (first_term_ == Term()) first_term_ = term;
     schedule_work();
     term_ = term;
-    if (started_) begin_leading();
+    take_office();
+}
+
+void GroupRunnerBase::take_office() {
+    if (office_ == Office::None || led()) return;
+    const std::optional<CommandBody> command = migration();
+    if (!command) {
+        office_ = Office::Led;
+        schedule_work();
+        if (started_) begin_leading();
+        return;
+    }
+    // In a cluster only a finished start proves that all replicas can read the command. A
+    // standalone node sends nothing twice, so its start waits for led() instead.
+    if (office_ == Office::Migrating || (!started_ && policy().lanes_resend)) return;
+    office_ = Office::Migrating;
+    propose_now(encode_own(*command));
 }
 
 void GroupRunnerBase::on_follower(Term term) {
-    led_ = false;
+    office_ = Office::None;
     transfer_.reset();
     term_ = term;
     services_.mode().follow(group_id_);
@@ -206,7 +222,8 @@ bool GroupRunnerBase::confirm(std::function<void(bool)> done) {
 void GroupRunnerBase::start_serving() {
     started_ = true;
     schedule_work();
-    if (led_) begin_leading();
+    if (led()) return begin_leading();
+    take_office();
 }
 
 DirectoryOp GroupRunnerBase::directory_op(std::string_view filter,

@@ -55,7 +55,8 @@ class GroupRunnerBase : public StateMachine {
     // From here on it may act for the outside: the node's incarnation is known, and the tables of
     // all groups are shown. An outbox driven earlier would match its messages against nothing.
     void start_serving();
-    [[nodiscard]] bool led() const { return led_; }
+    // This replica leads the group, and its state has the rules that a leader relies on.
+    [[nodiscard]] bool led() const { return office_ == Office::Led; }
     // All routes of its state, for a table that has none of them. Requires: led().
     [[nodiscard]] virtual std::vector<DirectoryOp> table_ops() const = 0;
 
@@ -82,7 +83,7 @@ class GroupRunnerBase : public StateMachine {
     }
 
     // Leads, and serves.
-    [[nodiscard]] bool leading() const { return led_ && started_; }
+    [[nodiscard]] bool leading() const { return led() && started_; }
     [[nodiscard]] bool serving() const { return leading() && group_ != nullptr; }
     // What a runner of this node may be asked for. Alone every group is led here, and what comes
     // before it is waits; among others whoever asks is to look for the leader again.
@@ -100,6 +101,11 @@ class GroupRunnerBase : public StateMachine {
 
   protected:
     [[nodiscard]] const LeaderMode::Policy& policy() const { return services_.mode().policy; }
+    // The command that brings the state to today's rules, or nothing if it has them. A leader
+    // proposes it first, and acts as a follower until it is applied.
+    [[nodiscard]] virtual std::optional<CommandBody> migration() const { return std::nullopt; }
+    // Begins to lead once that is possible. A runner with migrations calls it after applied().
+    void take_office();
     // Whatever a new leader does first, and what it stops doing.
     virtual void begin_leading() = 0;
     virtual void end_leading() {}
@@ -160,7 +166,9 @@ class GroupRunnerBase : public StateMachine {
         bool begun = false;  // the drain is over
     };
     std::optional<PlannedTransfer> transfer_;
-    bool led_ = false;
+    // None ──on_leader──> Elected ──> Migrating ──> Led ──on_follower──> None
+    enum class Office : uint8_t { None, Elected, Migrating, Led };
+    Office office_ = Office::None;
     bool started_ = false;
     bool work_due_ = true;
     Term term_;

@@ -135,10 +135,7 @@ class ShardRunner::Staged final : public StagedState {
 };
 
 std::unique_ptr<StagedState> ShardRunner::stage() {
-    // Not the limits of this node: another node, or the last start of this one, may have others.
-    ShardOptions alike = options_;
-    static_cast<ShardLimits&>(alike) = {};
-    return std::make_unique<Staged>(*this, alike);
+    return std::make_unique<Staged>(*this, with_initial_limits(options_));
 }
 
 Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
@@ -162,12 +159,6 @@ void ShardRunner::unloaded() {
     probe_.replaced();
     services_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
     services_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
-}
-
-// A shard with events or a history proves the level to a leader that has not yet heard of it.
-bool ShardRunner::wants_wall_time() const {
-    return limits_.client_events || services_.mode().has(Feature::ClientEvents) ||
-           (loaded() && !state_->histories().all().empty());
 }
 
 Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch) {
@@ -289,6 +280,7 @@ void ShardRunner::applied(LogIndex) {
     }
     actions_.clear();
     waiting_.clear();
+    take_office();
 }
 
 void ShardRunner::send_live(const LiveCopy& copy) {
@@ -371,8 +363,7 @@ void ShardRunner::send_kept(const Want& want) {
         delivery.retain = kept.retain;
         delivery.subscription_ids = kept.subscription_ids;
         Outbound& outbound = services_.outbound();
-        const bool shared =
-            outbound.is_large(message->payload) && outbound.may_share(delivery.connection);
+        const bool shared = outbound.is_large(message->payload);
         delivery.payload =
             shared ? &outbound.payloads().share(message->payload, kept.flat) : nullptr;
         outbound.at(delivery.connection).deliveries.add(delivery);
@@ -416,10 +407,8 @@ void ShardRunner::send_answers() {
             shared_.on_own_answer(answer, *state_);
         }
         if (auto* attach = std::get_if<AttachResult>(&answer.result)) {
-            attach->will_unfinished = state_->will_unfinished(attach->session) &&
-                                      services_.mode().has(Feature::PublishOrder);
-            if (attach->foreign != SessionId() && services_.mode().has(Feature::SessionOwners))
-                describe_offline(*state_, *attach);
+            attach->will_unfinished = state_->will_unfinished(attach->session);
+            if (attach->foreign != SessionId()) describe_offline(*state_, *attach);
             if (attach->gateway && !add_will(answer)) {
                 without_will_.push_back(std::move(answer));
                 continue;
@@ -521,7 +510,7 @@ void ShardRunner::begin_leading() {
     propose_limits();
     begin_timeline();
     set_clock();
-    presence_dirty_ = state_->limits().flow_control;  // groups wait to hear of their members' room
+    presence_dirty_ = true;  // groups wait to hear of their members' room
     stop_counting(counted_, before_term_, state_.get());
     before_term_ = state_->counters();
     announcer_.start(*state_);
@@ -647,18 +636,12 @@ void ShardRunner::report_done() {
 }
 
 bool ShardRunner::has_work() const {
-    return leading() &&
-           (limits_unsettled() || !gate_.open() || !shared_.idle() || !feed_.idle() ||
-            outbox_.has_work() || announcer_.has_work(*state_) || read_retry_.active());
+    return leading() && (!gate_.open() || !shared_.idle() || !feed_.idle() || outbox_.has_work() ||
+                         announcer_.has_work(*state_) || read_retry_.active());
 }
 
 void ShardRunner::work() {
-    if (limits_unsettled() && wanted_limits() != limits_) {
-        propose_limits();
-        begin_timeline();
-        set_clock();
-        presence_dirty_ = true;
-    }
+    propose_limits();
     if (queues_due_) follow_queues();
     if (!gate_.open()) open_gate();
     if (read_retry_.active()) retry_reads();
@@ -930,10 +913,8 @@ void ShardRunner::presence(const SharedPresence& presence) {
 void ShardRunner::tell_members() {
     std::vector<SessionId>& urgent = actions_.presence;
     std::vector<SessionId>& members = actions_.member_room;
-    if (state_->limits().flow_control) {
-        for (const RouteMade& made : actions_.made) {
-            if (made.member.value() != 0) urgent.push_back(made.member);
-        }
+    for (const RouteMade& made : actions_.made) {
+        if (made.member.value() != 0) urgent.push_back(made.member);
     }
     for (const SessionId session : actions_.home_picks)
         home_reports_.picked(session, group_->time().value());
@@ -953,12 +934,8 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
         return rooms_.forget(id);
     }
     const bool connected = queue->connection && !queue->evicted;
-    std::optional<uint32_t> room;
-    uint64_t allowed = 0;
-    if (services_.mode().has(Feature::FlowControl)) {
-        allowed = rooms_.allowed(*queue, feed_.window(id), group_->time());
-        room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
-    }
+    const uint64_t allowed = rooms_.allowed(*queue, feed_.window(id), group_->time());
+    const auto room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
     std::optional<std::optional<uint32_t>> home_room;  // asked for once
     for (const std::string_view filter : filters) {
         const std::string_view group = *shared_group_of(filter);
@@ -968,8 +945,7 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
                                 connected,
                                 room,
                                 term()};
-        if (!connected && state_->limits().level16)
-            presence.stranded = state_->shared_messages(id, filter);
+        if (!connected) presence.stranded = state_->shared_messages(id, filter);
         const ShardState::GroupQueue here = state_->group_queue(group);
         // At once, since its picks have just arrived and count only in the new room.
         if (here.role != GroupRole::Whole) shared_.presence(presence, *state_);
@@ -1106,26 +1082,15 @@ void ShardRunner::schedule_flow() {
             .ok();
 }
 
-bool ShardRunner::limits_unsettled() const {
-    return (options_.flow_control && !limits_.prompt_removal) ||
-           options_.client_events != limits_.client_events ||
-           (options_.client_events && options_.online_events != limits_.online_events);
+std::optional<CommandBody> ShardRunner::migration() const {
+    if (state_->limits().has(kShardRules)) return std::nullopt;
+    return SetLimits{wanted_limits()};
 }
 
 ShardLimits ShardRunner::wanted_limits() const {
     ShardLimits wanted = options_;
-    wanted.client_events = wanted.client_events &&
-                           (limits_.client_events || services_.mode().has(Feature::ClientEvents));
+    wanted.rules = std::max(kShardRules, state_->limits().rules);
     wanted.online_events = wanted.online_events && wanted.client_events;
-    if (!limits_.flow_control && !services_.mode().has(Feature::FlowControl))
-        return without_flow_control(wanted, limits_);
-    wanted.level9 =
-        wanted.flow_control && (limits_.level9 || services_.mode().has(Feature::StoredGroups));
-    wanted.level12 =
-        wanted.level9 && (limits_.level12 || services_.mode().has(Feature::RouteSelectors));
-    wanted.level16 =
-        wanted.level12 && (limits_.level16 || services_.mode().has(Feature::LayoutBounds));
-    wanted.isolation = wanted.prompt_removal = wanted.level16;
     return wanted;
 }
 
@@ -1136,7 +1101,7 @@ void ShardRunner::propose_limits() {
 
 // While a shard is down, its disks may return to an earlier state.
 void ShardRunner::begin_timeline() {
-    if (!limits_.level16 || options_.timeline == 0) return;
+    if (options_.timeline == 0) return;
     const Term last = state_->clock().term;
     const bool was_down =
         last < first_term_ || term().value() >= last.value() + raft::kTermsSkippedMin;
@@ -1148,7 +1113,7 @@ void ShardRunner::begin_timeline() {
 }
 
 void ShardRunner::set_clock() {
-    if (!limits_.level9 || worker_ == nullptr) return;
+    if (worker_ == nullptr) return;
     const uint64_t wall_ms = wall_ms_of(worker_->clock());
     const auto update =
         downtime_.update(state_->clock(), {term(), group_->time(), wall_ms}, first_term_);

@@ -5,6 +5,9 @@
 // deliveries, routes, the outbox, timers. Nothing of that is needed for safety: a new leader finds
 // what is owed in the state.
 //
+// A leader serves only a state that has kShardRules. It migrates an older or empty one with
+// SetLimits first, so no part of the leader has to ask for the rules.
+//
 // A read of the state that fails holds up only what needs it, and is tried again (ReadRetry). Only
 // a damaged or missing record stops the replica.
 //
@@ -65,7 +68,7 @@ class ShardRunner final : public GroupRunnerBase {
     Status apply(const CommandEntry& entry, storage::StateBatch& batch) override;
     void applied(LogIndex index) override;
     void unloaded() override;
-    bool wants_wall_time() const override;
+    bool wants_wall_time() const override { return true; }
     std::vector<DirectoryOp> table_ops() const override;
     void tables_shown(Term term) override;
     void moved(GroupId group) override;
@@ -153,6 +156,7 @@ class ShardRunner final : public GroupRunnerBase {
     class Staged;
 
     void report_qos0();
+    std::optional<CommandBody> migration() const override;
     void begin_leading() override;
     void end_leading() override;
     void work() override;
@@ -169,11 +173,9 @@ class ShardRunner final : public GroupRunnerBase {
     // The same for the Forward of a rule whose inputs are batched.
     [[nodiscard]] bool defer_forward(std::string_view command);
     void schedule_batches();
-    // This node's limits, as far as the cluster's feature level allows them.
+    // Proposes this node's limits, unless the shard has them or they are on their way.
     void propose_limits();
     [[nodiscard]] ShardLimits wanted_limits() const;
-    // Whether wanted_limits() may differ from what was proposed, now or at a higher feature level.
-    [[nodiscard]] bool limits_unsettled() const;
     void announce_clients();
     void set_clock();
     void follow_queues();

@@ -55,9 +55,11 @@ class NoLinks final : public MessageSink {
 
 class LedShard {
   public:
+    enum class Start : uint8_t { Now, Later };  // Later: the test calls start_serving()
+
     // With `among`: one of several nodes. The shard is number 0 of so many.
     explicit LedShard(const OtherNodes* among = nullptr, uint32_t shards = 1,
-                      const ShardOptions& shard_options = {})
+                      const ShardOptions& shard_options = {}, Start start = Start::Now)
         : node_({}, among, shards) {
         LogOptions options;
         options.level = LogLevel::Error;
@@ -71,15 +73,15 @@ class LedShard {
                                                 sink_, runner_options);
         shard_ = std::make_unique<ShardRunner>(ShardId(0), shard_options, SharedLeaderOptions{},
                                                node_.router, Log(*logger_, "test"));
-        GroupOptions group;
-        group.id = group_of(ShardId(0));
-        const auto added = runner_->add(group, *shard_);
+        GroupOptions of_group;
+        of_group.id = group_of(ShardId(0));
+        const auto added = runner_->add(of_group, *shard_);
         REQUIRE(added.ok());
         group_ = *added;
         shard_->set_group(group_);
-        node_.router.add_runner(group.id, *shard_);
+        node_.router.add_runner(of_group.id, *shard_);
         settle();
-        shard_->start_serving();
+        if (start == Start::Now) shard_->start_serving();
         settle();
     }
 
@@ -163,6 +165,7 @@ class LedShard {
         REQUIRE(state_.write(batch).ok());
     }
     [[nodiscard]] GroupHealth health() const { return group_->health(); }
+    [[nodiscard]] Group& group() { return *group_; }
     [[nodiscard]] ShardRunner& runner() { return *shard_; }
     [[nodiscard]] const ShardState& state() const { return shard_->state(); }
     [[nodiscard]] quorate::test::FailingStore& store() { return store_; }
