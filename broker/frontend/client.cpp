@@ -145,7 +145,6 @@ uint32_t Client::planned_will_delay_s() const {
     const LoopContext& loop = front_end_.context();
     // It comes back under another client ID, which would cancel nothing.
     if (channel_.assigned_id() && !session.durable) return 0;
-    if (!loop.port->has(cluster::Feature::HeldWills)) return 0;
     return loop.status.planned_will_delay_s.load(std::memory_order_relaxed);
 }
 
@@ -202,7 +201,7 @@ void Client::unsubscribe(UnsubscribeRequest&& request) {
 void Client::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
     if (shared_ticket != 0) {
         front_end_.shared().note_progress(*this);
-        front_end_.shared().shared_settled(*this, shared_ticket, kind);
+        front_end_.shared().shared_settled(shared_ticket, kind);
     } else if (session.durable) {
         front_end_.sessions().acknowledge(*this, number, kind);
     }

@@ -52,7 +52,6 @@ struct EnvelopeResult {
     enum class Kind : uint8_t {
         Accepted,
         Invalid,
-        Unsupported,
         Denied,
         NoSuchClient,
         Full,

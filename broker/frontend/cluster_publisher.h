@@ -20,9 +20,6 @@ class ClusterPublisher final : public PublishDesk {
     void gone(const Client& client) override { loop_.port->publisher_gone(client.publisher()); }
 
   private:
-    bool may_pace_senders() const override {
-        return loop_.port->has(cluster::Feature::FlowControl);
-    }
     // Appends the message to the loop's stream to the topic's owner; the port keeps the order.
     [[nodiscard]] PublishVerdict in_stream(Client* from, const InboundPublish& publish);
 };

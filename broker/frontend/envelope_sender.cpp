@@ -97,7 +97,6 @@ mqtt::ReasonCode EnvelopeResult::code() const {
             return NotAuthorized;
         case Kind::Full:
             return QuotaExceeded;
-        case Kind::Unsupported:
         case Kind::Dropped:
             return UnspecifiedError;
         case Kind::Unknown:
@@ -109,12 +108,6 @@ mqtt::ReasonCode EnvelopeResult::code() const {
 
 std::optional<PublishVerdict> EnvelopeSender::check(Client& client, const InboundPublish& publish) {
     const bool command = is_command(publish);
-    if (!loop_.port->has(cluster::Feature::WaitingMessages)) {
-        const char* const what = command ? "commands" : "delayed messages";
-        return refuse(client, publish,
-                      {Fate::Unsupported,
-                       fmt::format("{} require feature level 17; upgrade all nodes first", what)});
-    }
     const char* fault = publish.envelope->fault;
     if (fault == nullptr && command)
         fault = command_fault(client, publish, loop_.channels.limits.decode.topics);
@@ -231,11 +224,9 @@ void EnvelopeSender::log_refusal(Client& client, bool command, const EnvelopeRes
             {"delayed_messages_full", "delayed message refused: a quota or the disk is full"},
             "mqtt.max_delayed_messages, half of a budget for queues, or a tenant's queued bytes");
     }
-    log_limit_on(
-        loop_, client,
-        {"delayed_message_invalid",
-         "delayed message refused: its delay is invalid, or the cluster is below feature level 17"},
-        "mqtt.delayed_publish");
+    log_limit_on(loop_, client,
+                 {"delayed_message_invalid", "delayed message refused: its delay is invalid"},
+                 "mqtt.delayed_publish");
 }
 
 bool EnvelopeSender::take_answer(uint64_t token, const cluster::Answer& answer) {

@@ -49,8 +49,7 @@ std::string encoded_notice_origin(const mqtt::Origin& origin) {
 
 bool EventNotices::wanted(const Client& client) const {
     // Connectors and the publish API, which have no history, cause no notices either.
-    return loop_.options.events.notices && client.policy().has_history &&
-           loop_.port->has(cluster::Feature::ClientEvents);
+    return loop_.options.events.notices && client.policy().has_history;
 }
 
 void EventNotices::subscribed(const Client& client, const SubscribeEntry& entry,

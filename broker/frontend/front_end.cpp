@@ -106,16 +106,6 @@ void FrontEnd::set_port(std::unique_ptr<cluster::LoopPort> port) {
     mode_ = NodeMode::make(*this);
     loop_.mode = mode_.get();
     publishes_ = mode_->make_publisher({local_, order_, access_, pacer_, tracer_, holds_});
-    update_packet_limit();
-}
-
-// A cluster takes large packets from the moment in which all its nodes can.
-void FrontEnd::update_packet_limit() {
-    uint32_t limit = loop_.options.limits.max_packet_size;
-    if (port_ != nullptr && port_->owner_distributes() &&
-        !port_->has(cluster::Feature::LargeMessages))
-        limit = std::min<uint32_t>(limit, cluster::kUnfragmentedPacketMax);
-    loop_.channels.limits.max_packet_size = limit;
 }
 
 void FrontEnd::add_listener(std::unique_ptr<Listener> listener) {
@@ -133,7 +123,6 @@ void FrontEnd::reconfigure(const FrontEndOptions& options) {
     loop_.channels.limits = options.limits;
     internal_context_.limits = internal_limits(options.limits);
     internal_context_.direct = true;
-    update_packet_limit();
     // Below what makes a channel wait: told earlier, it would only ask again.
     const auto low_water = std::min<uint64_t>(kLowWater, options.limits.max_output_bytes / 2);
     event_loop_.set_limits(options.write_stall_timeout, options.handshakes_open_max, low_water);
@@ -329,16 +318,14 @@ void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
     const bool of_rule = !message.origin.empty() && client.policy().trusted;
     if (wanted || of_rule) [[unlikely]] {
         const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
-        std::optional<uint32_t> shard;
-        if (loop_.port->has(cluster::Feature::Isolation)) shard = client.session.shard.value();
+        const uint32_t shard = client.session.shard.value();
         message.origin = of_rule ? origins_.inherited(message.origin, wanted, birth, shard)
                                  : origins_.exact(client, birth);
         return;
     }
     const bool may_be_stored =
         message.qos != mqtt::QoS::AtMostOnce || message.retain || options.origins_at_qos0;
-    if (may_be_stored && options.stamps && loop_.port->has(cluster::Feature::MessageOrigins))
-        message.origin = origins_.brief(client, loop_.now);
+    if (may_be_stored && options.stamps) message.origin = origins_.brief(client, loop_.now);
 }
 
 PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& publish) {
@@ -718,7 +705,6 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
         watch_deadline(*found);
         after_event(*found);
     });
-    update_packet_limit();
     admission_.tick();
     authenticator_.tick();
     access_.tick();
@@ -746,7 +732,6 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     sampler_.adapt(loop_.now);
     loop_.channels.until_sampled = sampler_.gap();
     internal_context_.until_sampled = sampler_.gap();
-    subscriptions_.tell_terms();
     if (auto full = retained_watch_.look_again(loop_.options.retained)) log_limit(*full);
     loop_.limit_log.tick(loop_.now);
     update_metrics();

@@ -236,7 +236,6 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // False: AccessDesk::reserved() need not be asked.
     [[nodiscard]] bool may_be_reserved(const Client& client, std::string_view topic) const;
     [[nodiscard]] PublishVerdict publish_enveloped(Client& client, const InboundPublish& publish);
-    void update_packet_limit();
     void run_turn_tasks();
     void end_turn();
     void end_noted();

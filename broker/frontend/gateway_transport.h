@@ -2,8 +2,8 @@
 // that MQTT lacks replicated with the session: topic IDs, sleep, and a will that outlives a
 // connection. Its sessions are always durable, so its CONNECT has a Session Expiry above 0.
 //
-// Requires Feature::SleepingClients. Thread: the event loop's. The front-end calls it from inside
-// its own events, so these functions must not call the front-end.
+// Thread: the event loop's. The front-end calls it from inside its own events, so these functions
+// must not call the front-end.
 #pragma once
 
 #include <cstddef>
@@ -73,8 +73,8 @@ class GatewayTransport : public ClientTransport {
     // woken. close_after_flush() follows when that is committed.
     [[nodiscard]] virtual std::optional<uint32_t> sleep_seconds() const = 0;
 
-    // Returns up to kNotesBytesMax bytes to store when the session is detached; that needs
-    // Feature::GatewayNotes. If they are empty, or the node dies, the previous notes stay.
+    // Returns up to kNotesBytesMax bytes to store when the session is detached. If they are empty,
+    // or the node dies, the previous notes stay.
     [[nodiscard]] virtual std::string notes() const { return {}; }
     static constexpr std::size_t kNotesBytesMax = 4096;
 

@@ -44,7 +44,6 @@ void LiveHolds::open(Client& client) {
 
 uint64_t LiveHolds::begin(Client& client, std::string_view filter) {
     if (!client.session.attached) return 0;
-    if (client.session.durable && !loop_.port->has(cluster::Feature::RetainedFirst)) return 0;
     if (!client.replay.holds) open(client);
     Hold& of = *find(client);
     if (of.pushed == of.popped) of.progress_at = loop_.now;

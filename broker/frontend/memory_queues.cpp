@@ -67,8 +67,7 @@ std::optional<cluster::QueueLimits> MemoryQueues::apply_rules(Client& client) {
     if (!limits) return std::nullopt;
     client.channel().set_queue_limits(
         {limits->messages_max, limits->bytes_max, memory_policy(limits->policy)});
-    if (!loop_.port->has(cluster::Feature::Isolation)) limits->total_bytes = limits->account = 0;
-    return loop_.port->has(cluster::Feature::FlowControl) ? limits : std::nullopt;
+    return limits;
 }
 
 void MemoryQueues::dropped(const Client& client, DropCause cause, uint64_t count) {

@@ -45,7 +45,7 @@ class MemoryQueues {
         : loop_(loop), node_(node), pacer_(pacer) {}
 
     // Gives the client's channel the limits of its queue rule, and returns them for the Attach
-    // command. Returns nothing if no rule matches or the cluster lacks Feature::FlowControl.
+    // command. Returns nothing if no rule matches.
     [[nodiscard]] std::optional<cluster::QueueLimits> apply_rules(Client& client);
 
     // These handle ChannelHost::on_dropped(), on_backlog(), on_evicted() and on_crowded().

@@ -46,10 +46,6 @@ std::optional<GatewayWill> will_as_stored(std::string_view flat) {
 
 }  // namespace
 
-bool MqttSnHandler::available() const {
-    return loop_.port->has(cluster::Feature::SleepingClients);
-}
-
 bool MqttSnHandler::wakes(const Client& client) {
     const GatewayTransport* const gateway = gateway_of(client);
     return gateway != nullptr && gateway->attach_mode() == GatewayAttach::Wake;
@@ -184,7 +180,7 @@ void MqttSnHandler::on_attached(Client& client, const cluster::AttachResult& res
 void MqttSnHandler::on_detaching(const Client& client, cluster::Detached& body) const {
     static_assert(GatewayTransport::kNotesBytesMax == cluster::GatewayFarewell::kNotesBytesMax);
     const GatewayTransport* const gateway = gateway_of(client);
-    if (gateway == nullptr || !loop_.port->has(cluster::Feature::GatewayNotes)) return;
+    if (gateway == nullptr) return;
     cluster::GatewayFarewell farewell{gateway->notes(), gateway->tls() != nullptr};
     if (!farewell.notes.empty()) body.gateway = std::move(farewell);
 }

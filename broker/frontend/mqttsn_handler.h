@@ -20,9 +20,6 @@ class MqttSnHandler {
   public:
     MqttSnHandler(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
 
-    // Returns false while the cluster has a node without Feature::SleepingClients.
-    [[nodiscard]] bool available() const;
-
     // The next two requests are answered by GatewayTransport::on_stored(). They return false if
     // nothing was sent and the caller must try again: the lane is full, or the will awaits the auth
     // hook. Requires: the client is attached.

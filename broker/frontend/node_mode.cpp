@@ -28,25 +28,6 @@ class StandaloneMode final : public NodeMode {
     bool accepts_qos0(ShardId /*shard*/, Term /*term*/) override { return true; }
     bool acks_may_wait(Client& /*client*/) const override { return false; }
 
-    void scan_all_shards(ReplaySchedule::Replay& replay) const override {
-        replay.whole_worker = true;
-        // The scan begins at each worker's lowest shard, and continues over its other shards.
-        std::vector<bool> seen(loop_.port->workers(), false);
-        for (uint32_t s = 0; s < loop_.port->layout().shards; ++s) {
-            const WorkerId worker = loop_.port->worker_of(ShardId(s));
-            if (seen[worker.value()]) continue;
-            seen[worker.value()] = true;
-            replay.todo.push_back({ShardId(s), {}});
-        }
-    }
-    // The query is sent even if no shard has retained messages, because the session's shard must
-    // record the end of the replay.
-    void pass_empty_shards(cluster::RetainedQuery& query) override {
-        const auto filled = loop_.port->next_retained(query.at.shard);
-        if (filled && *filled != query.at.shard) query.at = {*filled, {}};
-        query.durable->then = loop_.port->next_retained(query.at.shard.next());
-    }
-
     void tick() override {}
     // Every answer comes as soon as the disk allows, so only CONNECT has a timeout.
     void sweep() override {
@@ -103,17 +84,6 @@ class ClusterMode final : public NodeMode {
                    return item.kind == cluster::AckKind::Puback ||
                           item.kind == cluster::AckKind::Pubcomp;
                });
-    }
-
-    // Shards are read one by one, as their leaders may differ. RetainedDesk::take() adds the next.
-    void scan_all_shards(ReplaySchedule::Replay& replay) const override {
-        replay.todo.push_back({ShardId(), {}});
-        replay.all_shards = true;
-    }
-    // This node does not know what other nodes hold, so no shard is skipped.
-    void pass_empty_shards(cluster::RetainedQuery& query) override {
-        const ShardId next = query.at.shard.next();
-        if (next.value() < loop_.port->layout().shards) query.durable->then = next;
     }
 
     // The port is polled, because leader changes and timeouts send no message to this loop.

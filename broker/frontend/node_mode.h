@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "broker/frontend/publish_desk.h"
-#include "broker/frontend/replay_schedule.h"
 
 namespace quorate::broker {
 
@@ -28,11 +27,6 @@ class NodeMode {
     [[nodiscard]] virtual bool accepts_qos0(ShardId shard, Term term) = 0;
     // Returns true if the commit of the client's acknowledgements can wait for the next tick.
     [[nodiscard]] virtual bool acks_may_wait(Client& client) const = 0;
-    // Sets the shards at which a replay begins if its filter may match in any shard.
-    virtual void scan_all_shards(ReplaySchedule::Replay& replay) const = 0;
-    // Sets the shard at which a durable session's replay continues after this query. Where shards
-    // are known to have no retained messages, they are skipped, also by the query itself.
-    virtual void pass_empty_shards(cluster::RetainedQuery& query) = 0;
     // Runs ten times a second.
     virtual void tick() = 0;
     // Refuses or repeats the requests whose answers are overdue. Runs once a second.

@@ -106,7 +106,7 @@ void OrderBarrier::give(AwaitedReceipt& receipt) {
 }
 
 void OrderBarrier::retained_in_outbox(Client& client) {
-    if (loop_.port->has(cluster::Feature::PublishOrder)) client.order.outbox_retains = true;
+    client.order.outbox_retains = true;
     settled(client, {.retained = true});
 }
 

@@ -63,8 +63,7 @@ std::string_view OriginStamper::exact(const Client& client, std::string_view bir
 }
 
 std::string_view OriginStamper::inherited(std::string_view of_input, bool exact,
-                                          std::string_view birth,
-                                          std::optional<uint32_t> rule_shard) {
+                                          std::string_view birth, uint32_t rule_shard) {
     mqtt::Origin origin = mqtt::decode_origin(of_input).value_or(mqtt::Origin());
     origin.writer.reset();  // the writer guards only the retained message of the input's topic
     origin.brief = !exact;

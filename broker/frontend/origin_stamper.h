@@ -30,8 +30,7 @@ class OriginStamper {
     // Returns the origin of a rule's output, which keeps the time and the sender of its input. An
     // exact origin also keeps the input's birth if `birth` is empty.
     [[nodiscard]] std::string_view inherited(std::string_view of_input, bool exact,
-                                             std::string_view birth,
-                                             std::optional<uint32_t> rule_shard);
+                                             std::string_view birth, uint32_t rule_shard);
 
   private:
     // Caches the hashes of recent topics that match none of `filters_`, to skip matching them.

@@ -157,11 +157,7 @@ bool PublishDesk::on_publishes(cluster::PublishBatch& batch) {
         const bool matched = cache_.matches() != before;
         const std::size_t cost = matched ? kReceiversPerLook : plan.local.size() + 1;
         const auto [receivers, code, hold_ms] = offer_local(plan, message);
-        if (ticket != 0) {
-            const bool may_hold = hold_ms != 0 && may_pace_senders();
-            loop_.port->taken(batch.from,
-                              {ticket, receivers, code, may_hold ? hold_ms : uint16_t{0}});
-        }
+        if (ticket != 0) loop_.port->taken(batch.from, {ticket, receivers, code, hold_ms});
         return !look_due(cost) || loop_.has_time_for_mail();
     });
 }

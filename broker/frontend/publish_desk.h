@@ -91,8 +91,6 @@ class PublishDesk {
         uint16_t hold_ms = 0;
     };
 
-    // Whether the sender of a batch can be asked to pace its publisher (G11).
-    [[nodiscard]] virtual bool may_pace_senders() const { return true; }
     // A ticket with Waiting::held is closed.
     virtual void release_topic(const std::string& /*topic*/) {}
 

@@ -117,7 +117,6 @@ void ReplaySchedule::surveyed(const cluster::SurveyResult& result) {
             if (replay.survey != Survey::Asked) continue;
             replay.survey = Survey::None;
             replay.skipped = result.at(replay.survey_place);
-            if (std::exchange(replay.all_shards, false)) replay.todo.clear();
         }
         if (client.token == 0 && !waiting_.contains(who)) list(who, client);
     }

@@ -46,7 +46,6 @@ class ReplaySchedule {
         cluster::RetainedCursor noted;              // and how far its shard knows it to be
         std::vector<cluster::RetainedCursor> todo;  // where to begin on the workers still to ask
         bool whole_worker = false;
-        bool all_shards = false;  // each is followed by the next, which is not in `todo` yet
         bool begun = false;
         bool large = false;  // a page was refused or cut short, so it asks for no small ones
         Survey survey = Survey::None;

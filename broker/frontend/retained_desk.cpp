@@ -42,6 +42,19 @@ void set_replay_waits(Client& client, const ChannelLimits& limits, bool waits) {
     if (waits && output_leaves_no_room(client, limits)) client.await_drain();
 }
 
+// A standalone node's scan begins at each worker's lowest shard, and continues over its others.
+std::vector<ShardId> first_shards(const cluster::LoopPort& port) {
+    std::vector<ShardId> shards;
+    std::vector<bool> seen(port.workers(), false);
+    for (ShardId shard; shard.value() < port.layout().shards; shard = shard.next()) {
+        const WorkerId worker = port.worker_of(shard);
+        if (seen[worker.value()]) continue;
+        seen[worker.value()] = true;
+        shards.push_back(shard);
+    }
+    return shards;
+}
+
 // The first shard from `from` on that the replay's survey has not ruled out.
 std::optional<ShardId> first_to_read(const ReplaySchedule::Replay& replay, ShardId from) {
     for (ShardId shard = from; shard.value() < replay.skipped.size(); shard = shard.next()) {
@@ -94,9 +107,12 @@ void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t s
     replay.subscription_id = subscription_id;
     if (const auto shard = cluster::shard_of_filter(entry.filter, loop_.port->layout())) {
         replay.todo.push_back({*shard, {}});
+    } else if (loop_.port->owner_distributes()) {
+        replay.survey = Survey::Wanted;
     } else {
-        loop_.mode->scan_all_shards(replay);
-        if (loop_.port->has_surveys()) replay.survey = Survey::Wanted;
+        replay.whole_worker = true;
+        for (const ShardId first : first_shards(*loop_.port))
+            replay.todo.push_back({first, {}});
     }
     add(client, std::move(replay));
 }
@@ -109,7 +125,8 @@ void RetainedDesk::go_on(Client& client, std::string_view filter,
     replay.id = from.id;
     replay.noted = {from.shard, from.after};
     replay.todo.push_back({from.shard, from.after});
-    if (loop_.port->has_surveys() && !cluster::shard_of_filter(filter, loop_.port->layout())) {
+    if (loop_.port->owner_distributes() &&
+        !cluster::shard_of_filter(filter, loop_.port->layout())) {
         // CONNACK does not wait for routes, as SUBACK does.
         const bool resumed = from.id.epoch != client.session.epoch;
         replay.survey = resumed ? Survey::AwaitsRoute : Survey::Wanted;
@@ -149,7 +166,7 @@ uint32_t RetainedDesk::pages_max() const {
 }
 
 uint32_t RetainedDesk::small_pages_max() const {
-    if (!loop_.port->has_surveys()) return 0;
+    if (!loop_.port->owner_distributes()) return 0;
     return kSmallPagesPerScan * loop_.options.subscriptions.scans_max;
 }
 
@@ -235,10 +252,7 @@ void RetainedDesk::plan_ahead(ReplaySchedule::Replay& replay) const {
         if (shards.size() == 1) shards.clear();
     } else if (const auto first = loop_.port->next_retained({});
                first && loop_.port->next_retained(first->next())) {
-        ReplaySchedule::Replay workers;
-        loop_.mode->scan_all_shards(workers);
-        for (const cluster::RetainedCursor& at : workers.todo)
-            shards.push_back(at.shard);
+        shards = first_shards(*loop_.port);
         replay.skipped.assign(layout.shards, false);
     }
 }
@@ -246,7 +260,6 @@ void RetainedDesk::plan_ahead(ReplaySchedule::Replay& replay) const {
 bool RetainedDesk::ask_batch(Client& client) {
     using Kind = cluster::RetainedQuery::Kind;
     using Slot = ReplaySchedule::Slot;
-    if (!loop_.port->has(cluster::Feature::ReplayAhead)) return false;
     const ReplaySchedule::Who who = who_of(client);
     const std::vector<ReplaySchedule::Replay*> replays = schedule_.batch(who);
     for (ReplaySchedule::Replay* const replay : replays) {
@@ -345,7 +358,11 @@ void RetainedDesk::describe_durable(const Client& client, const ReplaySchedule::
         if (!first_to_read(replay, query.at.shard)) query.kind = cluster::RetainedQuery::Kind::End;
         query.durable->then = first_to_read(replay, query.at.shard.next());
     } else if (!cluster::shard_of_filter(replay.entry.filter, loop_.port->layout())) {
-        loop_.mode->pass_empty_shards(query);
+        // A standalone node knows which shards are empty. The query is sent even if all are,
+        // because the session's shard must record the end of the replay.
+        const auto filled = loop_.port->next_retained(query.at.shard);
+        if (filled && *filled != query.at.shard) query.at = {*filled, {}};
+        query.durable->then = loop_.port->next_retained(query.at.shard.next());
     }
 }
 
@@ -421,11 +438,8 @@ RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& re
         at = {cluster::shard_of_topic(topic, loop_.port->layout()), std::string(topic)};
         offer(client, replay, flat);
     }
-    const ShardId following = at.shard.next();
     if (page.next) {
         at = *page.next;
-    } else if (replay.all_shards && following.value() < loop_.port->layout().shards) {
-        at = {following, {}};
     } else {
         replay.todo.erase(replay.todo.begin() + static_cast<std::ptrdiff_t>(place));
     }

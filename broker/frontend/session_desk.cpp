@@ -188,7 +188,6 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     // No connection watches over the will of a sleeper, or over one that is held.
     origin.delayed = will.delay_seconds > 0 || client.policy().may_sleep ||
                      loop_.status.planned_will_delay_s.load(std::memory_order_relaxed) != 0;
-    origin.older_nodes = !loop_.port->has(cluster::Feature::HeldWills);
     origin.tls = client.transport()->tls();
     origin.tls_mark = client.transport()->tls_mark();
     const std::string author =
@@ -211,11 +210,6 @@ std::string SessionDesk::author_of_delayed(const Client& client, const mqtt::Mes
 void SessionDesk::attach(Client& client, const AttachRequest& request) {
     const GatewayTransport* const gateway = client.transport()->gateway();
     client.session.woken = MqttSnHandler::wakes(client);
-    if (gateway != nullptr && !front_end_.gateways().available()) {
-        refused_.push_back({client.key(), mqtt::ReasonCode::ServerUnavailable,
-                            "MQTT-SN requires feature level 8; upgrade all nodes"});
-        return;
-    }
     std::string will;
     WillVerdict verdict = request.will ? encode_will(client, *request.will, will) : WillVerdict();
     if (!mqtt::is_failure(verdict.reason) && !front_end_.admission().enter_tenant(client))
@@ -252,8 +246,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
         body.session_expiry_s = std::max(body.session_expiry_s, 1U);
     }
     std::string address;
-    if (loop_.options.events.clients && internal == nullptr &&
-        loop_.port->has(cluster::Feature::ClientEvents)) {
+    if (loop_.options.events.clients && internal == nullptr) {
         address = client.transport()->peer().text();
         body.facts = {loop_.options.events.node, address,
                       loop_.listener_url(client.transport()->listener()),
@@ -343,8 +336,6 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer, const 
         outcome.durable = result->durable;
         outcome.first_unacked = result->first_unacked;
         outcome.dropped = result->dropped;
-        outcome.fixed_window =
-            result->durable && !loop_.port->has(cluster::Feature::AdaptiveWindow);
     }
     if (client.session.detach_when_attached) {
         if (client.session.attached) {
@@ -435,7 +426,7 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     body.highest_written = highest_written;
     body.recalls = std::move(recalls);
     // Also while events are off here: the shard may have announced the connection.
-    if (loop_.port->has(cluster::Feature::ClientEvents)) body.cause = client.lifecycle.end_cause;
+    body.cause = client.lifecycle.end_cause;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
                           loop_.now + kLeavingMax, client.order.under_way > 0};
     const bool waits = leaving.under_way || loop_.port->awaits_gone(leaving.publisher);

@@ -48,7 +48,7 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     const bool answered = delivery.qos != mqtt::QoS::AtMostOnce;
     if (!access_.may_deliver(*found, *message)) {
         if (!answered) return found->channel().count_drop(DropCause::Denied);
-        return shared_settled(*found, shared_ticket(delivery), AckKind::Denied);
+        return shared_settled(shared_ticket(delivery), AckKind::Denied);
     }
     if (member->window != found->channel().window()) subscriptions_.tell_window(*found);
     const uint64_t ticket = shared_ticket(delivery);
@@ -74,7 +74,7 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     }
     const OfferResult result = found->channel().offer(loop_.now, offer);
     const bool dropped = result == OfferResult::Dropped || result == OfferResult::Rejected;
-    if (answered && dropped) shared_settled(*found, ticket, AckKind::Dropped);
+    if (answered && dropped) shared_settled(ticket, AckKind::Dropped);
 }
 
 void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& delivery) {
@@ -93,10 +93,10 @@ void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& 
     offer.shared_ticket = shared_ticket(delivery);
     // No subscription stands behind a command, so the right to read it is checked here.
     if (!access_.may_receive(*client, *message))
-        return shared_settled(*client, offer.shared_ticket, AckKind::Denied);
+        return shared_settled(offer.shared_ticket, AckKind::Denied);
     const OfferResult result = client->channel().offer(loop_.now, offer);
     if (result == OfferResult::Dropped || result == OfferResult::Rejected)
-        shared_settled(*client, offer.shared_ticket, AckKind::Dropped);
+        shared_settled(offer.shared_ticket, AckKind::Dropped);
 }
 
 // The member's window may be full because its other subscriptions share it. While the member makes
@@ -123,7 +123,7 @@ void SharedDeliveries::note_progress(Client& client) const {
     client.extras().takes_shared_until = loop_.now + LoopTime(1'000);
 }
 
-void SharedDeliveries::shared_settled(Client& client, uint64_t ticket, AckKind kind) {
+void SharedDeliveries::shared_settled(uint64_t ticket, AckKind kind) {
     if (kind == AckKind::Pubrec) return;
     cluster::SharedAck ack{ShardId(static_cast<uint32_t>(ticket & kShardMask)),
                            ticket >> kShardBits,
@@ -132,20 +132,10 @@ void SharedDeliveries::shared_settled(Client& client, uint64_t ticket, AckKind k
     if (kind == AckKind::Unsent) ack.kind = cluster::SharedAck::Kind::Unsent;
     if (kind == AckKind::UnackedQos1) ack.kind = cluster::SharedAck::Kind::UnackedQos1;
     if (kind == AckKind::UnackedQos2) ack.kind = cluster::SharedAck::Kind::UnackedQos2;
-    const bool lost =
-        kind == AckKind::Refused || kind == AckKind::TooLarge || kind == AckKind::Dropped;
-    if (lost && loop_.port->has(cluster::Feature::WaitingMessages)) {
-        using enum cluster::SharedAck::Kind;
-        ack.kind =
-            kind == AckKind::Refused ? Rejected : (kind == AckKind::TooLarge ? TooLarge : Dropped);
-    }
-    // Without Feature::GroupDenials the group cannot pass a denied message to another member, so
-    // the message is settled and counted as dropped.
-    if (kind == AckKind::Denied && loop_.port->has(cluster::Feature::GroupDenials)) {
-        ack.kind = cluster::SharedAck::Kind::Denied;
-    } else if (kind == AckKind::Denied) {
-        client.channel().count_drop(DropCause::Denied);
-    }
+    if (kind == AckKind::Refused) ack.kind = cluster::SharedAck::Kind::Rejected;
+    if (kind == AckKind::TooLarge) ack.kind = cluster::SharedAck::Kind::TooLarge;
+    if (kind == AckKind::Dropped) ack.kind = cluster::SharedAck::Kind::Dropped;
+    if (kind == AckKind::Denied) ack.kind = cluster::SharedAck::Kind::Denied;
     loop_.port->shared_ack(ack);
 }
 

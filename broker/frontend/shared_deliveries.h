@@ -21,7 +21,7 @@ class SharedDeliveries {
         : loop_(loop), access_(access), subscriptions_(subscriptions), envelopes_(envelopes) {}
 
     void on_shared(const cluster::SharedDelivery& delivery);
-    void shared_settled(Client& client, uint64_t ticket, AckKind kind);
+    void shared_settled(uint64_t ticket, AckKind kind);
     // Records that the member has settled a message or has room again. For the next second,
     // messages may then queue behind its full window; see has_room().
     void note_progress(Client& client) const;

@@ -273,8 +273,7 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
     body.session = client.session.id;
     body.epoch = client.session.epoch;
     body.shared_max = limits_.shared_max;
-    const bool own_copy = limits_.copy_per_identifier && request.subscription_id != 0 &&
-                          loop_.port->has(cluster::Feature::Pipelines);
+    const bool own_copy = limits_.copy_per_identifier && request.subscription_id != 0;
     std::vector<std::string> filters;
     filters.reserve(slice.end - slice.begin);
     CommandOf command{id, std::nullopt};
@@ -385,24 +384,12 @@ cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_
     body.destination = cluster::Destination::to_connection(client.ref());
     body.best_qos = qos;
     body.serial = RouteSerial(next_serial_++);
-    if (loop_.port->has(cluster::Feature::StoredGroups)) body.window = client.channel().window();
-    if (!loop_.port->has(cluster::Feature::Isolation)) return body;
+    body.window = client.channel().window();
     const Principal who = client.principal();
     if (!who.anonymous()) body.terms.user = hash64(who.username);
     if (loop_.options.queue_rules != nullptr)
         body.terms.limits = loop_.options.queue_rules->resolve(who);
     return body;
-}
-
-void SubscriptionDesk::tell_terms() {
-    if (!loop_.port->has(cluster::Feature::Isolation) || std::exchange(terms_told_, true)) return;
-    for (const auto& client : loop_.clients) {
-        if (client == nullptr || client->lifecycle.closed || client->memberships().empty())
-            continue;
-        for (Client::SharedMembership& member : client->extras().memberships)
-            member.window = 0;
-        tell_window(*client);
-    }
 }
 
 bool SubscriptionDesk::holds_shared(const Client& client) const {
@@ -413,7 +400,7 @@ bool SubscriptionDesk::holds_shared(const Client& client) const {
 }
 
 void SubscriptionDesk::tell_window(Client& client) {
-    if (client.memberships().empty() || !loop_.port->has(cluster::Feature::StoredGroups)) return;
+    if (client.memberships().empty()) return;
     for (Client::SharedMembership& member : client.extras().memberships) {
         if (member.window == client.channel().window()) continue;
         const cluster::Route body = member_route(client, member.filter, member.qos);

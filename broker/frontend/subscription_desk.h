@@ -57,8 +57,6 @@ class SubscriptionDesk {
 
     // Tells the client's groups its present window, unless they know it.
     void tell_window(Client& client);
-    // Once, when the cluster reaches Feature::Isolation: groups learn the terms of their members.
-    void tell_terms();
     // Of a durable session.
     [[nodiscard]] bool holds_shared(const Client& client) const;
     // A durable session is here again with these. What access rules have taken away meanwhile ends;
@@ -257,7 +255,6 @@ class SubscriptionDesk {
     uint64_t next_serial_ = 1;                          // of this loop's memberships
     uint64_t memberships_ = 0;
     std::set<ClientKey> untold_;  // a lane had no room for their windows
-    bool terms_told_ = false;
 };
 
 }  // namespace quorate::broker

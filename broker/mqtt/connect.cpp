@@ -245,8 +245,7 @@ void Channel::on_attached(LoopTime now, const AttachOutcome& outcome) {
     }
     durable_ = outcome.durable;
     const uint64_t first = std::max<uint64_t>(1, outcome.first_unacked.value());
-    adapts_ =
-        context_.limits.adaptive_window && version_ != ProtocolVersion::V5 && !outcome.fixed_window;
+    adapts_ = context_.limits.adaptive_window && version_ != ProtocolVersion::V5;
     window_.reset(durable_ ? first : 1,
                   adapts_ ? std::min(window_size_, AdaptiveWindow::kMin) : window_size_);
     last_packet_ = now;

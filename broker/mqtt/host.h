@@ -130,7 +130,6 @@ struct AttachOutcome {
     uint64_t dropped = 0;               // messages that limits dropped since its last connection
     std::string_view reason_string;     // for v5 clients that want problem information
     const char* text = "the session could not be opened";  // of a failure; static, never sent
-    bool fixed_window = false;  // its shard cannot follow an adaptive one
 };
 
 // A PUBLISH that passed every check of the protocol. `message.qos` and `message.retain` are as

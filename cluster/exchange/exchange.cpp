@@ -68,7 +68,7 @@ Outbound::Outbound(Exchange& exchange, PortId self, const OtherNodes* others)
     if (others == nullptr) return;
     remote_.emplace(others->office, self);
     remote_->share_payloads(others->peers, others->clock, exchange.fan_out().link_window_bytes);
-    remote_->witnesses().emplace(others->self, others->leaders.own_terms(), others->peers);
+    remote_->witnesses().emplace(others->self, others->leaders.own_terms());
 }
 
 std::optional<NodeId> Outbound::elsewhere(GroupId group) const {
@@ -220,8 +220,7 @@ bool Outbound::admit_shared(PortId port, const SharedBytes& payload, uint64_t ad
 
 void Outbound::pass_live(GroupId group, Ticket ticket, const mqtt::MessageView& message) {
     const bool remote = elsewhere(group).has_value();
-    if (!is_large(message.payload) || (remote && !others_->peers.all_have(Feature::SharedPayloads)))
-        [[likely]] {
+    if (!is_large(message.payload)) [[likely]] {
         if (remote || admit(exchange_.worker_of(group), message.payload.size()))
             leader(group).live.add(ticket, 0, message);
         return;
@@ -239,7 +238,6 @@ void Outbound::pass_live(GroupId group, Ticket ticket, const mqtt::MessageView& 
 
 void Outbound::pass_live(DeliveryView& delivery) {
     const ConnectionRef& connection = delivery.connection;
-    if (delivery.payload != nullptr && !may_share(connection)) delivery.payload = nullptr;
     if (delivery.payload == nullptr) [[likely]] {
         if (admit(connection, delivery.message.payload.size()))
             at(connection).deliveries.add(delivery);

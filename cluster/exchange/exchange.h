@@ -223,10 +223,6 @@ class Outbound {
     [[nodiscard]] bool is_large(std::string_view payload) const {
         return payload.size() >= exchange_.fan_out().shared_from;
     }
-    // Whether a delivery for that connection may refer to its payload.
-    [[nodiscard]] bool may_share(const ConnectionRef& connection) const {
-        return here(connection.incarnation) || others_->peers.all_have(Feature::SharedPayloads);
-    }
     // Its loop, or the link to it, is behind with what it was sent in earlier turns.
     [[nodiscard]] bool congested(const ConnectionRef& connection) const;
     // QoS 0 for these loops, a bit each; dropped and counted for one that is far behind.

@@ -6,7 +6,7 @@
 
 namespace quorate::cluster {
 
-// A packet up to this size fits one item of a link. Larger ones need Feature::LargeMessages.
+// A packet up to this size fits one item of a link. Larger ones cross it in fragments.
 inline constexpr std::size_t kUnfragmentedPacketMax = std::size_t{3} << 20U;
 // How many copies of a message a node may hold on its way from a publisher to a durable subscriber.
 inline constexpr uint64_t kLargeMessageCopies = 16;

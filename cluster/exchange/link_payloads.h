@@ -6,7 +6,7 @@
 // are dropped too. The sender forgets all its payloads when Peers::changes() makes it resend.
 //
 // Item: u8 kind (8) | u16 the sender's port | u64 number | u64 oldest number in use | payload.
-// Needs Feature::SharedPayloads. Errors: see the methods. Spec: R-9.
+// Errors: see the methods. Spec: R-9.
 #pragma once
 
 #include <atomic>

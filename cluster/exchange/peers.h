@@ -8,6 +8,7 @@
 // Bounded: one entry a node of `meta`. Spec: rules R-0 (incarnations), R-3, R-5 (resend).
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -53,7 +54,10 @@ class Peers {
         ++peers_[node].links;
         changes_.fetch_add(1, std::memory_order_release);
     }
-    void learn_feature_level(uint32_t level) { level_.store(level, std::memory_order_relaxed); }
+    // A replay of `meta` may pass lower levels than the floor, at which nothing is served.
+    void learn_feature_level(uint32_t level) {
+        level_.store(std::max(level, kFeatureFloor), std::memory_order_relaxed);
+    }
     [[nodiscard]] bool all_have(Feature feature) const {
         return allows(level_.load(std::memory_order_relaxed), feature);
     }
@@ -71,7 +75,7 @@ class Peers {
     mutable std::mutex mutex_;
     PeerMap peers_;  // guarded by mutex_
     std::atomic<uint64_t> changes_{0};
-    std::atomic<uint32_t> level_{kFirstFeatureLevel};
+    std::atomic<uint32_t> level_{kFeatureFloor};
 };
 
 }  // namespace quorate::cluster

@@ -24,8 +24,6 @@ bool PostOffice::offer(ItemDoor& door, NodeId to, std::string_view item) {
 bool PostOffice::offer_owned(ItemDoor& door, NodeId to, std::string& item) {
     const std::size_t bytes = item.size();
     if (bytes <= link::kItemBytesMax) return offer(door, to, item);
-    if (!context_.peers.all_have(Feature::LargeMessages))
-        return settled(link::Offer::TooLarge, to, bytes);
     link::LargeItem large{std::move(item)};
     const link::Offer offered = door.offer_large(to, large);
     if (offered == link::Offer::Full) item = std::move(large.head);

@@ -19,7 +19,7 @@ void fill_length(std::string& bytes, std::size_t start) {
 constexpr uint8_t kDup = 1;
 constexpr uint8_t kPubrecKnown = 2;
 constexpr uint8_t kRetain = 4;
-constexpr uint8_t kOwnPacketId = 8;  // it follows the QoS; with Feature::FlowControl
+constexpr uint8_t kOwnPacketId = 8;  // it follows the QoS
 constexpr uint8_t kReplayed = 16;
 // The message has no payload, and is followed by the u32 place of one in the batch.
 constexpr uint8_t kSharedPayload = 32;

@@ -146,8 +146,7 @@ struct TakenBatch {
         Ticket ticket = 0;
         uint32_t receivers = 0;  // sessions that got or will get it; 0: no subscriber matched
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;  // a failure: the publish is refused
-        // The publisher's loop delays the acknowledgement by this much (G11). Between nodes it is 0
-        // without Feature::FlowControl.
+        // The publisher's loop delays the acknowledgement by this much (G11).
         uint16_t hold_ms = 0;
     };
     std::vector<Taken> taken;
@@ -190,10 +189,9 @@ struct DeliveryView {
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;
     mqtt::MessageView message;
     std::span<const uint32_t> subscription_ids;
-    bool replayed = false;  // QoS 0 that follows a SUBSCRIBE; needs Feature::RetainedFirst
+    bool replayed = false;            // QoS 0 that follows a SUBSCRIBE
     bool published_retained = false;  // of QoS 0, set by the reader: the publisher's retain flag
     // Not null: the block that is `message.payload`, which a batch then holds and does not copy.
-    // To another node only with Feature::SharedPayloads.
     const SharedBytes* payload = nullptr;
 };
 
@@ -241,7 +239,7 @@ struct SharedDelivery {
     uint64_t number = 0;  // 0: of QoS 0
     uint64_t done = 0;
     std::optional<OutboxSource> source{};
-    // It waits for its member, since a return would reorder it. Needs Feature::OrderedGroups.
+    // It waits for its member, since a return would reorder it.
     bool ordered = false;
 };
 
@@ -254,9 +252,8 @@ struct SharedAck {
         UnackedQos2,
         NoRoom,  // not taken: the connection's window is full. Room follows
         Room,    // `connection` has room again; no ticket
-        Denied,  // the member may not read it. Needs Feature::GroupDenials
-        // For a group these are as Settled; a command's receipt tells them apart. They need
-        // Feature::WaitingMessages.
+        Denied,  // the member may not read it
+        // For a group these are as Settled; a command's receipt tells them apart.
         Rejected,
         TooLarge,
         Dropped,
@@ -270,25 +267,25 @@ struct SharedAck {
 
 // A durable member of a shared group came back, or went away without leaving the group.
 //
-// With Feature::SpreadGroups, `member` may be a Shard, which speaks for itself. A part tells
-// the home that it lags (`connected`) or has stalled, with its backlog as `room`, or without `room`
-// that it keeps up. The home asks a part to return `room` messages.
+// `member` may be a Shard, which speaks for itself. A part tells the home that it lags
+// (`connected`) or has stalled, with its backlog as `room`, or without `room` that it keeps up.
+// The home asks a part to return `room` messages.
 struct SharedPresence {
     ShardId shard;      // of the group
     std::string group;  // "name/filter"
     Destination member;
     bool connected = false;
-    // How many more messages of shared groups its queue takes; with Feature::FlowControl.
+    // How many more messages of shared groups its queue takes. 0.6.0 omits it just after a start.
     std::optional<uint32_t> room{};
     Term term{};  // with `room`: of the member's shard. What an earlier leader says is ignored
-    // The group's messages in the queue of an absent member. Needs Feature::DelayedHandover.
+    // The group's messages in the queue of an absent member.
     uint32_t stranded = 0;
     // Its room begins at this and grows with each acknowledgement, up to its Receive Maximum.
     static constexpr uint32_t kFirstRoom = 32;
 };
 
 // The queue of a connection's session is above its threshold, so its own publishes are not paced
-// (G11). Repeated while that lasts; with Feature::FlowControl.
+// (G11). Repeated while that lasts.
 struct BacklogNotice {
     static constexpr std::chrono::milliseconds kRepeat{1'000};
     static constexpr std::chrono::milliseconds kValid{2'500};
@@ -308,8 +305,7 @@ struct Want {
     uint64_t received = 0;
     uint64_t room = 0;
     bool again = false;  // from `next` on, also what was sent before: some of it was lost
-    // The connection's present window, if that is below the one of its Attach; else 0. Needs
-    // Feature::AdaptiveWindow.
+    // The connection's present window, if that is below the one of its Attach; else 0.
     uint16_t window = 0;
 };
 
@@ -336,8 +332,8 @@ struct RetainedCursor {
 // It names one shard at a time, in ascending order, so that the position means the same to any
 // later connection; the worker sends a last Replay without messages when there is nothing more.
 struct RetainedQuery {
-    // All but the first need Feature::RetainedSurvey. The last three are for durable sessions;
-    // RouteCheck and End stay at the session's shard and read nothing.
+    // The last three are for durable sessions. RouteCheck and End stay at the session's shard and
+    // read nothing.
     enum class Kind : uint8_t {
         Page,
         SmallPage,   // the rest of the shard if that is small, else an empty page with `next` at
@@ -345,7 +341,7 @@ struct RetainedQuery {
         RouteCheck,  // an empty page with `next` at `at`; `full` until the filter's route is made
         End,         // no shard from `at` on has a match: the replay is over
         // Whole shards ahead of their turn, as many as make a small page; see Replay::ahead. The
-        // page's `next` is the first shard that it does not cover. Needs Feature::ReplayAhead.
+        // page's `next` is the first shard that it does not cover.
         Ahead,
     };
     struct Durable {
@@ -355,7 +351,7 @@ struct RetainedQuery {
         ReplayId replay;
         RetainedCursor from;  // as the session's shard knows it; `at` may have passed what is empty
         std::optional<ShardId> then;  // the shard to go on with after this one
-        // What counts as small; 0: the worker's own bound. Others need Feature::ReplayAhead.
+        // What counts as small; 0: the worker's own bound.
         uint32_t small_bytes = 0;
     };
     PortRef from;        // the loop that asks
@@ -408,10 +404,10 @@ struct GroupPublish {
     std::optional<OutboxSource> source;
     bool to_outbox = false;  // straight from an outbox: `source` is answered by HandOverDone
     // Its owner has chosen this shard among a group's parts, which takes it up to this load. It is
-    // answered as group_parts.h says. Needs Feature::SpreadGroups.
+    // answered as group_parts.h says.
     std::optional<PartLoad> for_part{};
     // It is no message. The home answers it with one receiver when members have all that came
-    // before it, or with none if that takes too long. Needs Feature::OrderedGroups.
+    // before it, or with none if that takes too long.
     bool barrier = false;
 };
 
@@ -477,14 +473,14 @@ struct NodeCopyAnswer {
 };
 
 // An owner asks a destination's node for the term of its replica of `shard`. The answer waits
-// for the next parcel to the owner. Needs Feature::TermWitness.
+// for the next parcel to the owner.
 struct WitnessQuery {
     ShardId shard;
     ShardId via;         // the worker of this shard answers the owner anyway
     uint64_t token = 0;  // the owner's
 };
 // The term that the sender's replica of `shard` was in when the parcel was complete; see
-// term_witness.h. Needs Feature::TermWitness.
+// term_witness.h.
 struct WitnessReport {
     ShardId shard;
     ReplicaId replica;
@@ -501,7 +497,7 @@ struct NodeRouteOp {
 };
 
 // Asks whether the QoS 0 messages that were sent before it have arrived, and comes back to its
-// sender as the answer. It follows the path of those messages. Needs Feature::PublishOrder.
+// sender as the answer. It follows the path of those messages.
 struct Receipt {
     ShardId shard;
     uint64_t token = 0;  // the sender's own
@@ -511,7 +507,7 @@ struct Receipt {
 };
 
 // One step of a planned leadership transfer, from the shard's leader to the loops or the workers of
-// every node. See nodes/transfer_drain.h. Needs Feature::PublishOrder.
+// every node. See nodes/transfer_drain.h.
 struct TransferNotice {
     enum class Step : uint8_t {
         PausePublishes,  // loops send the owner nothing more
@@ -538,7 +534,7 @@ struct TransferAck {
 };
 
 // Asks a client's shard when its outbox has published the client's wills, or its retained QoS 2
-// messages. The loop repeats the query until a report says done. Needs Feature::PublishOrder.
+// messages. The loop repeats the query until a report says done.
 struct OutboxQuery {
     ShardId shard;
     ConnectionRef connection;
@@ -552,7 +548,7 @@ struct OutboxReport {
     std::vector<uint64_t> topics{};  // hash64 of the unfinished wills' topics; empty: unknown
 };
 
-// Asks the leader of a history for one page. Both need Feature::Histories.
+// Asks the leader of a history for one page.
 struct HistoryRequest {
     ShardId shard;
     uint64_t token = 0;  // the sender's own
@@ -599,8 +595,7 @@ struct WorkerParcel {
     static constexpr uint8_t kInOrder = 2;  // for the sequencer, whichever worker owns the topic
     static constexpr uint8_t kWrite = 4;    // from a sequencer: Owner::write
     static constexpr uint8_t kRelease = 8;  // from a sequencer: Owner::release
-    // The flag of `live`: its payload is left out, and is the next of `live_payloads`. To another
-    // node only with Feature::SharedPayloads.
+    // The flag of `live`: its payload is left out, and is the next of `live_payloads`.
     static constexpr uint8_t kSharedPayload = 1;
 
     PortRef from;

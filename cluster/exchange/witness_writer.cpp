@@ -7,7 +7,6 @@
 namespace quorate::cluster {
 
 void WitnessWriter::add_for_publishes(WorkerParcel& parcel) {
-    if (!peers_.all_have(Feature::TermWitness)) return;
     shards_.clear();
     const auto answered = [](const StreamItem& item) { return item.number != 0; };
     for (const StreamParcel& stream : parcel.streams) {

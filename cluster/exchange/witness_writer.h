@@ -11,7 +11,6 @@
 #include <map>
 #include <vector>
 
-#include "cluster/exchange/peers.h"
 #include "cluster/exchange/term_table.h"
 #include "cluster/exchange/traffic.h"
 
@@ -19,8 +18,7 @@ namespace quorate::cluster {
 
 class WitnessWriter {
   public:
-    WitnessWriter(NodeId self, const TermTable& terms, const Peers& peers)
-        : self_(self), terms_(terms), peers_(peers) {}
+    WitnessWriter(NodeId self, const TermTable& terms) : self_(self), terms_(terms) {}
 
     // Adds a witness for each shard whose leader will acknowledge something in the parcel, or read
     // a page of retained messages for it.
@@ -34,7 +32,6 @@ class WitnessWriter {
 
     NodeId self_;
     const TermTable& terms_;
-    const Peers& peers_;
     std::map<PortRef, std::map<ShardId, uint64_t>> asked_;  // the newest token of each query
     std::vector<ShardId> shards_;                           // a member only to reuse its allocation
 };

@@ -145,12 +145,11 @@ class LoopPort {
     // Asks for one page of a scan; answered by on_retained.
     virtual void retained(const RetainedQuery& query) = 0;
     // Asks the shard's leader for one page. Answered by on_history, unless the query or its answer
-    // is lost: ask again after on_moved, and after some seconds. Requires: Feature::Histories.
+    // is lost: ask again after on_moved, and after some seconds.
     virtual void history(ShardId /*shard*/, uint64_t /*token*/, const HistoryQuery& /*query*/) {}
-    // Whether survey() and every RetainedQuery::Kind may be used. Once true it stays true.
-    [[nodiscard]] virtual bool has_surveys() const { return false; }
     // Asks all nodes which shards have no retained match of the filter, whose route must be made.
     // Returns its place in the result, which always comes. Nothing: ask again after that result.
+    // Requires: owner_distributes().
     [[nodiscard]] virtual std::optional<uint32_t> survey(std::string_view /*filter*/) {
         return std::nullopt;
     }

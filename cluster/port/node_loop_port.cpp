@@ -41,10 +41,9 @@ bool NodeLoopPort::publish_to_owner(Ticket ticket, const mqtt::MessageView& mess
     if (message.qos == mqtt::QoS::AtMostOnce && !message.retain) {
         // Dropped, and counted, when the owner's thread is far behind or nobody is known to own.
         if (!outbound_.admit(group_of(shard), message.payload.size())) return true;
-        const bool may_join = others_.peers.all_have(Feature::Series);
         if (streams_wait_) {
             context_.exchange.count_drop();
-        } else if (!stream.items.add_qos0(message, may_join)) {
+        } else if (!stream.items.add_qos0(message)) {
             context_.exchange.count_lost();
         }
         stage(shard, stream);
@@ -185,7 +184,6 @@ void NodeLoopPort::count_lost(const PublishStream::Output& unsent) {
 }
 
 bool NodeLoopPort::request_receipt(std::string_view topic, uint64_t token) {
-    if (!has(Feature::PublishOrder)) return false;
     const ShardId shard = shard_of_topic(topic, context_.layout);
     // Without an owner the message was dropped, and nothing has to wait for it.
     if (others_.leaders.at(group_of(shard)).node == NodeId()) return false;

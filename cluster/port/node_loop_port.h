@@ -45,7 +45,6 @@ class NodeLoopPort final : public PortBase {
     bool awaits_gone(uint64_t publisher) const override;
     bool leaders_addressed(std::vector<bool>& shards) const override;
     void shared_ack(const SharedAck& ack) override;
-    bool has_surveys() const override { return has(Feature::RetainedSurvey); }
     std::optional<uint32_t> survey(std::string_view filter) override { return survey_.add(filter); }
     void receive() override;
     void flush() override;

@@ -43,7 +43,7 @@ class PortBase : public LoopPort {
         const OtherNodes* others = nullptr;  // outlives the port; null on a standalone node
         std::chrono::milliseconds publish_timeout{10'000};  // used only in a cluster
         std::chrono::milliseconds qos0_wait{1'000};
-        uint32_t feature_level = kFeatureLevel;  // used only on a standalone node
+        uint32_t feature_level = kFeatureFloor;  // used only on a standalone node
     };
     // `sink` outlives the port.
     PortBase(const Context& context, LoopSink& sink);

@@ -33,15 +33,6 @@ void SharedDispatcher::set_members(std::span<const GroupMember> members) {
     if (next_ >= members_.size()) next_ = 0;
 }
 
-void SharedDispatcher::set_credit(const Destination& member, uint32_t credit) {
-    if (Member* found = find(member)) found->credit = credit;
-}
-
-uint32_t SharedDispatcher::credit(const Destination& member) const {
-    const auto* found = const_cast<SharedDispatcher*>(this)->find(member);  // reads only
-    return found == nullptr ? 0 : static_cast<uint32_t>(std::max<int64_t>(found->credit, 0));
-}
-
 void SharedDispatcher::apply_windows(uint32_t unknown,
                                      const std::function<uint32_t(const Destination&)>& under_way) {
     for (Member& each : members_) {
@@ -56,7 +47,7 @@ void SharedDispatcher::apply_windows(uint32_t unknown,
 void SharedDispatcher::use_credit(const Destination& member) {
     Member* found = find(member);
     if (found == nullptr) return;
-    if (by_room(*found)) {
+    if (found->member.durable()) {
         ++found->in_transit;
     } else {
         --found->credit;
@@ -103,28 +94,23 @@ std::optional<mqtt::QoS> SharedDispatcher::granted(const Destination& member) co
     return found->member.qos;
 }
 
-SharedDispatcher::Rank SharedDispatcher::rank(const Member& member, const SharedMessage& message) {
-    if (member.connected) return member.busy ? Rank::Busy : Rank::Connected;
-    const bool downgraded =
-        message.qos != mqtt::QoS::AtMostOnce && member.member.qos == mqtt::QoS::AtMostOnce;
-    return downgraded ? Rank::Loses : Rank::Keeps;
+SharedDispatcher::Rank SharedDispatcher::rank(const Member& member) {
+    if (!member.connected) return Rank::Away;
+    return member.busy ? Rank::Busy : Rank::Connected;
 }
 
 std::optional<std::size_t> SharedDispatcher::from(std::size_t start,
                                                   const SharedMessage& message) const {
     std::optional<std::size_t> best;
-    Rank best_rank = Rank::Loses;
-    bool anyone_else = false;
+    Rank best_rank = Rank::Away;
     for (std::size_t i = 0; i < members_.size(); ++i) {
         const std::size_t at = (start + i) % members_.size();
-        const Rank its_rank = rank(members_[at], message);
-        anyone_else = anyone_else || its_rank != Rank::Loses;
+        const Rank its_rank = rank(members_[at]);
         if (!takes(members_[at], message) || (best && its_rank >= best_rank)) continue;
         best = at;
         best_rank = its_rank;
         if (best_rank == Rank::Connected) break;
     }
-    if (best_rank == Rank::Loses && anyone_else) return std::nullopt;
     return best;
 }
 
@@ -173,8 +159,7 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
     const bool keeps_together =
         strategy_ == SharedStrategy::HashClientId || strategy_ == SharedStrategy::HashTopic ||
         (strategy_ == SharedStrategy::Sticky && favoured_ == wanted.member.member);
-    if (keeps_together && bounded_ && wanted.connected && message.denials.empty() &&
-        !takes(wanted, message)) {
+    if (keeps_together && wanted.connected && message.denials.empty() && !takes(wanted, message)) {
         // Another queue may have filled its window, so the last pick here says nothing of it.
         if (!wanted.awaited_since_ms) wanted.awaited_since_ms = message.now_ms;
         if (message.now_ms <
@@ -184,7 +169,7 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
     const auto at = from(first, message);
     if (!at) return std::nullopt;
     Member& member = members_[*at];
-    if (by_room(member)) {
+    if (member.member.durable()) {
         ++member.in_transit;
     } else {
         --member.credit;
@@ -203,8 +188,8 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
 void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
     Member* found = find(member);
     if (found == nullptr) return;
-    if (!by_room(*found)) {
-        if (found->window == 0 || found->credit < found->window) ++found->credit;
+    if (!found->member.durable()) {
+        if (found->credit < found->window) ++found->credit;
         found->burst_bytes -= std::min(bytes, found->burst_bytes);
         if (found->credit == found->window) found->burst_bytes = 0;
     } else if (found->in_transit > 0) {  // of an earlier leader's picks only a window is counted
@@ -213,16 +198,13 @@ void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
     }
 }
 
-bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) const {
+bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) {
     if (message.denials.contains(member.id)) return false;
-    if (member.window != 0) {
-        const bool pauses = message.bytes > 0 && member.burst_bytes >= kBurstBytes &&
-                            message.now_ms < member.progress_at_ms + kBurstPause_ms;
-        return message.qos == mqtt::QoS::AtMostOnce || (member.credit > 0 && !pauses);
-    }
-    if (!by_room(member)) return member.credit > 0;
-    return message.qos == mqtt::QoS::AtMostOnce ||
-           (member.connected && member.room > member.in_transit);
+    if (message.qos == mqtt::QoS::AtMostOnce) return true;
+    if (member.member.durable()) return member.connected && member.room > member.in_transit;
+    const bool pauses = message.bytes > 0 && member.burst_bytes >= kBurstBytes &&
+                        message.now_ms < member.progress_at_ms + kBurstPause_ms;
+    return member.credit > 0 && !pauses;
 }
 
 void SharedDispatcher::set_room(const Destination& member, uint32_t room, uint64_t now_ms) {
@@ -265,7 +247,8 @@ uint64_t SharedDispatcher::idle_room() const {
     uint64_t room = 0;
     for (const Member& each : members_) {
         if (each.busy || !takes(each, {})) continue;
-        room += by_room(each) ? each.room - each.in_transit : static_cast<uint64_t>(each.credit);
+        room += each.member.durable() ? each.room - each.in_transit
+                                      : static_cast<uint64_t>(each.credit);
     }
     return room;
 }

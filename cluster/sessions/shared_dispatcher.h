@@ -1,9 +1,9 @@
 // Which member of a shared group gets a message: the leader's side, held in memory only.
 //
-// It knows the members, which of the durable ones are connected, and the credit each gave: how many
-// messages more it takes. Connected members come first; of those that are away, one whose grant is
-// QoS 0 would lose what it is given, so it gets that only when there is nobody else. What a member
-// was given is none of its business. A new leader starts an empty one.
+// It knows the members, which of the durable ones are connected, and how many messages more each
+// takes: a connection has credit, and a session has room. A session takes QoS 1 and 2 only while it
+// is connected and has room, so that the backlog stays in the group (G11). Connected members come
+// first. What a member was given is none of its business. A new leader starts an empty one.
 //
 // Thread: the shard's worker. Owner: the router, one for each group led here.
 // Errors: none; pick() answers nothing when no member has credit.
@@ -51,9 +51,6 @@ class SharedDispatcher {
 
     // Members as the group has them now, in its order; credit of those that stay is kept.
     void set_members(std::span<const GroupMember> members);
-    // Credit is what a member takes from now on, not an addition.
-    void set_credit(const Destination& member, uint32_t credit);
-    [[nodiscard]] uint32_t credit(const Destination& member) const;
     // The credit of each connection is its window less its open messages. `under_way` counts those
     // of a new member; `unknown` is the window of one that has told none or acknowledges nothing.
     void apply_windows(uint32_t unknown,
@@ -72,10 +69,7 @@ class SharedDispatcher {
     [[nodiscard]] std::vector<Destination> take_overdue(uint64_t now_ms, uint64_t delay_ms);
     // Whether take_overdue() has to be called again.
     [[nodiscard]] bool watches_absences() const { return next_look_ms_.has_value(); }
-    // From now on a durable member takes QoS 1 and 2 only while it is connected and has room, so
-    // that the backlog stays in the group (G11). What is picked for it uses room until unpick().
-    void bound_durable_members() { bounded_ = true; }
-    [[nodiscard]] bool bounded() const { return bounded_; }
+    // Of a durable member. What is picked for it uses room until unpick().
     void set_room(const Destination& member, uint32_t room, uint64_t now_ms);
     // False when a later leader of the member's shard has spoken.
     [[nodiscard]] bool hears(const Destination& member, Term term);
@@ -92,9 +86,8 @@ class SharedDispatcher {
     static constexpr uint64_t kPatience_ms = 2'000;
     [[nodiscard]] std::optional<mqtt::QoS> granted(const Destination& member) const;
 
-    // Picks a member and uses one of its credits. Hash strategies and sticky prefer a member but
-    // pass over one without credit. When bounded, they wait for it as long as it makes progress,
-    // since they are chosen to keep messages together.
+    // Picks a member and uses one of its credits. Hash strategies and sticky prefer a member. They
+    // are chosen to keep messages together, so they wait for it as long as it makes progress.
     [[nodiscard]] std::optional<GroupMember> pick(const SharedMessage& message);
     // Gives a credit back: the pick came to nothing.
     void unpick(const Destination& member, uint64_t bytes = 0);
@@ -136,15 +129,11 @@ class SharedDispatcher {
         uint32_t stranded = 0;
     };
     // How well a member can take a message, best first.
-    enum class Rank : uint8_t { Connected, Busy, Keeps, Loses };
-    [[nodiscard]] static Rank rank(const Member& member, const SharedMessage& message);
-    [[nodiscard]] bool by_room(const Member& member) const {
-        return bounded_ && member.member.durable();
-    }
-    [[nodiscard]] bool takes(const Member& member, const SharedMessage& message) const;
+    enum class Rank : uint8_t { Connected, Busy, Away };
+    [[nodiscard]] static Rank rank(const Member& member);
+    [[nodiscard]] static bool takes(const Member& member, const SharedMessage& message);
     [[nodiscard]] Member* find(const Destination& member);
-    // The first of the best rank with credit from `start` on, going round. None of those that would
-    // lose the message while others are only out of credit.
+    // The first of the best rank with credit from `start` on, going round.
     [[nodiscard]] std::optional<std::size_t> from(std::size_t start,
                                                   const SharedMessage& message) const;
     [[nodiscard]] std::size_t preferred(const SharedMessage& message);
@@ -156,10 +145,9 @@ class SharedDispatcher {
     std::vector<Member> members_;
     mutable std::size_t last_found_ = 0;
     std::optional<uint64_t> next_look_ms_;  // for take_overdue()
-    bool bounded_ = false;
-    std::size_t next_ = 0;                 // of round robin
-    uint64_t part_turn_ = 0;               // the same among the members of a part
-    std::optional<Destination> favoured_;  // of sticky
+    std::size_t next_ = 0;                  // of round robin
+    uint64_t part_turn_ = 0;                // the same among the members of a part
+    std::optional<Destination> favoured_;   // of sticky
 };
 
 }  // namespace quorate::cluster

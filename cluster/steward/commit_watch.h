@@ -20,7 +20,7 @@ namespace quorate::cluster {
 class CommitWatch {
   public:
     using Time = std::chrono::nanoseconds;
-    // A node sends this link item to say that it has a fast client. Needs Feature::CommitLinger.
+    // A node sends this link item to say that it has a fast client.
     static constexpr std::string_view kFastClientItem = "\x0a";
     static constexpr std::chrono::milliseconds kRepeat{500};
 

@@ -21,7 +21,7 @@ constexpr std::chrono::seconds kSlowHoldMax{320};
 }  // namespace
 
 DiskJudge::Step DiskJudge::tick(Time now, const storage::DiskPace& pace,
-                                std::span<const NodeId> peers, bool peers_report) {
+                                std::span<const NodeId> peers) {
     const std::lock_guard lock(mutex_);
     std::erase_if(reports_,
                   [now](const auto& each) { return now - each.second.at > kReportLasts; });
@@ -30,8 +30,7 @@ DiskJudge::Step DiskJudge::tick(Time now, const storage::DiskPace& pace,
     delays_[0] = delay;
     verdict_.own = std::max(median_of_last(kTicks), pace.waiting >= kLongWrite ? delay : Time());
     verdict_.others = mutated(RuleMutant::DiskJudgedAlone) ? Time() : delay_of_majority(peers);
-    const Time limit =
-        peers_report ? std::max<Time>(kSlowerBy * verdict_.others, kSlowWrite) : kLongWrite;
+    const Time limit = std::max<Time>(kSlowerBy * verdict_.others, kSlowWrite);
     judge(now, pace, !peers.empty() && delay >= limit && !mutated(RuleMutant::SlowDiskLeads));
 
     Step step;
@@ -40,8 +39,7 @@ DiskJudge::Step DiskJudge::tick(Time now, const storage::DiskPace& pace,
                  (delay >= kSlowWrite || verdict_.speed != DiskSpeed::Normal ||
                   std::ranges::any_of(reports_, slow));
     const Time told = delay >= kProbeAfter ? delay : median_of_last(5);
-    if (++ticks_ % 2 == 0 && peers_report && told * kSlowerBy >= kSlowWrite &&
-        pace.idle < kReportLasts) {
+    if (++ticks_ % 2 == 0 && told * kSlowerBy >= kSlowWrite && pace.idle < kReportLasts) {
         RecordWriter out(step.report);
         out.u8(kReportItem);
         out.u32(static_cast<uint32_t>(

@@ -39,10 +39,8 @@ class DiskJudge {
         std::string report;  // Send this to all peers, unless it is empty.
         bool probe = false;  // an empty write is due
     };
-    // Call this every 100 ms. `peers` are the nodes that this node hears from. `peers_report` is
-    // false below Feature::SelfRepair, where they send no reports.
-    [[nodiscard]] Step tick(Time now, const storage::DiskPace& pace, std::span<const NodeId> peers,
-                            bool peers_report);
+    // Call this every 100 ms. `peers` are the nodes that this node hears from.
+    [[nodiscard]] Step tick(Time now, const storage::DiskPace& pace, std::span<const NodeId> peers);
     // Takes an item from another node. Returns false if it is not a report.
     [[nodiscard]] bool heard(Time now, NodeId from, std::string_view item);
     [[nodiscard]] DiskVerdict verdict() const;

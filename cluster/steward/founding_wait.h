@@ -21,10 +21,8 @@ namespace quorate::cluster {
 
 class FoundingWait {
   public:
-    static constexpr std::chrono::seconds kAbsentMax{5};  // bounds the wait if a founder is down
-    // Bounds a wait without progress. It must allow for a founder of release 0.4.0 or earlier,
-    // which takes up to 8 s to transfer a leadership.
-    static constexpr std::chrono::seconds kStalledMax{10};
+    static constexpr std::chrono::seconds kAbsentMax{5};    // bounds the wait if a founder is down
+    static constexpr std::chrono::seconds kStalledMax{10};  // bounds a wait without progress
     static constexpr std::chrono::seconds kTotalMax{30};
 
     enum class Outcome : uint8_t { Waiting, Done, TimedOut };

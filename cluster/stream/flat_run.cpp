@@ -63,9 +63,9 @@ bool RunWriter::joins(const mqtt::MessageView& message) const {
     return *first == next;
 }
 
-void RunWriter::add(const mqtt::MessageView& message, bool may_join) {
+void RunWriter::add(const mqtt::MessageView& message) {
     RecordWriter out(run_);
-    if (!may_join || !joins(message)) {
+    if (!joins(message)) {
         first_bytes_ = mqtt::encoded_message_size(message);
         out.u32(static_cast<uint32_t>(first_bytes_));
         first_at_ = run_.size();

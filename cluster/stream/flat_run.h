@@ -64,8 +64,7 @@ inline void append_to_run(std::string& run, std::string_view flat) {
 
 class RunWriter {
   public:
-    // `may_join` the series before it: every node reads that (Feature::Series).
-    void add(const mqtt::MessageView& message, bool may_join);
+    void add(const mqtt::MessageView& message);
     [[nodiscard]] std::string_view bytes() const { return run_; }
     void clear() { run_.clear(); }
 

@@ -26,9 +26,9 @@ std::optional<uint64_t> PublishStream::add(Publish publish) {
     return number;
 }
 
-bool PublishStream::add_qos0(const mqtt::MessageView& message, bool may_join) {
+bool PublishStream::add_qos0(const mqtt::MessageView& message) {
     if (!open_) return false;
-    run_.add(message, may_join);
+    run_.add(message);
     if (run_.bytes().size() >= kRunBytes) stage_run();
     return true;
 }

@@ -52,8 +52,7 @@ class PublishStream {
     // Its number; nothing when the window is full.
     [[nodiscard]] std::optional<uint64_t> add(Publish publish);
     // QoS 0 that is not retained. False: dropped, because no owner is known now.
-    // `may_join`: see RunWriter.
-    bool add_qos0(const mqtt::MessageView& message, bool may_join);
+    bool add_qos0(const mqtt::MessageView& message);
 
     // The owner of the shard leads with this term.
     void begin(Term term);

@@ -1,5 +1,5 @@
 // Defines the messages between an event loop and the nodes in a survey of retained messages; see
-// retained_survey.h. On links they need Feature::RetainedSurvey.
+// retained_survey.h.
 //
 // Pure values. Thread: any. Spec: R-4.
 #pragma once

@@ -246,15 +246,6 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
                          QueueBudget budget) {
     const ShardState& state = shard.state();
     const SessionId session = holding.session;
-    if (!state.limits().flow_control) {
-        const auto view = state.session(session);
-        log_.note(now_, {{"queue_trim_unavailable",
-                          "queue budget exceeded, but trimming queues requires feature level 4"},
-                         view ? std::string_view(view->client_id) : holding.group,
-                         option_of(budget),
-                         holding.messages - keep});
-        return false;
-    }
     if (holding.kind == Holding::Kind::DeadLetters) {
         const uint64_t drop = std::min<uint64_t>(holding.messages - keep, TakeDeadLetters::kStep);
         send_cut(shard,
@@ -271,9 +262,8 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
     if (!status && budget == QueueBudget::Total) keep = holding.messages;
     // Messages that may have been sent cannot be dropped, and a connector's window can hold
     // gigabytes. So a queue with a drop policy is capped too if its window is larger than `keep`.
-    const bool capped =
-        never_trimmed || (status->limits.policy != QueuePolicy::Pace &&
-                          status->receive_maximum > keep && state.limits().isolation);
+    const bool capped = never_trimmed || (status->limits.policy != QueuePolicy::Pace &&
+                                          status->receive_maximum > keep);
     const auto cap = static_cast<uint32_t>(std::max<uint64_t>(keep, 1));
     if (capped && (holding.cap == 0 || (!status && cap < holding.cap)))
         send_cut(shard, CapQueue{session, holding.group, cap, budget});

@@ -3,7 +3,7 @@
 // It changes no state itself. It proposes *cuts* (TrimHistory, TrimQueue, Evict and CapQueue) to
 // each shard's leader, wherever that is, so the node with the smallest budget decides and all
 // replicas stay equal. It counts and cuts only replicas that have just proved to be current; see
-// ReplicaProbe. Below Feature::FlowControl it only logs what it would do.
+// ReplicaProbe.
 //
 // Thread: the worker's. Owner: the Cluster. Errors: none. Bounded: one iteration visits 1,024
 // sessions, and a shard has about as many commands unanswered.
@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "cluster/worker/flow/queue_budgets.h"
-#include "proto/base/limit_log.h"
 
 namespace quorate::cluster {
 
@@ -27,8 +26,8 @@ class WorkerServices;
 
 class BudgetEnforcer {
   public:
-    BudgetEnforcer(WorkerServices& services, QueueBudgets& budgets, const Log& log)
-        : services_(services), budgets_(budgets), log_(log) {}
+    BudgetEnforcer(WorkerServices& services, QueueBudgets& budgets)
+        : services_(services), budgets_(budgets) {}
 
     // Requires: the runner stays alive while this object is used.
     void add_shard(ShardRunner& shard) { shards_.push_back(&shard); }
@@ -76,7 +75,6 @@ class BudgetEnforcer {
 
     WorkerServices& services_;
     QueueBudgets& budgets_;
-    LimitLog log_;
     std::vector<ShardRunner*> shards_;
     std::optional<Walk> walk_;
     uint64_t step_ = 0;  // the last TrimRounds::step() that this worker has begun

@@ -105,7 +105,7 @@ void WorkerNodes::sent_to_leader(ShardId shard) {
 
 void WorkerNodes::ask_for_witness(NodeId node, ShardId via) {
     const std::optional<ShardId> shard = streams_.wants_witness();
-    if (!shard || !has(Feature::TermWitness) || !rounds_.could_confirm(node, *shard)) return;
+    if (!shard || !rounds_.could_confirm(node, *shard)) return;
     std::vector<WitnessQuery>& queries = outbound_.node(node).witness_queries;
     // A token stands for all before it.
     if (queries.empty() || queries.back().shard != *shard || queries.back().via != via)
@@ -188,11 +188,6 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
     if (found == groups_.end()) return true;
     TakenBatch::Taken of_owner = taken;
     of_owner.ticket = found->second.ticket;
-    if (of_owner.ticket == 0) {
-        if (taken.receivers == 0) ++not_passed_;
-        groups_.erase(found);
-        return true;
-    }
     GroupSend sent = std::move(found->second);
     groups_.erase(found);
     GroupRoute& to = sent.publish.group;
@@ -319,7 +314,7 @@ void WorkerNodes::to_group(const GroupRoute& group, Ticket ticket, const SharedB
 bool WorkerNodes::keeps_order(const GroupParts& parts) const {
     const auto strategy = services_.context().part_strategy;
     return !parts.empty() && strategy && (parts.has_one_member() || hash_of(*strategy, {})) &&
-           has(Feature::OrderedGroups) && !mutated(RuleMutant::HashSpreadsWithBacklog);
+           !mutated(RuleMutant::HashSpreadsWithBacklog);
 }
 
 // The next owner may choose another part, so only the home recognizes what comes again.
@@ -352,33 +347,15 @@ std::optional<ShardId> WorkerNodes::send_to_group(GroupPublish publish, uint32_t
         relay_.to_group(publish);
         return std::nullopt;
     }
-    const GroupPublish& sent = keep(publish, refusals);
+    // It is kept until it is answered, under a ticket of this worker.
+    const uint64_t ticket = kGroupTicketBit | next_ticket_++;
+    GroupSend& kept = groups_[ticket] = {publish.ticket, publish, refusals};
+    kept.publish.ticket = ticket;
     Unanswered& sum = of_groups_[publish.group.shard];
     ++sum.publishes;
     sum.bytes += publish.message.size();
-    outbound_.leader(group_of(publish.group.shard)).groups.push_back(sent);
+    outbound_.leader(group_of(publish.group.shard)).groups.push_back(kept.publish);
     return publish.group.shard;
-}
-
-// Until it is answered, under a ticket of this worker.
-const GroupPublish& WorkerNodes::keep(const GroupPublish& publish, uint32_t refusals) {
-    const uint64_t ticket = kGroupTicketBit | next_ticket_++;
-    GroupSend& kept = groups_[ticket];
-    kept.ticket = publish.ticket;
-    kept.refusals = refusals;
-    kept.publish = publish;
-    kept.publish.ticket = ticket;
-    return kept.publish;
-}
-
-bool WorkerNodes::pass_to_leader(const GroupRoute& group, const SharedBytes& message) {
-    const GroupPublish& sent =
-        keep({local_port(outbound_.self()), group, 0, message, std::nullopt});
-    // A leader that was not looked at yet is sent it by follow_leaders(), as is one to come.
-    const GroupId leads = group_of(group.shard);
-    if (others_.leaders.at(leads) == places_[leads.value()])
-        outbound_.leader(leads).groups.push_back(sent);
-    return true;
 }
 
 bool WorkerNodes::may_enqueue(ShardId shard) {
@@ -402,7 +379,7 @@ void WorkerNodes::committed(PortRef asker, Ticket ticket) {
 
 bool WorkerNodes::refusals_last(ShardId shard) {
     // Also on a full disk: the command that records a refusal carries no payload.
-    return has(Feature::LastingRefusal) && runners_.leading_shard(shard) != nullptr;
+    return runners_.leading_shard(shard) != nullptr;
 }
 
 // All passes here, and a shard without a quorum holds up nobody.
@@ -464,7 +441,6 @@ bool WorkerNodes::probe(Incarnation node, ShardId of, uint64_t token) {
 }
 
 bool WorkerNodes::begin_drain(ShardId shard, Term term) {
-    if (!has(Feature::PublishOrder)) return false;
     drain_.begin(shard, term);
     return true;
 }

@@ -40,8 +40,7 @@ struct MessageView {
     uint64_t stamp = 0;
     // For connectors, see origin.h. It is stored with the message and never sent to a client.
     std::string_view origin{};
-    // The limits on retained messages neither count nor refuse it. Of `$events/online/` only, with
-    // Feature::ClientEvents.
+    // The limits on retained messages neither count nor refuse it. Of `$events/online/` only.
     bool exempt = false;
 
     bool operator==(const MessageView&) const = default;

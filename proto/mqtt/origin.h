@@ -9,8 +9,7 @@
 // Version 2 is written only for a writer or a birth. Version 3 is a brief origin, which every
 // message has that may be stored and that no connector needs an origin of.
 //
-// Pure. Thread: any. In a cluster, messages have an origin only from Feature::Connectors on,
-// version 2 only from Feature::BirthCertificates on, and version 3 from Feature::MessageOrigins on.
+// Pure. Thread: any. A message that an earlier release stored may have no origin.
 #pragma once
 
 #include <cstddef>
@@ -46,8 +45,7 @@ struct Origin {
     // Its size is bounded, and limits of queues and retained messages leave it out. Requires: no
     // writer and no birth.
     bool brief = false;
-    // Of a rule's output: where the rule's session is. The rest describes its input. Needs
-    // Feature::Isolation.
+    // Of a rule's output: where the rule's session is. The rest describes its input.
     std::optional<uint32_t> rule_shard{};
 
     bool operator==(const Origin&) const = default;

@@ -2,7 +2,7 @@
 //
 //   1 STATE CONNECTIONS SESSIONS RETAINED RETAINED_BYTES QUEUED_BYTES PUBLISH_RATE PREFIX
 //
-// STATE is `active` or `removing`, and the quotas are decimal numbers. It needs Feature::Tenants.
+// STATE is `active` or `removing`, and the quotas are decimal numbers.
 //
 // Pure. Thread: any. Errors: a text of another form gives no record.
 #pragma once

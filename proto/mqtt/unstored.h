@@ -8,7 +8,7 @@
 
 namespace quorate::mqtt {
 
-// In MessageView::publisher. In a cluster, only from Feature::UnstoredSysTopics on.
+// In MessageView::publisher.
 inline constexpr uint64_t kUnstoredPublisher = UINT64_MAX;
 
 [[nodiscard]] inline bool is_unstored(const MessageView& message) {

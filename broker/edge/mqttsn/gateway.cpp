@@ -229,12 +229,8 @@ bool Gateway::receive_for_sleeper(const Route& route, const Message& message,
 
 void Gateway::open(const Route& route, const Message& first, std::string_view client_id) {
     const bool connects = first.type == Type::Connect;
-    FrontEnd& front_end = host_.front_end();
-    const bool available = front_end.gateways().available();
     std::optional<UdpAdmission> admission;
-    if (!available) {
-        refusals_.note(refused::kFeatureLevel, route.path.peer);
-    } else if (!host_.listening()) {
+    if (!host_.listening()) {
         refusals_.note(refused::kNotListening, route.path.peer);
     } else if (route.dtls == nullptr) {
         admission = host_.admit(route.path.peer);

@@ -26,9 +26,6 @@ inline constexpr Refusal kOversized{{"datagram_too_large", "datagram dropped: to
 inline constexpr Refusal kNotListening{
     {"mqttsn_not_served", "datagram refused: the listener is disabled, or the node is draining"},
     DatagramDrop::Refused};
-inline constexpr Refusal kFeatureLevel{
-    {"mqttsn_unavailable", "MQTT-SN client refused: it needs feature level 8"},
-    DatagramDrop::Refused};
 inline constexpr Refusal kProtocolVersion{
     {"mqttsn_connect_refused", "CONNECT refused: its protocol ID is not that of MQTT-SN 1.2"},
     DatagramDrop::Refused};

@@ -39,7 +39,6 @@ std::string_view grpc_status(StatusCode status) {
         case StatusCode::BadContent:
             return "9";  // FAILED_PRECONDITION
         case StatusCode::NotFound:
-        case StatusCode::NotImplemented:
         case StatusCode::MethodNotAllowed:
         case StatusCode::UnsupportedType:
             return "12";  // UNIMPLEMENTED

@@ -75,8 +75,6 @@ Outcome outcome_of_envelope(const EnvelopeResult& result) {
             return {};
         case Invalid:
             return {StatusCode::BadRequest, result.text};
-        case Unsupported:
-            return {StatusCode::NotImplemented, result.text};
         case Denied:
             return {StatusCode::Forbidden, result.text};
         case NoSuchClient:

@@ -33,7 +33,6 @@ enum class StatusCode : uint16_t {
     BadContent = 422,
     Quota = 429,
     HeaderTooLarge = 431,
-    NotImplemented = 501,
     Unavailable = 503,
     NotAcknowledged = 504,
 };

@@ -16,7 +16,6 @@ std::size_t CertificateWriter::Write::bytes() const {
 void CertificateWriter::add(const Client& from, const mqtt::WriterConnection& connection,
                             const mqtt::MessageView& birth) {
     Write write;
-    write.from = from.key();
     write.client_id = from.client_id();
     if (from.auth.proof != nullptr) write.user = from.auth.proof->username;
     write.connection = connection;
@@ -77,12 +76,10 @@ void CertificateWriter::work(PublishDesk& publishes) {
 bool CertificateWriter::send(PublishDesk& publishes, const Write& write) {
     mqtt::MessageView message = write.message.view();
     std::string origin;
-    if (loop_.port->has(cluster::Feature::BirthCertificates)) {
-        const auto now = static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() /
-                                               std::chrono::microseconds(1));
-        mqtt::encode_origin(origin, {now, write.client_id, write.user, write.connection});
-        message.origin = origin;
-    }
+    const auto now = static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() /
+                                           std::chrono::microseconds(1));
+    mqtt::encode_origin(origin, {now, write.client_id, write.user, write.connection});
+    message.origin = origin;
     return publishes.retain_own(message, write.token);
 }
 
@@ -108,11 +105,7 @@ void CertificateWriter::settle(Write write, mqtt::ReasonCode code) {
         if (deletion) return;
         refuse(write, "a limit on retained messages, or storage.disk_high_water");
     }
-    // Below that feature level a write does not name its connection. A retry after the connection
-    // has ended could then replace the certificate of a newer one.
-    const bool safe =
-        loop_.port->has(cluster::Feature::BirthCertificates) || loop_.find(write.from) != nullptr;
-    if (latest && safe) enqueue(std::move(write));
+    if (latest) enqueue(std::move(write));
 }
 
 }  // namespace quorate::broker

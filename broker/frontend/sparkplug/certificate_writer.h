@@ -42,7 +42,6 @@ class CertificateWriter {
     struct Write {
         uint64_t token = 0;
         mqtt::Message message;  // An empty payload deletes the certificate.
-        ClientKey from;
         std::string client_id;
         std::string user;
         mqtt::WriterConnection connection;

@@ -90,7 +90,7 @@ void SparkplugHandler::after_publish(const Client& client, const mqtt::MessageVi
 std::string SparkplugHandler::birth_of(const Client& client,
                                        const mqtt::MessageView& message) const {
     using enum sparkplug::MessageType;
-    if (births_.empty() || !loop_.port->has(cluster::Feature::BirthCertificates)) return {};
+    if (births_.empty()) return {};
     const auto topic = parse_stored_sparkplug(loop_.options.tenants.get(), message.topic);
     if (!topic || (topic->type != NData && topic->type != DData)) return {};
     return births_.excerpt(client.key(), *topic, message.payload);

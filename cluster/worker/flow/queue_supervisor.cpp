@@ -80,7 +80,7 @@ std::string_view option_of(QueueLimit limit) {
         case QueueLimit::HistoryBudget:
             return "limits.queue_disk_bytes or storage.disk_high_water";
         case QueueLimit::RepeatFilter:
-            return "65,536 sources of QoS 2 messages and wills per shard, below feature level 16";
+            return "the repeat filter of QoS 2 messages and wills (not configurable)";
         case QueueLimit::Timelines:
             return "1,024 timelines (not configurable)";
         case QueueLimit::Total:

@@ -101,10 +101,10 @@ bool SessionFeed::admit_large(Page& page, ShardState::LargeEntry& entry) {
     if (cached != nullptr && page.batch.holds(cached->payload)) return true;  // it costs nothing
     const ConnectionRef& connection = *page.session.connection;
     const OtherNodes* others = services_.context().others;
-    const bool copies = cached == nullptr || !services_.outbound().may_share(connection);
-    page.refused = !services_.feed_budget().admit(connection) ||
-                   (copies && entry.bytes > kUnfragmentedPacketMax && others != nullptr &&
-                    !others->office.admit_large(LargeUse::Delivery, entry.bytes));
+    page.refused =
+        !services_.feed_budget().admit(connection) ||
+        (cached == nullptr && entry.bytes > kUnfragmentedPacketMax && others != nullptr &&
+         !others->office.admit_large(LargeUse::Delivery, entry.bytes));
     if (!page.refused) services_.feed_budget().spend(entry.bytes);
     return !page.refused;
 }
@@ -194,7 +194,7 @@ void SessionFeed::deliver(Page& page, const QueueEntryView& entry) {
         page.payload =
             &services_.bodies().add({shard_, page.body_to_cache}, entry.message, most).payload;
     }
-    if (outbound.may_share(delivery.connection)) delivery.payload = page.payload;
+    delivery.payload = page.payload;
     page.batch.add(delivery);
 }
 

@@ -167,11 +167,6 @@ Result<Removal> ShardLook::end_away_session(std::string_view client_id, std::chr
     Removal out;
     EndSession command{client_id};
     const Status found = read([&](const ShardRunner& shard) -> Status {
-        // Until then a replica may be of a version that cannot read the condition.
-        if (!shard.state().limits().flow_control)
-            return Error{
-                ErrorCode::Unavailable,
-                "this operation requires feature level 4, which the shard does not use yet"};
         const auto session = find_session(shard.state(), client_id);
         if (!session.ok()) return session.error();
         if (session->connection || time_away(*session, shard.time()) < away) {

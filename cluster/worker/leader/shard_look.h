@@ -64,10 +64,9 @@ class ShardLook {
     // Of what waits at the time of the call.
     [[nodiscard]] Result<Removal> purge_queue(std::string_view client_id, Effect effect) const;
     // Takes one step: `removed` are those of this step, and `kept` those that the command would
-    // still take. It ignores `command.session`. Requires: Feature::DeadLetters.
+    // still take. It ignores `command.session`.
     [[nodiscard]] Result<Removal> take_dead_letters(std::string_view client_id,
                                                     TakeDeadLetters command, Effect effect) const;
-    // The next two require Feature::Histories.
     // Hides the messages below `before`. NotFound: the client ID has no history of that session.
     [[nodiscard]] Result<Removal> purge_history(std::string_view client_id, SessionId session,
                                                 uint64_t before, Effect effect) const;

@@ -16,8 +16,6 @@
 namespace quorate::cluster {
 namespace {
 
-// Without Feature::FlowControl, durable members take what they are given into their queues.
-constexpr uint32_t kDurableCredit = 1U << 30;
 constexpr uint32_t kPickPage = 256;
 constexpr std::size_t kPicksMax = 1024;  // of a group, on their way through the log
 
@@ -54,10 +52,9 @@ LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy, S
 
 void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
-        while (const auto message = take_waiting(*group)) {
-            if (!services_.mode().pass_to_leader({shard_, name}, message->message))
-                drop(DropReason::SessionEnded, name);
-        }
+        // Only members of QoS 0 leave messages waiting among other nodes; see stores().
+        while (take_waiting(*group))
+            drop(DropReason::SessionEnded, name);
     }
     flights_.clear();
     asked_.clear();
@@ -175,32 +172,27 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     group.limits = queue.limits;
     group.declared = queue.declared != nullptr;
     group.counts_attempts = group.declared && queue.declared->deliveries_max != 0;
-    group.own_limits =
-        state.limits().isolation && (queue.has_rules || queue.limits.policy != QueuePolicy::Pace);
+    group.own_limits = queue.has_rules || queue.limits.policy != QueuePolicy::Pace;
     group.any_acknowledges = std::ranges::any_of(
         members, [](const GroupMember& member) { return member.qos != mqtt::QoS::AtMostOnce; });
     group.dispatcher.set_members(members);
     group.spread.load(view ? &*view : nullptr);
-    if (state.limits().flow_control) group.dispatcher.bound_durable_members();
     forget_room(group);
-    for (const GroupMember& member : members) {
-        if (member.durable()) group.dispatcher.set_credit(member.member, kDurableCredit);
-    }
     group.dispatcher.apply_windows(options_.member_window, [&](const Destination& member) {
         return under_way(group, member);
     });
 }
 
-bool SharedLeader::stores(const Group& group, const ShardState& state) const {
+bool SharedLeader::stores(const Group& group) const {
     if (mutated(RuleMutant::PartOnlyForwards) && group.spread.role() == GroupRole::Part)
         return group.any_durable;
     return group.any_durable || group.declared ||
-           (services_.mode().policy.repeats && group.any_acknowledges && state.limits().level9);
+           (services_.mode().policy.repeats && group.any_acknowledges);
 }
 
 // Once some are in the queue, later ones follow them there, or they would never get a turn.
 bool SharedLeader::spills(Group& group, const ShardState& state) const {
-    if (!group.any_acknowledges || !state.limits().level9) return false;
+    if (!group.any_acknowledges) return false;
     // With an order to keep, they follow until members have all that went there (G15).
     const auto would_overtake = [&] {
         if (!proposed_.empty() || !asked_.empty() || state.group_queue(group.name).messages > 0)
@@ -223,8 +215,7 @@ bool SharedLeader::spills(Group& group, const ShardState& state) const {
 
 bool SharedLeader::keeps_order(const Group& group) const {
     return group.dispatcher.ordered() &&
-           (group.spread.role() != GroupRole::Part || group.only_choice) &&
-           services_.mode().has(Feature::OrderedGroups);
+           (group.spread.role() != GroupRole::Part || group.only_choice);
 }
 
 void SharedLeader::report_memory() {
@@ -307,7 +298,7 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
     const bool denied = !Denials(message).empty() && to.dispatcher.members() > 0;
     if (returned || denied || may_come_again ||
-        (message.qos != mqtt::QoS::AtMostOnce && (stores(to, state) || spills(to, state)))) {
+        (message.qos != mqtt::QoS::AtMostOnce && (stores(to) || spills(to, state)))) {
         commit(to, publish, state);
     } else {
         forward(to, publish, message, state);
@@ -318,7 +309,6 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
 void SharedLeader::handed_over(std::string_view name, const Destination& member) {
     const auto found = groups_.find(name);
     if (found == groups_.end()) return;
-    if (member.kind == DestinationKind::Session && !found->second->dispatcher.bounded()) return;
     found->second->dispatcher.unpick(member);
     look_at(*found->second);
 }
@@ -383,14 +373,12 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
     body.group = publish.group.group;
     body.message = publish.message.text();
     body.source = publish.source;
-    body.always = !group.any_durable && state.limits().level9;
+    body.always = !group.any_durable;
     body.for_part = publish.for_part.has_value();
-    body.drop_oldest =
-        group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest();
+    body.drop_oldest = !group.dispatcher.any_connected() && group.drops_oldest();
     const auto ahead = ahead_.find(message.publisher);
-    const bool own = (publish.ticket != 0 || publish.to_outbox) && group.dispatcher.bounded() &&
-                     (ahead == ahead_.end() || ahead->second.in_lane == 0) &&
-                     services_.mode().has(Feature::FewerCommands);
+    const bool own = (publish.ticket != 0 || publish.to_outbox) &&
+                     (ahead == ahead_.end() || ahead->second.in_lane == 0);
     // A returned message can arrive before the news that its member has left, and would go back.
     if (own && ahead == ahead_.end() && !is_returned(publish))
         body.member = pick_early(group, message, state, body.for_part);
@@ -752,14 +740,10 @@ void SharedLeader::ack(const SharedAck& ack) {
 }
 
 void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
+    // Among other nodes every flight is of a pick, which the shard settles with its NodeDown.
     for (const uint64_t ticket : flights_.tickets()) {
-        const SharedFlight& flight = *flights_.find(ticket);
-        const Incarnation of = flight.member.connection.incarnation;
-        if (services_.mode().ended(of)) {
-            member_ended(ticket);
-        } else if (!flight.source && std::ranges::find(linked, node_of(of)) != linked.end()) {
-            send(ticket, flight, flight.message);
-        }
+        if (services_.mode().ended(flights_.find(ticket)->member.connection.incarnation))
+            (void)flights_.land(ticket);
     }
     // The state forgets members of a node that has ended with its NodeDown, and tells nobody.
     for (const auto& [name, group] : groups_) {
@@ -774,19 +758,6 @@ void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
     }
     for (const ConnectionRef& connection : asked)
         room(connection);
-}
-
-// What was picked from the replicated queue is settled by the shard, with NodeDown.
-void SharedLeader::member_ended(uint64_t ticket) {
-    SharedFlight flight = flights_.land(ticket);
-    if (!flight.source && flight.qos == mqtt::QoS::AtLeastOnce) {
-        wait_first(*flight.group, {std::move(flight.message), flight.expires_at});
-    } else if (!flight.source) {
-        // It may have been delivered [MQTT-4.8.2-5].
-        drop(DropReason::SessionEnded, flight.group->name);
-    }
-    flight.group->loaded = false;
-    look_at(*flight.group);
 }
 
 std::optional<WaitingShared> SharedLeader::take_waiting(Group& group) {
@@ -812,7 +783,7 @@ void SharedLeader::commit_waiting(Group& group, const ShardState& state) {
 }
 
 void SharedLeader::drain(Group& group, const ShardState& state) {
-    if (stores(group, state)) {
+    if (stores(group)) {
         commit_waiting(group, state);
         return;
     }
@@ -841,7 +812,7 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
 void SharedLeader::trim(Group& group, const ShardState& state, ClusterTime now) {
     constexpr uint64_t kAwayMs = 10'000;
     const ClusterTime due = std::exchange(group.trim_at, {});
-    if (!group.queued || group.dispatcher.any_connected() || !state.limits().isolation) return;
+    if (!group.queued || group.dispatcher.any_connected()) return;
     const ShardState::GroupQueue queue = state.group_queue(group.name);
     if (queue.cap == 0 || queue.messages <= queue.cap || queue.role == GroupRole::Part ||
         queue.limits.policy == QueuePolicy::Reject)
@@ -856,10 +827,7 @@ void SharedLeader::trim(Group& group, const ShardState& state, ClusterTime now) 
 
 // Only the home knows whether any member is connected. If none is, messages keep their place.
 void SharedLeader::recall_from_absent(Group& group, ClusterTime now) {
-    if (options_.handover_delay_ms == 0 || group.spread.role() == GroupRole::Part ||
-        !services_.mode().has(Feature::DelayedHandover)) {
-        return;
-    }
+    if (options_.handover_delay_ms == 0 || group.spread.role() == GroupRole::Part) return;
     for (const Destination& member :
          group.dispatcher.take_overdue(now.value(), options_.handover_delay_ms)) {
         services_.lanes().submit(group_of(member.shard), LaneClass::Publish,
@@ -871,9 +839,8 @@ void SharedLeader::recall_from_absent(Group& group, ClusterTime now) {
 
 bool SharedLeader::settle_in_memory(const ShardState& state) {
     const auto only_forwards = [&](const Group* each) {
-        return each->loaded && each->dispatcher.bounded() == state.limits().flow_control &&
-               each->dispatcher.members() > 0 && !stores(*each, state) && each->waiting.empty() &&
-               each->denied.empty() && each->barriers.empty() &&
+        return each->loaded && each->dispatcher.members() > 0 && !stores(*each) &&
+               each->waiting.empty() && each->denied.empty() && each->barriers.empty() &&
                each->spread.role() == GroupRole::Whole &&
                state.group_queue(each->name).messages == 0;
     };
@@ -894,8 +861,7 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
     touched.swap(touched_);
     for (Group* to : touched) {
         to->touched = false;
-        if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
-            load(*to, state);
+        if (!to->loaded) load(*to, state);
         drain(*to, state);
         trim(*to, state, leader_now);
         if (to->dispatcher.watches_absences()) recall_from_absent(*to, leader_now);
@@ -985,37 +951,36 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
     if (!group.denied.empty()) {
         if (Status picked = pick_denied(group, state, leader_now); !picked.ok()) return picked;
     }
-    if (group.dispatcher.bounded() && !group.dispatcher.any_takes()) return {};
+    if (!group.dispatcher.any_takes()) return {};
     if (!group.waiting.empty() && group.spilling && keeps_order(group))
         return {};  // those are older
     bool any_denied = false;
     uint32_t read = 0;
-    const Status status = state.read_group(
-        group.name, group.picked.next(), kPickPage, leader_now,
-        [&](MessageNumber number, mqtt::MessageView message) {
-            if (group.declared && number < group.retry_below) message.author = {};
-            const bool picking = group.picking.contains(number);
-            if (const Denials denials(message); !picking && !denials.empty()) {
-                group.denied[std::string(denials.bytes())].insert(number);
-                any_denied = true;
-            } else if (!picking) {
-                group.more = group.picking.size() >= kPicksMax;
-                if (group.more) return false;
-                const auto member = pick_member(group, message, leader_now);
-                if (!member) return false;
-                propose_pick(group, number, *member, message.retain && state.limits().level12);
-            }
-            group.picked = number;
-            ++read;
-            return true;
-        });
+    const Status status =
+        state.read_group(group.name, group.picked.next(), kPickPage, leader_now,
+                         [&](MessageNumber number, mqtt::MessageView message) {
+                             if (group.declared && number < group.retry_below) message.author = {};
+                             const bool picking = group.picking.contains(number);
+                             if (const Denials denials(message); !picking && !denials.empty()) {
+                                 group.denied[std::string(denials.bytes())].insert(number);
+                                 any_denied = true;
+                             } else if (!picking) {
+                                 group.more = group.picking.size() >= kPicksMax;
+                                 if (group.more) return false;
+                                 const auto member = pick_member(group, message, leader_now);
+                                 if (!member) return false;
+                                 propose_pick(group, number, *member, message.retain);
+                             }
+                             group.picked = number;
+                             ++read;
+                             return true;
+                         });
     if (status.ok() && read == kPickPage) look_at(group);
     return status.ok() && any_denied ? pick_denied(group, state, leader_now) : status;
 }
 
 void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member,
                                 bool retain) {
-    if (member.durable() && !group.dispatcher.bounded()) group.dispatcher.unpick(member.member);
     ++group.consumed;
     const uint64_t token = next_pick_++;
     picks_[token] = {&group, number, member.member};
@@ -1038,8 +1003,7 @@ void SharedLeader::on_pick(uint64_t token, AnswerCode code, bool delivered) {
     if (code != AnswerCode::Applied) {
         // Its member is gone, it has expired, or the outbox is full. If it is still queued, it is
         // picked again, by the members as they are now.
-        if (pick.member.kind == DestinationKind::Connection || group.dispatcher.bounded())
-            group.dispatcher.unpick(pick.member);
+        group.dispatcher.unpick(pick.member);
         group.picked = std::min(group.picked, MessageNumber(pick.number.value() - 1));
         if (code == AnswerCode::LimitExceeded) group.outbox_full = any_outbox_full_ = true;
         group.loaded = false;

@@ -7,13 +7,12 @@
 // goes to another member when the one it was given to ends without having acknowledged it. When the
 // last member of a group has left, so has every session it was for: what waits is dropped.
 //
-// Among other nodes every group commits, since a leader's memory survives no change of leader;
-// below Feature::StoredGroups only QoS 2, so that the next leader knows a repeat. A standalone
-// node commits what exceeds its memory budget.
+// Among other nodes every group commits, since a leader's memory survives no change of leader. A
+// standalone node commits what exceeds its memory budget.
 //
-// Among other nodes what a link may have lost is sent again, to be filtered at the member's loop;
-// when a node ends, what its connections had of QoS 1 goes to other members, while what they had of
-// QoS 2 ends with them; and what waits here when another node comes to lead goes there.
+// Among other nodes a pick that a link may have lost is sent again, to be filtered at the member's
+// loop. When a node ends, what its connections had of QoS 1 goes to other members, while what they
+// had of QoS 2 ends with them.
 //
 // The home and the parts of a spread group are led alike; see spread_leader.h for the rest.
 //
@@ -213,7 +212,7 @@ class SharedLeader {
     void look_at(Group& group);
     void load(Group& group, const ShardState& state);
     // Whether the group's QoS 1 and 2 belong in the log, or go there for lack of memory.
-    [[nodiscard]] bool stores(const Group& group, const ShardState& state) const;
+    [[nodiscard]] bool stores(const Group& group) const;
     [[nodiscard]] bool spills(Group& group, const ShardState& state) const;
     void report_memory();
     void trim(Group& group, const ShardState& state, ClusterTime now);
@@ -243,7 +242,6 @@ class SharedLeader {
     void report(const GroupPublish& publish, std::optional<mqtt::Fate> fate) const;
     // To the member of a flight; also again.
     void send(uint64_t ticket, const SharedFlight& flight, SharedBytes message);
-    void member_ended(uint64_t ticket);
     // False when no member has room.
     bool dispatch(Group& group, const WaitingShared& flat, const mqtt::MessageView& message,
                   bool for_part = false);

@@ -34,10 +34,10 @@ bool SpreadLeader::has_backlog(const Status& status) const {
 }
 
 bool SpreadLeader::spreads(uint32_t rate, uint64_t period_ms, const Status& status) {
-    // Only a cluster has policy.repeats, and level12 stands for Feature::SpreadGroups.
+    // Only a cluster has policy.repeats.
     if (role_ != GroupRole::Whole || rate == 0 || !services_.mode().policy.repeats ||
-        !status.state.limits().level12 || dispatcher_.strategy() == SharedStrategy::Sticky ||
-        dispatcher_.members() == 0 || !trigger_.count(rate, period_ms, status.now_ms)) {
+        dispatcher_.strategy() == SharedStrategy::Sticky || dispatcher_.members() == 0 ||
+        !trigger_.count(rate, period_ms, status.now_ms)) {
         return false;
     }
     // In an ordered group, new messages in the parts would overtake the backlog in the home.
@@ -50,7 +50,7 @@ bool SpreadLeader::spreads(uint32_t rate, uint64_t period_ms, const Status& stat
 
 PartLoad SpreadLeader::observe(const Status& status) {
     PartMonitor::Sample sample;
-    if (role_ != GroupRole::Whole && status.state.limits().level12) {
+    if (role_ != GroupRole::Whole) {
         const SharedDispatcher::PartStatus members = dispatcher_.status_of(shard_);
         sample = {members.any, members.any_connected, members.any_takes && !has_backlog(status),
                   status.consumed};

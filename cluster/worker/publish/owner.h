@@ -53,7 +53,7 @@ class OwnerHost {
     [[nodiscard]] virtual bool may_retain(const mqtt::MessageView& message, bool accepted) = 0;
     // Whether that is why may_retain() says no.
     [[nodiscard]] virtual bool disk_full(ShardId /*shard*/) { return false; }
-    // Loops bring publishes again, and all copies of the shard can remember a refusal.
+    // Loops bring publishes again, and the shard can remember a refusal.
     [[nodiscard]] virtual bool refusals_last(ShardId /*shard*/) { return false; }
     // Whether the shard voids the retained writes of that incarnation's loops.
     [[nodiscard]] virtual bool fenced(ShardId /*shard*/, Incarnation /*node*/) { return false; }

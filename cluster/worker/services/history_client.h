@@ -20,7 +20,7 @@ class HistoryClient {
 
     explicit HistoryClient(Outbound& outbound) : outbound_(outbound) {}
 
-    // `token` is unique among the callers of this node. Requires: Feature::Histories.
+    // `token` is unique among the callers of this node.
     void ask(ShardId shard, uint64_t token, const HistoryQuery& query, Done done) {
         waiting_.emplace(token, std::move(done));
         outbound_.leader(group_of(shard)).history_requests.push_back({shard, token, query});

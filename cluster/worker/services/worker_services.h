@@ -49,7 +49,7 @@ class WorkerServices {
         const WillJudge* wills = nullptr;          // null if every will may be published
         const Log* log = nullptr;                  // must be set in a cluster if `metrics` is
         Metrics* metrics = nullptr;
-        uint32_t feature_level = kFeatureLevel;  // used only on a standalone node
+        uint32_t feature_level = kFeatureFloor;  // used only on a standalone node
         QueueBudgets* budgets = nullptr;         // null if the node has no budgets
         const WillRewriter* rewrite_will = nullptr;
         const Clock* clock = nullptr;  // used only on a standalone node

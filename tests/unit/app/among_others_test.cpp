@@ -400,44 +400,6 @@ TEST_CASE("QoS 2 without a quorum: the client is closed and sends the same again
     CHECK(rig.no_command());
 }
 
-TEST_CASE("Retained messages are asked for shard by shard, and again where a shard moved",
-          "[R-4]") {
-    Rig rig;
-    const auto client = rig.memory_client("c");
-    rig.begin_replay(*client, "r/#:1");
-    std::set<ShardId> asked;
-    for (std::size_t at = 0; at < 4; ++at) {
-        REQUIRE(rig.until([&] { return rig.port->queries.size() > at; }));
-        const cluster::RetainedQuery query = rig.port->queries[at];
-        CHECK_FALSE(query.whole_worker);
-        asked.insert(query.at.shard);
-        cluster::RetainedPage page;
-        page.token = query.token;
-        rig.arrive([&](cluster::LoopSink& sink) { sink.on_retained(page); });
-    }
-    CHECK(asked.size() == 4);
-    CHECK(rig.port->queries.size() == 4);
-
-    rig.begin_replay(*client, "s/#:1");
-    REQUIRE(rig.until([&] { return rig.port->queries.size() == 5; }));
-    const cluster::RetainedQuery first = rig.port->queries[4];
-    rig.moved(ShardId((first.at.shard.value() + 1) % 4));
-    CHECK(rig.port->queries.size() == 5);
-    rig.moved(first.at.shard);
-    REQUIRE(rig.port->queries.size() == 6);
-    const cluster::RetainedQuery again = rig.port->queries[5];
-    CHECK(again.token != first.token);
-    CHECK(again.at.shard == first.at.shard);
-    // The first answer was only late.
-    cluster::RetainedPage page;
-    page.token = first.token;
-    rig.arrive([&](cluster::LoopSink& sink) { sink.on_retained(page); });
-    CHECK(rig.port->queries.size() == 6);
-    page.token = again.token;
-    rig.arrive([&](cluster::LoopSink& sink) { sink.on_retained(page); });
-    CHECK(rig.port->queries.size() == 7);
-}
-
 TEST_CASE("A page of retained messages that does not come is asked for again", "[R-4]") {
     Rig rig;
     const auto client = rig.memory_client("c");
@@ -449,23 +411,6 @@ TEST_CASE("A page of retained messages that does not come is asked for again", "
     }));
     CHECK(rig.port->queries[1].token != rig.port->queries[0].token);
     CHECK(rig.port->queries[1].at.shard == rig.port->queries[0].at.shard);
-}
-
-TEST_CASE("A durable session's scan passes no shard, since what others hold is not known here",
-          "[R-4]") {
-    Rig rig;
-    const auto client = rig.durable_client("c1");
-    client->send("SUBSCRIBE 9 r/#:1");
-    cluster::SubscribeResult made;
-    made.filters.resize(1);
-    made.filters[0].replay = {Epoch(1), CommandNumber(5)};
-    rig.answer(rig.command("subscribe").token, made);
-    REQUIRE(rig.until([&] { return !rig.port->queries.empty(); }));
-    CHECK(rig.port->queries[0].at.shard == ShardId(0));
-    REQUIRE(rig.port->queries[0].durable);
-    CHECK(rig.port->queries[0].durable->then == ShardId(1));
-    rig.moved(shard_of("c1", 4));  // the page goes by way of the session's shard
-    CHECK(rig.port->queries.size() == 2);
 }
 
 TEST_CASE("What CONNECT was not answered with comes when an earlier replay has ended", "[R-4]") {

@@ -45,8 +45,6 @@ class FakePort final : public cluster::LoopPort {
     bool unanswered = false;   // what publishers that are gone had sent
     bool away = false;         // this node may have rules of before
     bool hold_routes = false;  // loop_route is not answered
-    bool surveys = false;
-    uint32_t feature_level = UINT32_MAX;
     bool survey_open = false;
     std::set<std::string> full_groups;
     std::optional<bool> addressed;  // all leaders in this turn, or only other nodes
@@ -117,10 +115,6 @@ class FakePort final : public cluster::LoopPort {
     void retained(const cluster::RetainedQuery& query) override { queries.push_back(query); }
     void history(ShardId, uint64_t token, const cluster::HistoryQuery& query) override {
         history_queries.emplace_back(token, query);
-    }
-    bool has_surveys() const override { return surveys; }
-    bool has(cluster::Feature feature) const override {
-        return static_cast<uint32_t>(feature) <= feature_level;
     }
     std::optional<uint32_t> survey(std::string_view filter) override {
         if (survey_open) return std::nullopt;

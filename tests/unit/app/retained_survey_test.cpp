@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/base/hash.h"
 #include "tests/unit/app/front_end_rig.h"
 #include "tests/unit/catch.h"
 
@@ -12,9 +13,7 @@ using QueryKind = cluster::RetainedQuery::Kind;
 
 class SurveyRig : public FrontEndRig {
   public:
-    explicit SurveyRig(const FrontEndOptions& options = anonymous()) : FrontEndRig(options, true) {
-        port->surveys = true;
-    }
+    explicit SurveyRig(const FrontEndOptions& options = anonymous()) : FrontEndRig(options, true) {}
 
     // Every filter that was asked about may have a match in these shards.
     void finish_survey(const std::vector<uint32_t>& shards) {
@@ -153,25 +152,41 @@ TEST_CASE("A durable session reads its shards together, and a refused one again"
     CHECK(rig.port->queries.empty());
 }
 
-TEST_CASE("Below level 17 a durable replay passes the shards that its survey rules out", "[R-4]") {
+TEST_CASE("A durable replay whose survey leaves no shard only records its end", "[R-4]") {
     SurveyRig rig;
-    rig.port->feature_level = 16;
     const auto client = rig.durable_client("c1");
     rig.begin_durable_replay(*client);
-    if (GENERATE(false, true)) {
-        rig.finish_survey({});
-        CHECK(rig.give_page().kind == QueryKind::End);
-    } else {
-        rig.finish_survey({1, 3});
-        const cluster::RetainedQuery first = rig.give_page(page_before(3));
-        CHECK(first.at.shard == ShardId(1));
-        CHECK(first.durable->from.shard == ShardId(0));
-        CHECK(first.durable->then == ShardId(3));
-        const cluster::RetainedQuery last = rig.give_page();
-        CHECK(last.at.shard == ShardId(3));
-        CHECK_FALSE(last.durable->then);
-    }
+    rig.finish_survey({});
+    CHECK(rig.give_page().kind == QueryKind::End);
     CHECK(rig.port->queries.empty());
+}
+
+TEST_CASE("A page is asked for again where its shard moved, and the late answer is ignored",
+          "[R-4]") {
+    SurveyRig rig;
+    const auto client = rig.memory_client("c");
+    rig.begin_replay(*client, "r/#:0");
+    rig.publish_live("r/live");
+    rig.finish_survey({2});
+    rig.arrive([](cluster::LoopSink& sink) { sink.on_moved(ShardId(3)); });
+    CHECK(rig.port->queries.size() == 1);
+    rig.arrive([](cluster::LoopSink& sink) { sink.on_moved(ShardId(2)); });
+    REQUIRE(rig.port->queries.size() == 2);
+    CHECK_FALSE(rig.give_page().whole_worker);
+    CHECK(client->receive_nothing_more().empty());
+    CHECK(rig.give_page().at.shard == ShardId(2));
+    CHECK(client->receive(1).size() == 1);
+}
+
+TEST_CASE("A durable session's page is asked for again when its own shard moves", "[R-4]") {
+    SurveyRig rig;
+    const auto client = rig.durable_client("c1");
+    rig.begin_durable_replay(*client);
+    const ShardId own = shard_of("c1", 4);
+    rig.finish_survey({(own.value() + 1) % 4});
+    REQUIRE(rig.until([&] { return rig.port->queries.size() == 1; }));
+    rig.arrive([own](cluster::LoopSink& sink) { sink.on_moved(own); });
+    CHECK(rig.port->queries.size() == 2);
 }
 
 TEST_CASE("A resumed replay waits for its route, and goes on from its position", "[R-4][G4]") {

@@ -117,7 +117,6 @@ TEST_CASE("Above the second mark nothing is written until space returns") {
 TEST_CASE("Streams are refused while too much waits for a retained write that cannot commit",
           "[R-9]") {
     Others others;
-    others.peers.learn_feature_level(kFeatureLevel);
     LedShard leader(&others.nodes);
     leader.fill(98);
     const std::string payload(std::size_t{2} << 20U, 'x');

@@ -8,15 +8,9 @@
 namespace quorate::cluster::testing {
 namespace {
 
-// A shard with flow control and one connected durable session, whose window is 10.
+// A shard with one connected durable session, whose window is 10.
 struct ShardWithSession : LedShard {
-    static ShardOptions paced() {
-        ShardOptions options;
-        options.flow_control = true;
-        return options;
-    }
-    explicit ShardWithSession(std::string_view filter)
-        : LedShard(nullptr, 1, paced()), session(attach("c")) {
+    explicit ShardWithSession(std::string_view filter) : session(attach("c")) {
         ask(subscribe_to(session, filter));
         settle();
     }

@@ -220,7 +220,7 @@ TEST_CASE("QoS 0 that nobody waits for is passed on, behind a retained message o
     setup.host.destinations.nodes = {Incarnation(7)};
     const auto pass_on = [&setup](auto... payloads) {
         RunWriter run;
-        (run.add(message("t", payloads, mqtt::QoS::AtMostOnce), true), ...);
+        (run.add(message("t", payloads, mqtt::QoS::AtMostOnce)), ...);
         for_each_series(run.bytes(), [&](const Series& series) { setup.owner.pass_on(series); });
     };
     const ShardId shard = shard_of_topic("t", ShardLayout{4, 0});

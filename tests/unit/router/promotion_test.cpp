@@ -24,7 +24,6 @@ AttachResult attach_promoting(LedShard& shard, std::string_view client) {
 
 ShardOptions promoting_options(uint64_t bytes_max = 1U << 20U) {
     ShardOptions options;
-    options.flow_control = true;
     options.promoted_bytes_max = bytes_max;
     return options;
 }

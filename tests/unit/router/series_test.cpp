@@ -21,16 +21,16 @@ Messages burst(std::initializer_list<const char*> payloads, const std::string& t
     return all;
 }
 
-std::string run_of(const Messages& messages, bool may_join = true) {
+std::string run_of(const Messages& messages) {
     RunWriter run;
     for (const mqtt::Message& message : messages)
-        run.add(message.view(), may_join);
+        run.add(message.view());
     return std::string(run.bytes());
 }
 
 // In how many series they travel, and come out as they were.
-int series_of(const Messages& messages, bool may_join = true) {
-    const std::string run = run_of(messages, may_join);
+int series_of(const Messages& messages) {
+    const std::string run = run_of(messages);
     CHECK(is_run(run, false));
     CHECK(messages_in(run) == messages.size());
     int count = 0;
@@ -59,9 +59,8 @@ TEST_CASE("Messages are one series only if they differ in nothing but their payl
     }
 }
 
-TEST_CASE("Long topics form no series, and nothing does beside an older node", "[R-9]") {
+TEST_CASE("Long topics form no series", "[R-9]") {
     CHECK(series_of(burst({"a", "b"}, std::string(257, 't'))) == 2);
-    CHECK(series_of(burst({"a", "b"}), false) == 2);
 }
 
 TEST_CASE("A series that is cut short, or whose payload runs over its end, is no run") {
@@ -75,7 +74,7 @@ TEST_CASE("A series that is cut short, or whose payload runs over its end, is no
 TEST_CASE("More payloads than any node puts together are no run", "[R-9]") {
     RunWriter run;
     while (run.bytes().size() < kRunBytes)
-        run.add({}, true);
+        run.add({});
     const std::string full(run.bytes());
     CHECK(is_run(full + full, false));
     CHECK_FALSE(is_run(full + full + full, false));

@@ -247,23 +247,18 @@ TEST_CASE("A group with a durable member commits before it answers", "[R-1]") {
     setup.publish(12, "b");
     CHECK(setup.sent().empty());
     CHECK(setup.taken.empty());
-    const auto commands = setup.node.commands();
-    REQUIRE(commands.size() == 2);
-    const auto& body = std::get<EnqueueGroup>(commands[0].second.body);
-    CHECK(body.group == kGroup);
-    CHECK(commands[0].second.header.lane.lane_class == LaneClass::Publish);
-    const auto token = [&commands](std::size_t at) {
-        return static_cast<uint32_t>(commands[at].second.header.token);
-    };
+    REQUIRE(setup.proposed == Texts(2, command_name(EnqueueGroup{})));
     Answer queued;
+    queued.token = setup.tokens[0];
     queued.result = EnqueueGroupResult{true, false, MessageNumber(1)};
     const ShardState& state = setup.node.shard.state();
-    setup.leader.on_command(token(0), queued, state);
-    setup.leader.on_command(token(0), queued, state);
+    setup.leader.on_own_answer(queued, state);
+    setup.leader.on_own_answer(queued, state);
     Answer full;
+    full.token = setup.tokens[1];
     full.code = AnswerCode::LimitExceeded;
     full.result = EnqueueGroupResult{};
-    setup.leader.on_command(token(1), full, state);
+    setup.leader.on_own_answer(full, state);
     CHECK(setup.sent().empty());
     REQUIRE(setup.taken.size() == 2);
     CHECK(setup.taken[0].ticket == 11);
@@ -276,6 +271,7 @@ TEST_CASE("What is queued in a group is given to a member once", "[R-5]") {
     Setup setup;
     const AttachResult session = setup.node.attach("c", 1);
     setup.node.member(kFilter, Destination::to_session(ShardId(0), session.session), 1);
+    setup.has_room(Destination::to_session(ShardId(0), session.session));
     const std::string message = flat("t", "m");
     for (int i = 0; i < 2; ++i) {
         setup.node.shard.apply(setup.node.shard.header(), EnqueueGroup{kGroup, message, {}}, false);
@@ -312,7 +308,7 @@ TEST_CASE("A refused pick leaves its message to be picked again", "[R-5]") {
     const std::string message = flat("t", "m");
     for (int i = 0; i < 2; ++i)
         setup.node.shard.apply(setup.node.shard.header(), EnqueueGroup{kGroup, message, {}}, false);
-    setup.leader.touch(kGroup);
+    setup.has_room(durable);
     setup.work();
     REQUIRE(setup.picks.size() == 2);
 

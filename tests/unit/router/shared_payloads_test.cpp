@@ -13,10 +13,6 @@ namespace {
 constexpr std::size_t kLargeBytes = 500'000;
 
 struct SharingNodes {
-    explicit SharingNodes(bool level_allows = true) {
-        const auto level = static_cast<uint32_t>(Feature::SharedPayloads);
-        from.peers.learn_feature_level(level_allows ? level : level - 1);
-    }
     // One turn with QoS 0 for so many sessions on the other node. Returns the bytes on the link.
     std::size_t send(char fill, int sessions = 1) {
         const SharedBytes payload = from.worker->payloads().share(std::string(kLargeBytes, fill));
@@ -60,14 +56,6 @@ TEST_CASE("A payload crosses a link once for all its sessions and turns", "[remo
     CHECK(nodes.receive() == "aaaaa");
     CHECK(nodes.send('a', 2) < 1'000);
     CHECK(nodes.receive() == "aa");
-}
-
-TEST_CASE("An older node gets a payload with each delivery", "[remote][upgrade]") {
-    SharingNodes nodes(false);
-    CHECK(nodes.send('a', 3) > 3 * kLargeBytes);
-    for (const auto& [node, item] : nodes.from.sent)
-        CHECK(item[0] != kPayloadItem);
-    CHECK(nodes.receive() == "aaa");
 }
 
 TEST_CASE("A payload that has left the link's window is sent again", "[remote][R-9]") {

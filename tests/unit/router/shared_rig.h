@@ -30,6 +30,11 @@ struct SharedRig {
         leader.touch(kGroup);
         work();
     }
+    // The shard of a durable member says that it is connected.
+    void has_room(const Destination& member, uint32_t room = 10) {
+        leader.touch(kGroup);
+        leader.presence({ShardId(0), kGroup, member, true, room}, node.shard.state());
+    }
     void publish(Ticket ticket, std::string_view payload, mqtt::QoS qos = mqtt::QoS::AtLeastOnce,
                  std::optional<uint32_t> expiry_s = {}) {
         const std::string bytes = flat("t", payload, qos, false, expiry_s);

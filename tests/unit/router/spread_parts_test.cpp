@@ -227,7 +227,7 @@ SharedDispatcher dispatcher_of(const std::vector<GroupMember>& members) {
     out.set_members(members);
     out.assign_parts(ShardId(kHome), {4, 0});
     for (const GroupMember& each : members)
-        out.set_credit(each.member, 1'000);
+        out.set_room(each.member, 1'000, 0);
     return out;
 }
 
@@ -262,7 +262,6 @@ TEST_CASE("The home prefers the members of parts that keep up", "[R-13]") {
     const Destination idle = Destination::to_session(kTwo, SessionId(2));
     SharedDispatcher home =
         dispatcher_of({{busy, mqtt::QoS::AtLeastOnce, {}}, {idle, mqtt::QoS::AtLeastOnce, {}}});
-    home.bound_durable_members();
     home.set_room(busy, 5, 0);
     home.set_room(idle, 2, 0);
     home.set_busy([](ShardId part) { return part == kOne; });

@@ -57,11 +57,6 @@ struct SurveyPair {
     uint64_t token = 0;
 
     SurveyPair() {
-        CHECK_FALSE(asker.loop->has_surveys());
-        asker.peers.learn_feature_level(static_cast<uint32_t>(Feature::RetainedSurvey) - 1);
-        CHECK_FALSE(asker.loop->has_surveys());
-        asker.peers.learn_feature_level(kFeatureLevel);
-        REQUIRE(asker.loop->has_surveys());
         asker.peers.learn(NodeId(2), other.incarnation, other.incarnation);
         asker.peers.learn(NodeId(3), {}, make_incarnation(NodeId(3), 2));
         REQUIRE(asker.loop->survey("a/#") == 0U);
@@ -110,7 +105,6 @@ TEST_CASE("An answer for another node's replica, or with a voter twice, is refus
 TEST_CASE("A query for a page takes along the witness that saves its round", "[R-1][G4]") {
     TestNode follower{1};
     TestNode owner{2};
-    follower.peers.learn_feature_level(kFeatureLevel);
     (void)follower.leaders.learn(kGroup, Term(4), NodeId(2));
     follower.leaders.own_terms().set(kGroup, replica_id(NodeId(1), 7), Term(4));
     RetainedQuery query;

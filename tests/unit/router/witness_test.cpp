@@ -12,8 +12,7 @@ struct WitnessPair {
     TestNode owner{2};
     const ReplicaId replica = replica_id(NodeId(1), 7);
 
-    explicit WitnessPair(uint32_t level = kFeatureLevel) {
-        follower.peers.learn_feature_level(level);
+    WitnessPair() {
         (void)follower.leaders.learn(kGroup, Term(4), NodeId(2));
         follow(Term(4));
     }
@@ -55,12 +54,6 @@ TEST_CASE("Publishes take along the witness of the moment at which they leave", 
         pair.follow(none);
         CHECK(pair.send().empty());
     }
-}
-
-TEST_CASE("No witness is sent while a node could not read it", "[R-1]") {
-    WitnessPair pair(static_cast<uint32_t>(Feature::TermWitness) - 1);
-    pair.stage_publish();
-    CHECK(pair.send().empty());
 }
 
 TEST_CASE("A query for a witness is answered once, in a parcel that is sent anyway", "[R-1]") {

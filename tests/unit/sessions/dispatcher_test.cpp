@@ -16,12 +16,12 @@ std::vector<GroupMember> members(uint64_t count) {
     return out;
 }
 
-SharedDispatcher dispatcher(SharedStrategy strategy, uint64_t count, uint32_t credit,
+SharedDispatcher dispatcher(SharedStrategy strategy, uint64_t count, uint32_t room,
                             uint64_t seed = 7) {
     SharedDispatcher out(strategy, seed);
     out.set_members(members(count));
     for (uint64_t i = 1; i <= count; ++i)
-        out.set_credit(session(i), credit);
+        out.set_room(session(i), room, 0);
     return out;
 }
 
@@ -45,12 +45,12 @@ TEST_CASE("A member is overdue once per absence, and only while another is conne
     CHECK(group.take_overdue(60, 20) == std::vector{session(1)});
 }
 
-TEST_CASE("Round robin goes round and passes over a member without credit", "[MQTT-4.8.2-3]") {
+TEST_CASE("Round robin goes round and passes over a member without room", "[MQTT-4.8.2-3]") {
     auto group = dispatcher(SharedStrategy::RoundRobin, 3, 2);
     CHECK(picked(group) == 1);
     CHECK(picked(group) == 2);
     CHECK(picked(group) == 3);
-    group.set_credit(session(1), 0);
+    group.set_room(session(1), 0, 0);
     CHECK(picked(group) == 2);
     CHECK(picked(group) == 3);
     CHECK(picked(group) == 0);
@@ -58,39 +58,21 @@ TEST_CASE("Round robin goes round and passes over a member without credit", "[MQ
     CHECK(picked(group) == 3);
 }
 
-TEST_CASE("Connected members come before those that are away, each in turn") {
+TEST_CASE("Members that are away get only QoS 0, and only while none is connected", "[G11]") {
+    const SharedMessage qos0{0, 0, mqtt::QoS::AtMostOnce};
     auto group = dispatcher(SharedStrategy::RoundRobin, 4, 100);
     group.all_durable_away();
-    CHECK(picked(group) == 1);
-    CHECK(picked(group) == 2);
+    CHECK(picked(group) == 0);
+    CHECK(picked(group, qos0) == 1);
+    CHECK(picked(group, qos0) == 2);
     group.set_connected(session(1), true);
     group.set_connected(session(4), true);
-    CHECK(picked(group) == 4);
+    CHECK(picked(group, qos0) == 4);
     CHECK(picked(group) == 1);
     CHECK(picked(group) == 4);
-    group.set_credit(session(1), 0);
-    group.set_credit(session(4), 0);
-    CHECK(picked(group) == 2);
-    CHECK(picked(group) == 3);
-}
-
-TEST_CASE("A member that is away with QoS 0 gets QoS 1 only when there is nobody else") {
-    SharedDispatcher group(SharedStrategy::RoundRobin, 7);
-    const std::vector<GroupMember> two = {
-        {session(1), mqtt::QoS::AtMostOnce, RouteSerial(1)},
-        {session(2), mqtt::QoS::AtLeastOnce, RouteSerial(2)},
-    };
-    group.set_members(two);
-    group.set_credit(session(1), 100);
-    group.set_credit(session(2), 1);
-    group.all_durable_away();
-    CHECK(picked(group) == 2);
-    CHECK(picked(group) == 0);  // the other is only out of credit
-    CHECK(picked(group, {0, 0, mqtt::QoS::AtMostOnce}) == 1);
-    group.set_members({two.data(), 1});
-    CHECK(picked(group) == 1);
-    group.set_connected(session(1), true);
-    CHECK(picked(group) == 1);
+    group.set_room(session(1), 0, 0);
+    group.set_room(session(4), 0, 0);
+    CHECK(picked(group) == 0);
 }
 
 TEST_CASE("Hash strategies keep a publisher or a topic with its member") {
@@ -100,16 +82,19 @@ TEST_CASE("Hash strategies keep a publisher or a topic with its member") {
         CHECK(picked(by_client, {i % 3, i}) == i % 3 + 1);
         CHECK(picked(by_topic, {i, i % 3}) == i % 3 + 1);
     }
-    by_client.set_credit(session(2), 0);
-    CHECK(picked(by_client, {1, 0}) == 3);
+    by_client.set_room(session(2), 0, 0);
+    CHECK(picked(by_client, {1, 0}) == 0);
+    CHECK(picked(by_client, {.publisher = 1, .now_ms = SharedDispatcher::kPatience_ms}) == 3);
 }
 
-TEST_CASE("Sticky stays with a member until it has no credit or leaves") {
+TEST_CASE("Sticky stays with a member until it stalls or leaves") {
     auto group = dispatcher(SharedStrategy::Sticky, 3, 3);
     const uint64_t first = picked(group);
     CHECK(picked(group) == first);
     CHECK(picked(group) == first);
-    const uint64_t second = picked(group);
+    CHECK(picked(group) == 0);
+    const uint64_t second = picked(group, {.now_ms = SharedDispatcher::kPatience_ms});
+    CHECK(second != 0);
     CHECK(second != first);
     CHECK(picked(group) == second);
     auto left = members(3);
@@ -135,21 +120,19 @@ TEST_CASE("Random reaches everybody, as before for the same seed and otherwise f
     CHECK(alike < 350);  // a quarter by chance
 }
 
-TEST_CASE("Credit of those that stay outlives a change of members") {
+TEST_CASE("The room of those that stay outlives a change of members") {
     auto group = dispatcher(SharedStrategy::RoundRobin, 2, 5);
     auto next = members(3);
     next.erase(next.begin());
     group.set_members(next);
     CHECK(group.members() == 2);
-    CHECK(group.credit(session(1)) == 0);
-    CHECK(group.credit(session(2)) == 5);
-    CHECK(group.credit(session(3)) == 0);
+    CHECK(group.idle_room() == 5 + 1);  // a new member has room for one
 }
 
-TEST_CASE("Nobody is picked where nobody is or gives credit") {
+TEST_CASE("Nobody is picked where nobody is or has room") {
     SharedDispatcher group(SharedStrategy::Random, 1);
     CHECK_FALSE(group.pick({}).has_value());
-    group.set_members(members(2));
+    group = dispatcher(SharedStrategy::Random, 2, 0);
     CHECK_FALSE(group.pick({}).has_value());
 }
 

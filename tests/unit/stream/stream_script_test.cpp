@@ -37,7 +37,7 @@ class StreamScenes {
         if (verb == "qos0") {
             mqtt::MessageView message;
             message.payload = line.at(1);
-            return stream_.add_qos0(message, true) ? "" : "dropped\n";
+            return stream_.add_qos0(message) ? "" : "dropped\n";
         }
         if (verb == "begin") stream_.begin(Term(line.number(1)));
         if (verb == "broken") stream_.broken();

@@ -125,14 +125,9 @@ TEST_CASE("When too much waits both nodes send again what is unanswered", "[remo
     CHECK(peer.peers.all().at(kPeer).links == 1);
 }
 
-TEST_CASE("A large item needs the feature level, and keeps its place", "[remote][R-2]") {
+TEST_CASE("A large item keeps its place", "[remote][R-2]") {
     Office node;
     const std::string large(link::kItemBytesMax + 1, 'x');
-    node.office.post_large(kPeer, std::string(large));
-    CHECK(node.taken().empty());
-    CHECK(node.office.dropped() == 1);
-
-    node.peers.learn_feature_level(kFeatureLevel);
     node.door.room = 0;
     node.office.post_large(kPeer, std::string(large));
     node.office.post(kPeer, "b");

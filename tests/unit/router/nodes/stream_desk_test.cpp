@@ -69,7 +69,7 @@ struct Setup {
         mqtt::encode_message(bytes, view);
         const SharedBytes flat(as_bytes(bytes));
         if (qos == mqtt::QoS::AtMostOnce) {
-            (void)stream.add_qos0(view, true);
+            (void)stream.add_qos0(view);
         } else {
             REQUIRE(stream.add({1, 1, false, std::chrono::hours(1), flat}));
         }
