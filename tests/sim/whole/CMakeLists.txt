@@ -17,6 +17,7 @@ target_sources(whole_simulation_test_1 PRIVATE
     service/sick_disk_test.cpp service/waiting_test.cpp whole_simulation_test.cpp
     ../../unit/auth/signing_key.cpp)
 target_sources(whole_sim_2 PRIVATE
-    checkers/access.cpp checkers/wrap.cpp node/process_wires.cpp node/questions.cpp)
+    checkers/access.cpp checkers/legacy.cpp checkers/wrap.cpp node/process_wires.cpp
+    node/questions.cpp node/watched_shard.cpp)
 quorate_executable(quorate-sim-scale SOURCES scale/main.cpp DEPS quorate_whole_sim)
 quorate_optimize(1 quorate-sim-scale)

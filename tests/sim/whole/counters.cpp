@@ -104,6 +104,8 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "retained values replayed beside live traffic",
     "retained values that came live instead",
     "connections whose events were checked",
+    "crashes around the migration of a shard",
+    "shards that delivered what an earlier release left",
     "copies found asleep",
 };
 

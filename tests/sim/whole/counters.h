@@ -108,6 +108,8 @@ enum class Count : uint8_t {
     ReplayedBeforeLive,
     LiveNotReplayed,
     ClientEvents,
+    MigrationCrashes,
+    LegaciesDelivered,
     GroupsAsleep,
 };
 constexpr uint32_t kCounts = static_cast<uint32_t>(Count::GroupsAsleep) + 1;

@@ -65,9 +65,7 @@ void draw_features(Plan& plan) {
     Random members = named_random(plan.seed, "members");
     if (members.chance(1, 2))
         plan.members = one_of(members, {Members::Durable, Members::InMemory, Members::Both});
-    plan.flow_control = plan.seed % 5 != 4;
-    if (plan.seed % 4 == 3) plan.old_level_until_us = 3 * kSecond_us;
-    plan.flow = plan.flow_control && plan.seed % 3 == 0;
+    plan.flow = plan.seed % 3 == 0;
     // It is dear, so it is rare, and not left to chance.
     plan.wrap = plan.seed % 200 == 20;
     plan.ordered = named_random(plan.seed, "ordered").chance(1, 3);
@@ -79,6 +77,11 @@ void draw_features(Plan& plan) {
     plan.paced = is_paced(plan.seed);
     // Rules would deny its monitor, and budgets evict it.
     plan.events = plan.seed % 29 >= 14 && plan.seed % 29 < 20 && !plan.rules && !plan.flow;
+    // Its heirs have no user, and no event has announced them.
+    if (plan.seed % 5 == 4 && !plan.rules && !plan.events) {
+        plan.old_rules = static_cast<cluster::ShardRules>(
+            named_random(plan.seed, "old rules").below(static_cast<uint8_t>(cluster::kShardRules)));
+    }
 }
 
 // With one shard a group would have no part but its home.
@@ -112,12 +115,6 @@ std::string describe_bounds(const SmallBounds& bounds) {
         bounds.lane_commands, bounds.copies);
 }
 
-// They need the feature level, and the memory gate would take small items in fragments for large.
-void make_room_for_large(Plan& plan) {
-    plan.old_level_until_us = 0;
-    plan.fragment_bytes = 0;
-}
-
 void draw_changes(Plan& plan) {
     Random random = named_random(plan.seed, "changes");
     uint32_t members = plan.nodes;
@@ -140,6 +137,7 @@ void draw_changes(Plan& plan) {
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
     plan.expiry = plan.wrap = plan.flow = plan.mqtt3 = plan.paced = plan.events = false;
+    plan.old_rules.reset();
     plan.large = plan.mistake == Mistake::Corrupted;
     plan.ordered = plan.mistake == Mistake::Unordered;
     plan.order_story =
@@ -211,7 +209,8 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     draw_features(plan);
     if (mistake != Mistake::None) make_room_for_mistake(plan);
     if (mistake == Mistake::None && plan.members != Members::None) draw_spreading(plan);
-    if (plan.large) make_room_for_large(plan);
+    // The memory gate would take small items in fragments for large ones.
+    if (plan.large) plan.fragment_bytes = 0;
     if (mistake == Mistake::None && seed % 4 == 1) draw_changes(plan);
     if (mistake == Mistake::None) draw_bounds(plan);
     return plan;
@@ -229,7 +228,7 @@ Plan draw_backlog_plan(uint64_t seed) {
     plan.nodes = one_of(random, {3U, 3U, 3U, 4U, 5U}) + plan.newcomers;
     plan.mqtt3 = random.chance(1, 2);
     plan.large = random.chance(1, 16);
-    make_room_for_large(plan);
+    plan.fragment_bytes = 0;
     plan.limits.max_inflight = one_of<uint16_t>(random, {20, 1024, 1024});
     plan.limits.outbox_window = one_of(random, {16U, 32U, 256U});
     if (random.chance(1, 3)) plan.limits.outbox_entries = 64;
@@ -254,15 +253,16 @@ std::string describe(const Plan& plan) {
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
         "{} up to {}, break every {} us, MQTT 3 {}, large messages {}, {} zones, spread period {} "
-        "ms, events {}, outbox window {}, {}",
+        "ms, events {}, old rules {}, outbox window {}, {}",
         plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
         plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
         plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
         plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3, plan.large,
-        plan.zones, plan.limits.spread_period_ms, plan.events, plan.limits.outbox_window,
-        describe_bounds(plan.bounds));
+        plan.zones, plan.limits.spread_period_ms, plan.events,
+        plan.old_rules ? std::to_string(static_cast<int>(*plan.old_rules)) : "none",
+        plan.limits.outbox_window, describe_bounds(plan.bounds));
 }
 
 }  // namespace quorate::sim::whole

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "cluster/sessions/shared_dispatcher.h"
+#include "cluster/shard/shard_limits.h"
 #include "tests/sim/kernel/event_queue.h"
 
 namespace quorate::sim::whole {
@@ -139,8 +141,6 @@ struct Plan {
     bool expiry = false;            // see checkers/expiry.h: takes half a minute
     bool wrap = false;              // see checkers/wrap.h: takes 65,535 messages
     bool rules = false;             // see checkers/access.h
-    bool flow_control = true;       // false: shards as below feature level 4
-    Micros old_level_until_us = 0;  // the first node offers level 5 when it starts before then
     bool flow = false;              // see checkers/flow.h
     FlowMistake flow_mistake = FlowMistake::None;
     bool ordered = false;      // the clients' topics are in mqtt.ordered_topics
@@ -150,6 +150,7 @@ struct Plan {
     bool mqtt3 = false;        // most clients speak MQTT 3.1.1 or 3.1
     bool large = false;        // some payloads have 3 to 8 MiB, and memory is short at times
     bool paced = false;        // FanOutLimits so low that every message is paced and shared
+    std::optional<cluster::ShardRules> old_rules;  // see checkers/legacy.h
     Members members = Members::None;
     NodeLimits limits;
     SmallBounds bounds;

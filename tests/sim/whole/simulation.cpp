@@ -18,6 +18,7 @@
 #include "tests/sim/whole/checkers/flow.h"
 #include "tests/sim/whole/checkers/full_disk.h"
 #include "tests/sim/whole/checkers/ledger.h"
+#include "tests/sim/whole/checkers/legacy.h"
 #include "tests/sim/whole/checkers/order.h"
 #include "tests/sim/whole/checkers/presence.h"
 #include "tests/sim/whole/checkers/replay.h"
@@ -62,6 +63,7 @@ class Simulation {
     // What the cluster holds and its clients do not know of, or the other way round (M11).
     [[nodiscard]] std::string left_over() const;
     void conserve();
+    [[nodiscard]] Epilogue epilogue();
     void play_epilogues();
     // Null: nobody who serves leads it.
     [[nodiscard]] Site* leader_of(GroupId group) const;
@@ -206,6 +208,7 @@ void Simulation::live() {
     run_until(stage_.now() + 2 * kSecond_us);
     ledger_.judge();
     if (stage_.plan.zone_lost) faults_.heal();
+    if (stage_.plan.old_rules && !stage_.broken()) check_legacy(epilogue());
     if (!stage_.broken()) conserve();
     if (monitor_) stage_.counts[Count::ClientEvents] += monitor_->seen().count("connected");
     play_epilogues();
@@ -253,7 +256,7 @@ Site* Simulation::leader_of(GroupId group) const {
     return nullptr;
 }
 
-void Simulation::play_epilogues() {
+Epilogue Simulation::epilogue() {
     const auto until = [this](const std::function<bool()>& goal) {
         const Micros by = stage_.now() + kLiveness_us;
         while (!goal()) {
@@ -273,7 +276,11 @@ void Simulation::play_epilogues() {
         return leader != nullptr && leader->process()->transfer(cluster::group_of(shard));
     };
     const auto leading = [this](ShardId shard) { return leader_of(cluster::group_of(shard)); };
-    const Epilogue world{stage_, lines_, ledger_, until, disturb, transfer, leading};
+    return {stage_, lines_, ledger_, until, disturb, transfer, leading};
+}
+
+void Simulation::play_epilogues() {
+    const Epilogue world = epilogue();
     if (stage_.plan.backlog && !stage_.broken()) {
         Events events(world, links_, sites_, changes_);
         check_backlog(world, events);
@@ -289,7 +296,7 @@ void Simulation::play_epilogues() {
         return std::ranges::none_of(
             sites_, [](const auto& site) { return site->serves() && site->process()->unfit(); });
     };
-    if (stage_.plan.order_story && !stage_.broken() && until(none_unfit)) check_order(world);
+    if (stage_.plan.order_story && !stage_.broken() && world.until(none_unfit)) check_order(world);
     if (stage_.plan.expiry && !stage_.broken()) check_expiry(world);
     if (stage_.plan.wrap && !stage_.broken()) check_wrap(world);
 }

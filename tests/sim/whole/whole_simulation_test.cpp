@@ -62,6 +62,25 @@ TEST_CASE("a retained write that a full disk refused is not written after a fail
     }
 }
 
+TEST_CASE("shards with old rules migrate through crashes, and deliver what they hold",
+          "[M1][upgrade]") {
+    constexpr auto kOldRules = static_cast<uint64_t>(cluster::kShardRules);
+    Counts counts;
+    for (uint64_t seed = 1; seed <= 2 * kOldRules; ++seed) {
+        Plan plan;
+        plan.seed = seed;
+        plan.seconds = 6;
+        plan.shards = 3;
+        plan.old_rules = static_cast<cluster::ShardRules>(seed % kOldRules);
+        const Outcome outcome = simulate(plan);
+        INFO(seed);
+        CHECK(outcome.violation == "");
+        CHECK(outcome.counts[Count::LegaciesDelivered] == 2);
+        counts.add(outcome.counts);
+    }
+    CHECK(counts[Count::MigrationCrashes] > 2 * kOldRules);
+}
+
 TEST_CASE("six nodes in three zones deliver everything while a zone is lost", "[M1][zones]") {
     for (uint64_t seed = 1; seed <= 6; ++seed) {
         Plan plan;

@@ -124,8 +124,7 @@ class FlowStories {
         if (!world_.until([&] { return writer_.idle(); })) return;
         first_ = written_ + 1;
         finish(hung, "$jobs");
-        // A node that starts with an old level can keep the cluster below level 16.
-        if (world_.stage.plan.old_level_until_us == 0 && hung.heard().size() >= kLimit)
+        if (hung.heard().size() >= kLimit)
             world_.stage.violate("G17: a group ignores the queue rule of its member");
     }
 

@@ -353,11 +353,7 @@ bool Ledger::lacks(const Session& session, const Subscription& by, MessageNo num
     const Message& message = messages_[number - 1];
     if (by.filter != kSharedFilter)
         return !session.had.contains(number) && mqtt::filter_matches(by.filter, message.topic);
-    if (message.topic != kSharedTopic || message.member) return false;
-    if (stage_.plan.flow_control && stage_.plan.old_level_until_us == 0) return true;
-    const bool kept =
-        message.qos == mqtt::QoS::AtLeastOnce || stage_.plan.members == Members::Durable;
-    return session.durable && kept;
+    return message.topic == kSharedTopic && !message.member;
 }
 
 // Of what was acknowledged; 0: nothing.

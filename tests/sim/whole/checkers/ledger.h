@@ -18,8 +18,7 @@
 //   M10 a node that reaches no other acknowledges nothing that was sent since
 //
 // The shared group counts as one session for M1 and M2, and has no order. It is owed what was sent
-// while a member stayed, but for one window of QoS 2 for each clean member that is gone. Below
-// feature level 9 the member that stays must be durable, and for QoS 2 all must be.
+// while a member stayed, but for one window of QoS 2 for each clean member that is gone.
 //
 // *Thread*: one. *Owner*: the simulation. *Errors*: Stage::violate.
 #pragma once

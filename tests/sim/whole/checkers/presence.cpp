@@ -94,11 +94,7 @@ Process* EventMonitor::leader_of(GroupId group) const {
 }
 
 std::string EventMonitor::unsettled() const {
-    Process* const meta = leader_of(cluster::kMetaGroup);
-    if (!connected() || !subscribed_ || meta == nullptr) return "the monitor is not served";
-    const uint32_t level = meta->meta().state->cluster().feature_level;
-    if (!cluster::allows(level, cluster::Feature::ClientEvents))
-        return checker_.empty() ? "" : "M16: an event that older nodes cannot read";
+    if (!connected() || !subscribed_) return "the monitor is not served";
     std::set<std::string> attached;
     uint64_t stored = 0;
     for (uint32_t shard = 0; shard < stage().plan.shards; ++shard) {

@@ -31,7 +31,7 @@ class EventMonitor final : public Endpoint {
     [[nodiscard]] bool subscribed() const { return subscribed_; }
     [[nodiscard]] const EventChecker& seen() const { return checker_; }
     // What does not agree yet with the connections that the shards' leaders know. Requires: all
-    // events are on, or the cluster's feature level allows none.
+    // events are on.
     [[nodiscard]] std::string unsettled() const;
 
   private:

@@ -42,6 +42,14 @@ cluster::LoopCredit credit_of(const SmallBounds& bounds) {
     return credit;
 }
 
+// Each node would walk all the others after each entry, which is too slow for a large cluster.
+void check_meta(Stage& stage, const cluster::MetaState& meta) {
+    constexpr uint32_t kCheckedNodesMax = 16;
+    if (stage.plan.nodes > kCheckedNodesMax) return;
+    if (const Status sound = meta.check_invariants(); !sound.ok())
+        stage.violate("an invariant of meta is broken: " + sound.error().message);
+}
+
 uint32_t index_of(NodeId node) {
     return node.value() - 1;
 }
@@ -95,6 +103,7 @@ Process::Process(World world)
     meta_.set_answered([this](const cluster::MetaAnswer& answer) { questions_.answered(answer); });
     meta_.watch([this](const cluster::MetaView& view) {
         meta_lease_.committed(view.applied);
+        check_meta(world_.stage, *view.state);
         if (std::exchange(look_due_, true)) return;
         world_.stage.after(1 + random_.below(world_.stage.plan.lazy_us), world_.node,
                            [this] { look(); });
@@ -110,10 +119,8 @@ Process::Process(World world)
     office_.connect(static_cast<cluster::ItemDoor&>(*this));
     keep_house();
     look_around();
-    const bool old = world_.node == 0 && world_.stage.now() < world_.stage.plan.old_level_until_us;
-    const uint32_t level = old ? 5 : cluster::kFeatureLevel;
-    questions_.ask(cluster::StartNode{self(), fmt::format("node-{}:7400", world_.node + 1), level},
-                   0, [this](const cluster::MetaAnswer& answer) {
+    questions_.ask(cluster::StartNode{self(), fmt::format("node-{}:7400", world_.node + 1)}, 0,
+                   [this](const cluster::MetaAnswer& answer) {
                        if (answer.code != cluster::MetaCode::Applied) return;
                        // Not within the turn in which it was applied.
                        world_.stage.after(1, world_.node,
@@ -149,8 +156,7 @@ void Process::make_threads() {
         context.part_strategy = world_.stage.plan.limits.strategy;
         if (world_.stage.plan.flow) context.budgets = &budgets_;
         routers_.push_back(std::make_unique<cluster::WorkerRouter>(context));
-        enforcers_.push_back(std::make_unique<cluster::BudgetEnforcer>(*routers_.back(), budgets_,
-                                                                       log_.as("shard")));
+        enforcers_.push_back(std::make_unique<cluster::BudgetEnforcer>(*routers_.back(), budgets_));
         cluster::Worker& worker = workers_[w]->worker();
         routers_.back()->strategy().serve_histories(worker, scans_);
         worker.on_turn_end([this, w, router = routers_.back().get(), &worker] {
@@ -183,9 +189,8 @@ void Process::make_machines() {
     steward(kWildcardsGroup, &wildcards_lease_);
     cluster::ShardOptions options;
     options.timeline = world_.stage.now() + 1;
-    options.flow_control = world_.stage.plan.flow_control;
     if (world_.stage.plan.large) options.queue_bytes_max = cluster::kDefaultQueueLimits.bytes_max;
-    if (options.flow_control) options.queue_full = cluster::QueuePolicy::Pace;
+    options.queue_full = cluster::QueuePolicy::Pace;
     if (world_.stage.plan.flow_mistake == FlowMistake::NeverPaces) options.pace_delay_max = {};
     options.client_events = world_.stage.events.at(world_.node).clients;
     options.online_events = world_.stage.events.at(world_.node).online;
@@ -209,6 +214,9 @@ void Process::make_machines() {
         shards_.push_back(std::make_unique<cluster::ShardRunner>(
             ShardId(s), options, shared, router_of(group), log_.as("shard")));
         shards_.back()->set_worker(&worker_of(group));
+        watched_.push_back(std::make_unique<WatchedShard>(
+            WatchedShard::Place{world_.stage, world_.node, worker_of(group), world_.crash},
+            *shards_.back()));
         router_of(group).add_runner(group, *shards_.back());
         enforcers_[router_of(group).id().value()]->add_shard(*shards_.back());
         steward(group, nullptr);
@@ -304,8 +312,7 @@ void Process::tick(uint32_t worker, uint32_t count) {
 // As ClusterNodes::judge_disk.
 void Process::judge_disk(const cluster::NodeCondition& condition) {
     const auto step =
-        disk_judge_.tick(world_.clock.now(), world_.disk.pace(), condition.heard_peers,
-                         peers_.all_have(cluster::Feature::SelfRepair));
+        disk_judge_.tick(world_.clock.now(), world_.disk.pace(), condition.heard_peers);
     if (step.probe) world_.disk.submit({{}, Task([] {})});
     if (step.report.empty()) return;
     for (const NodeId to : condition.heard_peers) {
@@ -348,12 +355,11 @@ void Process::put_rules(const std::string& name, const std::string& text, const 
             if (answer.code == cluster::MetaCode::Applied) answered();
         });
     };
-    // Half of the rooms are closed as `apply` does it at the cluster's level.
-    const auto meta = meta_.view().state;
-    const uint32_t level = hash64(name) % 2 == 0 ? meta->cluster().feature_level : 0;
-    if (!allows(level, cluster::Feature::Fleets)) return change(cluster::PutRules{name, text});
-    if (!allows(level, cluster::Feature::StagedChanges))
+    // Half of the rooms are closed as `apply` does it, and the others by a single command.
+    if (hash64(name) % 4 == 1) return change(cluster::PutRules{name, text});
+    if (hash64(name) % 4 == 3)
         return change(cluster::ChangeRules{{{name, std::nullopt}, {name, text}}});
+    const auto meta = meta_.view().state;
     const uint64_t stage = hash64(name, static_cast<uint64_t>(world_.stage.now())) | 1U;
     const uint64_t was = meta->rules()->contains(name) ? hash64(text) : 0;
     const cluster::StagedChange list{cluster::RecordKind::Rules, name, "sim", false, text, was};
@@ -404,7 +410,6 @@ void Process::look() {
 void Process::keep_zone(const cluster::MetaState& meta) {
     const Plan& plan = world_.stage.plan;
     if (plan.zones == 0 || !meta.node(self())->zone.empty()) return;
-    if (!cluster::allows(meta.cluster().feature_level, cluster::Feature::Zones)) return;
     if (std::exchange(zone_asked_, true)) return;
     questions_.ask(cluster::SetZone{self(), fmt::format("zone-{}", plan.zone_of(world_.node))}, 0,
                    nullptr);

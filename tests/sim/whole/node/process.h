@@ -49,6 +49,7 @@
 #include "tests/sim/whole/node/part_watch.h"
 #include "tests/sim/whole/node/questions.h"
 #include "tests/sim/whole/node/rights.h"
+#include "tests/sim/whole/node/watched_shard.h"
 #include "tests/sim/whole/node/worker_thread.h"
 #include "tests/sim/whole/stage.h"
 
@@ -78,6 +79,7 @@ class Process final : public LinkEnds,
         std::function<void(const link::Fencing&)> fenced;
         // A loop has written.
         std::function<void(uint32_t loop)> loop_turned;
+        Work crash;            // It starts again soon.
         bool rejoins = false;  // it follows a fenced one in the same process of the system
     };
     explicit Process(World world);
@@ -158,9 +160,6 @@ class Process final : public LinkEnds,
         return cluster::node_of(replica);
     }
     void send_beats(NodeId to, const cluster::Beats& beats) override;
-    [[nodiscard]] bool carries_large() const override {
-        return peers_.all_have(cluster::Feature::LargeMessages);
-    }
     void expect_pause(std::size_t bytes) override;
     [[nodiscard]] std::chrono::nanoseconds grace_until() const override;
     link::Offer offer(NodeId to, std::string_view item) override;
@@ -218,6 +217,7 @@ class Process final : public LinkEnds,
     Questions questions_;
     std::unique_ptr<cluster::WildcardsRunner> wildcards_;
     std::vector<std::unique_ptr<cluster::ShardRunner>> shards_;
+    std::vector<std::unique_ptr<WatchedShard>> watched_;  // what the groups of shards_ call
     std::map<GroupId, std::unique_ptr<cluster::GroupSteward>> stewards_;
     std::map<GroupId, LogIndex> synced_;  // read before the last flush of the state
     std::set<GroupId> removing_;

@@ -78,7 +78,9 @@ void Process::open_group(GroupId id, ReplicaId replica, const raft::Configuratio
     options.hand_over_rounds = 0;
     options.cold_start_ticks = cluster::GroupOptions::kColdStartTicks;
     if (const uint32_t bytes = world_.stage.plan.bounds.entry_bytes) options.entry_bytes = bytes;
-    const auto added = worker_of(id).runner().add(options, machine(id));
+    const auto shard = cluster::shard_of_group(id);
+    const auto added =
+        worker_of(id).runner().add(options, shard ? *watched_[shard->value()] : machine(id));
     ASSERT(added.ok(), "memory does not fail");
     if ((*added)->health() != cluster::GroupHealth::Sound) {
         world_.stage.violate("R6: a copy of a group is not sound: " + (*added)->failure());

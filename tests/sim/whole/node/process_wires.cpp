@@ -85,7 +85,7 @@ void Process::refuse_consensus(uint32_t from, Incarnation start) {
 
 // As GroupPost::expect_pause.
 void Process::expect_pause(std::size_t bytes) {
-    if (!carries_large() || !grace_.extend(world_.clock.now(), bytes)) return;
+    if (!grace_.extend(world_.clock.now(), bytes)) return;
     ++world_.stage.counts[Count::GracePeriods];
     for (const auto& [node, peer] : peers_.all()) {
         if (node == self() || peer.running == Incarnation()) continue;

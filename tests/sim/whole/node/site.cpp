@@ -32,7 +32,8 @@ void Site::open(bool rejoins) {
             fmt::format("node {} {}", world_.node + 1, rejoins ? "rejoins" : "starts"));
     process_ = std::make_unique<Process>(Process::World{
         world_.stage, world_.links, disk_, origin_, clock_, world_.logger, world_.node,
-        world_.process_of, std::bind_front(&Site::fenced, this), world_.loop_turned, rejoins});
+        world_.process_of, std::bind_front(&Site::fenced, this), world_.loop_turned,
+        [this] { crash(1 + random_.below(3 * kSecond_us), random_.chance(1, 2)); }, rejoins});
     world_.links.set_ends(world_.node, process_.get());
 }
 
