@@ -10,9 +10,5 @@ class Running(Cases.Running):
     count = 3
 
 
-class Upgrade(Cases.Upgrade):
-    count = 3
-
-
 if __name__ == "__main__":
     unittest.main()

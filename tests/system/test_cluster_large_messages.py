@@ -155,25 +155,14 @@ class Replicas(LargeCase):
         self.assertEqual(nodes[0].terminate(), 0)
         self.assert_stored(nodes[1])
 
-    def test_the_feature_level_and_the_memory_limit_lower_the_maximum(self):
+    def test_the_memory_limit_lowers_the_maximum(self):
         nodes = self.make({"limits.memory_high_water": "1GiB"})
-        nodes[2].options["cluster.feature_level"] = 5
         nodes.start()
-        client = self.client(nodes[0], "early")
-        self.assertEqual(client.connack.props["maximum_packet_size"], 3 * MIB)
-        client.send(wire.publish("t", LARGE)[:100])
+        client = self.client(nodes[0], "writer")
+        self.assertEqual(client.connack.props["maximum_packet_size"], 32 * MIB)
+        client.send(wire.publish("t", bytes(33 * MIB))[:100])
         self.assertEqual(client.expect(wire.DISCONNECT).code, 0x95)
         nodes[0].lines_since(0, "packets are limited to 32 MiB")
-        self.assertEqual(nodes[2].terminate(), 0)
-        del nodes[2].options["cluster.feature_level"]
-        nodes[2].launch()
-
-        def maximum():
-            with self.raw(nodes[0]) as late:
-                late.connect("")
-                return late.connack.props.get("maximum_packet_size")
-
-        wait_until(lambda: maximum() == 32 * MIB, "the maximum rises", 60)
 
 
 if __name__ == "__main__":

@@ -15,8 +15,6 @@ from lib.nodes import FORM_DEADLINE, Node, Nodes
 from lib.users import ctl
 from lib.wait import wait_until
 
-LEVEL = "cluster.feature_level"
-
 
 def names(broker):
     """Of the members, by id."""
@@ -45,8 +43,8 @@ class Names(unittest.TestCase):
         self.addCleanup(broker.stop)
         return broker
 
-    def first_of_a_cluster(self, options=None):
-        nodes = Nodes(1, {**OPTIONS, "node.loops": 1, "node.workers": 1, **(options or {})})
+    def first_of_a_cluster(self):
+        nodes = Nodes(1, {**OPTIONS, "node.loops": 1, "node.workers": 1})
         self.addCleanup(nodes.stop)
         nodes[0].seeds = []
         return nodes
@@ -71,16 +69,13 @@ class Names(unittest.TestCase):
         for name in "cellar", "node-1":
             self.assertEqual(ctl(broker, "node", "show", name)[0], 0, name)
 
-    def test_the_directory_of_a_release_is_renamed_unless_its_level_is_kept(self):
-        broker = self.alone({"node.name": "home", LEVEL: 3})
+    def test_the_directory_of_a_release_is_renamed(self):
+        broker = self.alone({"node.name": "home"})
         give_directory_of_node_1(broker)
-        self.assertEqual(names(broker.start()), ["node-1"])
-        del broker.options[LEVEL]
-        broker.restart_after_kill()
-        self.assertEqual(names(broker), ["home"])
+        self.assertEqual(names(broker.start()), ["home"])
 
-    def test_a_restored_node_has_its_name_at_any_feature_level(self):
-        nodes = self.first_of_a_cluster({LEVEL: 3})
+    def test_a_restored_node_has_its_name(self):
+        nodes = self.first_of_a_cluster()
         node = nodes[0]
         unpack("backup.tar.xz", node.home)
         subprocess.run([*node.command(), "--restore", "backup"], cwd=node.home, timeout=120,
@@ -89,16 +84,9 @@ class Names(unittest.TestCase):
         self.assertEqual(names(node), ["n1"])
 
     def test_node_1_of_a_cluster_is_renamed_after_the_upgrade_and_replaced_under_its_name(self):
-        nodes = self.first_of_a_cluster({LEVEL: 4})
+        nodes = self.first_of_a_cluster()
         give_directory_of_node_1(nodes[0])
         self.grow_to_three(nodes.start())
-        for node in list(nodes):
-            self.assertEqual(names(nodes[0])[0], "node-1", "an old node is still a member")
-            self.assertEqual(node.terminate(), 0)
-            del node.options[LEVEL]
-            node.launch()
-            nodes.await_ready()
-        del nodes.options[LEVEL]
         wait_until(lambda: all(names(node)[0] == "n1" for node in nodes), "it is renamed")
 
         lost = nodes[0]

@@ -94,15 +94,6 @@ class LastingErrorsAlone(RepairCase):
         assert_queued(self, node, FIRST, self.queued[FIRST])
 
 
-class BelowLevel17(RepairCase):
-    options = {"cluster.feature_level": 16}
-
-    def test_a_repair_waits_for_the_same_check_and_takes_a_new_replica_id(self):
-        self.wait_beside_a_hung_node()
-        self.assert_healed(self.nodes[0], without=self.nodes[1])
-        self.assertGreater(logged(self.nodes[0], NEW_ID), 0)
-
-
 class Alone(RepairCase):
     count = 1
 

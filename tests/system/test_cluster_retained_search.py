@@ -87,20 +87,5 @@ class ShortQueues(SearchCase):
         self.assertEqual(self.topics(second, len(topics)), topics)
 
 
-class OlderLevel(SearchCase):
-    options = {**SearchCase.options, "cluster.feature_level": 11}
-
-    def test_every_shard_is_read_while_a_node_could_not_answer_a_survey(self):
-        self.retain([self.topic("old/state")])
-        for connect in (self.client, self.durable):
-            before = self.counted("pages")
-            reader = connect(self.nodes[1])
-            reader.subscribe(self.topic("old/#"), qos=1)
-            self.assertEqual(self.topics(reader, 1), {self.topic("old/state")})
-            wait_until(lambda before=before: self.counted("pages") >= before + SHARDS,
-                       "a page of every shard")
-        self.assertEqual(self.counted("surveys"), 0)
-
-
 if __name__ == "__main__":
     unittest.main()

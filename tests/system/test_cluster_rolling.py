@@ -5,7 +5,7 @@ A pause is a speed, so it is judged only where somebody says that the machine is
 
     QUORATE_GAP_SECONDS=1 /usr/bin/python3 tests/system/test_cluster_rolling.py
 
-With QUORATE_OLD_BIN, the server of an earlier version, they begin as that and it is an upgrade.
+With QUORATE_OLD_BIN, the server of the previous release, they begin as that and it is an upgrade.
 """
 
 import itertools
@@ -86,8 +86,6 @@ class RollingRestart(ClusterCase):
         return steps
 
     def test_nothing_is_lost_and_no_shard_pauses_for_longer_than_is_allowed(self):
-        if self.binary != BINARY:  # releases up to 0.4.0 are ready before their leaders spread
-            self.nodes.await_spread()
         load = self.enterContext(Workload(Site(self.nodes)))
         load.expect_faults()
         for n, (shard, topic) in enumerate(sorted(self.topics().items())):

@@ -8,7 +8,6 @@ from lib.case import quorate_only
 from lib.default_node import DefaultNode
 from lib.fixture_case import receive
 from lib.nodes import Nodes
-from lib.wait import wait_until
 
 DURABLE = {"clean": False, "props": {"session_expiry": 3600}}
 PATIENCE = 60
@@ -72,17 +71,6 @@ class Sizes(unittest.TestCase):
     def test_clean_publishers_on_192_loops(self):
         self.start(3, {"cluster.shards": 512, "node.loops": 64})
         self.assert_arrive(self.send_readings(700, 200) | self.send_wills())
-
-    def test_a_filter_that_is_full_at_level_15_counts_and_works_after_the_upgrade(self):
-        self.start(1, {"cluster.shards": 512, "cluster.feature_level": 15})
-        self.send_readings(1000, 100, **DURABLE)
-        node, = self.nodes
-        wait_until(lambda: node.metric("quorate_publish_dropped_total", reason="refused") > 10_000,
-                   "the drops are counted")
-        self.assertIn("below feature level 16", node.output())
-        del node.options["cluster.feature_level"]
-        node.restart_after_kill()
-        self.assert_arrive(self.send_wills())
 
     def test_connected_subscribers_get_all_large_wills_of_a_dead_node(self):
         self.start(3, {})

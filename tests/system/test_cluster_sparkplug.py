@@ -24,21 +24,5 @@ class FailOver(BacklogRule, SparkplugCase):
         self.assertEqual(self.certificate(self.dbirth), sp.birth(1))
 
 
-class BelowLevel8(SparkplugCase):
-    count = 3
-    options = {**SparkplugCase.options, "cluster.feature_level": 7}
-
-    def test_certificates_name_no_writer_and_connectors_cannot_decode(self):
-        older, newer = self.edge("older"), self.edge("newer")
-        self.certify(newer, self.nbirth, sp.birth(2))
-        self.certify(older, self.nbirth, sp.birth(1))
-        self.assertEqual(self.certificate(self.nbirth), sp.birth(1))
-        code, _, err = self.try_put({"sp": {
-            "from": "a", "queue": {"bytes": "1MiB"}, "decode": "sparkplug",
-            "http": {"url": "http://127.0.0.1:1/"}}})
-        self.assertEqual(code, 6, err)
-        self.assertIn("decode needs feature level 8", err)
-
-
 if __name__ == "__main__":
     unittest.main()

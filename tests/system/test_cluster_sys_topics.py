@@ -1,7 +1,6 @@
 """The statistics below `$SYS/broker/`, on three nodes; see lib/sys_cases.py."""
 
 import json
-import re
 import subprocess
 import unittest
 from pathlib import Path
@@ -15,8 +14,6 @@ from lib.nodes import Nodes
 from lib.sys_cases import EVERY_SECOND, PREFIX, STORED, SysTopics, Watcher
 from lib.users import ctl
 from lib.wait import wait_until
-
-NODE_TOPICS = STORED + 5  # with the health topics
 
 
 def stored_topics(node: Broker, topic: str = PREFIX + "#") -> list[str]:
@@ -35,31 +32,6 @@ class Values(ThreeNodes, SysTopics.Values):
         survivor.await_values({"clients/connected": 6})
         self.nodes[0].kill()
         survivor.await_values({"clients/connected": 4, "subscriptions/count": 6})
-
-
-class Upgrade(ThreeNodes):
-    def test_the_topics_of_nodes_are_stored_until_all_nodes_can_serve_them(self) -> None:
-        self.start({**EVERY_SECOND, "cluster.feature_level": 5})
-        wait_until(lambda: len(stored_topics(self.nodes[0], "$SYS/#")) == 3 * NODE_TOPICS,
-                   "values are stored")
-        before = self.first_values()
-        self.restart({"cluster.feature_level": 0})
-        wait_until(lambda: not stored_topics(self.nodes[0], "$SYS/#"), "the values are cleared")
-        self.assertEqual(self.first_values(), before)
-
-    def first_values(self) -> dict[str, str]:
-        """What a new subscriber gets as retained, without the numbers."""
-        return wait_until(self.replay, "a subscriber gets every value as retained")
-
-    def replay(self) -> dict[str, str]:
-        """Empty if a value was rewritten meanwhile: that one comes live instead."""
-        reader = self.client("reader")
-        reader.subscribe("$SYS/brokers/#")
-        values: dict[str, str] = {}
-        while len(values) < 3 * NODE_TOPICS and (message := reader.message()).retain:
-            values[message.topic] = re.sub(r"\d+", "N", message.payload.decode())
-        reader.close()
-        return values if len(values) == 3 * NODE_TOPICS else {}
 
 
 @quorate_only
@@ -81,6 +53,20 @@ class Restored(unittest.TestCase):
         alone.options.update(EVERY_SECOND)
         alone.restart_after_kill()
         wait_until(lambda: not stored_topics(alone), "the stored values are cleared")
+
+    def test_a_cluster_forgets_the_values_that_its_nodes_stored(self) -> None:
+        self.addCleanup(fixture_case.FixtureCase.doClassCleanups)
+        folder = fixture_case.FixtureCase.unpack("level5/three-nodes.tar.xz")
+        nodes = Nodes(3, {**OPTIONS, "mqtt.sys_interval": "never"})
+        self.addCleanup(nodes.stop)
+        for node in nodes:
+            node.data_dir = str(folder / f"n{node.number}")
+        self.assertTrue(stored_topics(nodes.start()[0], "$SYS/brokers/#"))
+        for node in nodes:
+            node.kill()
+            node.options.update(EVERY_SECOND)
+        nodes.start()
+        wait_until(lambda: not stored_topics(nodes[0], "$SYS/#"), "the stored values are cleared")
 
     def node_of_level_5(self) -> Broker:
         alone = Broker({**OPTIONS, "node.name": "n1", "mqtt.sys_interval": "never"})

@@ -5,7 +5,7 @@ import json
 import unittest
 
 from lib.cluster_case import ClusterCase
-from lib.ctl_case import CONFLICT, OK, PARTIAL
+from lib.ctl_case import OK, PARTIAL
 from lib.nodes import MOVE_DEADLINE
 from lib.topic_tree_cases import OPTIONS, TreeCases
 from lib.wait import wait_until
@@ -32,17 +32,6 @@ class Failing(ClusterCase):
         self.assertEqual([each["part"] for each in json.loads(out)["missing"]],
                          [f"shard-{at}" for at in range(4)])
         self.assertIn("no answer from shard-", err)
-
-
-class PreviousLevel(ClusterCase):
-    options = {"cluster.shards": 1, "cluster.feature_level": 7}
-    own = True
-
-    def test_it_is_refused_while_a_node_may_be_of_the_previous_release(self):
-        for words in ((), ("--watch", "1s")):
-            code, _, err = self.nodes[0].ctl("topic", "tree", *words)
-            self.assertEqual(code, CONFLICT, err)
-            self.assertIn("feature level 7, which does not support the topic tree", err)
 
 
 if __name__ == "__main__":

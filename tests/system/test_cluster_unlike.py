@@ -4,7 +4,8 @@
 import json
 import unittest
 
-from lib.ctl_case import CONFLICT, OK, CtlCase
+from lib.ctl_case import OK, CtlCase
+from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL
 from lib.nodes import FORM_DEADLINE, Nodes
 from lib.wait import wait_until
 
@@ -19,7 +20,7 @@ class Unlike(CtlCase):
         cls.addClassCleanup(nodes.stop)
         nodes[0].options.update({QUEUED: 10, "node.loops": 1})
         nodes[1].options.update({QUEUED: 20, "node.loops": 4})
-        nodes[2].options.update({QUEUED: 30, LEVEL: 1})
+        nodes[2].options.update({QUEUED: 30, LEVEL: FLOOR_LEVEL})
         cls._shared = nodes.start()
 
     def away(self, topic):
@@ -67,7 +68,10 @@ class Unlike(CtlCase):
                     reader.subscribe(self.topic("+"), qos=1)
                     self.assertCountEqual(self.payloads(reader.messages(len(sent))), sent)
 
-    def test_the_oldest_node_holds_a_feature_back_and_cannot_return_once_it_is_in_use(self):
+    def levels(self, nodes=(0, 1, 2)):
+        return {self.asked("cluster", "status", node=at)["feature_level"] for at in nodes}
+
+    def test_the_oldest_node_holds_the_level_back_and_cannot_return_once_it_has_risen(self):
         old, name = self.nodes[2], self.away(self.topic())
         readers = [self.client(node) for node in self.nodes]
         for reader in readers:
@@ -76,28 +80,27 @@ class Unlike(CtlCase):
             self.assertEqual(self.client(node).publish(self.topic(), str(node.number), 1).code, 0)
         for reader in readers:
             self.assertCountEqual(self.payloads(reader.messages(3)), ["1", "2", "3"])
-        for node in self.nodes:
-            code, _, err = node.ctl("queue", "purge", name, "--yes")
-            self.assertEqual(code, CONFLICT, err)
-            self.assertIn("feature level 1", err)
+        self.assertEqual(self.levels(), {FLOOR_LEVEL})
         self.doCleanups()  # a node that stops would send its clients away one by one
 
         self.assertEqual(old.terminate(), 0)
-        self.assertEqual(self.code("queue", "purge", name, "--yes"), CONFLICT, "it may come back")
+        self.nodes[0].await_down("n3")
+        self.assertEqual(self.levels((0, 1)), {FLOOR_LEVEL}, "it may come back")
         self.start_upgraded(old)
-        self.assertEqual(self.asked("queue", "purge", name, "--yes", node=2)["removed"], 3)
+        wait_until(lambda: self.levels() == {CURRENT_LEVEL}, "the level rises")
 
         self.assertEqual(old.terminate(), 0)
-        old.options[LEVEL] = 1
+        old.options[LEVEL] = FLOOR_LEVEL
         old.launch()
         wait_until(lambda: not old.is_running(), "it is refused", FORM_DEADLINE)
         old.join()
         self.assertEqual(old.process.returncode, 1)
         self.assertIn(f"does not support the required feature level (see {LEVEL})", old.output())
+        self.assertEqual(self.levels((0, 1)), {CURRENT_LEVEL})
         self.start_upgraded(old)
-        self.assertEqual(self.asked("session", "show", name, node=2)["queued"], 0)
+        self.assertEqual(self.asked("session", "show", name, node=2)["queued"], 3)
 
-        self.nodes.options = {**self.nodes.options, LEVEL: 1}
+        self.nodes.options = {**self.nodes.options, LEVEL: FLOOR_LEVEL}
         late = self.nodes.add()
         wait_until(lambda: not late.is_running(), "a newcomer is refused", FORM_DEADLINE)
         late.join()

@@ -20,7 +20,6 @@ from lib.workload.specs import UNPACED, Source
 ZONES = ("a", "a", "b", "b", "c", "c")
 SHARDS = 16
 OPTIONS = {**ROOM, "cluster.shards": SHARDS, "node.loops": 1, "node.workers": 1}
-LEVEL = "cluster.feature_level"
 
 
 def groups(node: Node) -> list[dict[str, Any]]:
@@ -33,8 +32,8 @@ def zones_of(node: Node) -> tuple[str, ...]:
 
 @quorate_only
 class Zones(LoadCase):
-    def six_nodes(self, zones: tuple[str, ...], options: dict[str, Any] | None = None) -> Nodes:
-        nodes = Nodes(6, {**OPTIONS, **(options or {})})
+    def six_nodes(self, zones: tuple[str, ...]) -> Nodes:
+        nodes = Nodes(6, OPTIONS)
         self.addCleanup(nodes.stop)
         for node, zone in zip(nodes, zones):
             node.options = {**node.options, "node.zone": zone}
@@ -103,19 +102,16 @@ class Zones(LoadCase):
         nodes.await_ready()
         self.await_spread(survivors[0])
 
-    def test_an_existing_cluster_moves_its_replicas_under_load_from_level_10_on(self) -> None:
-        nodes = self.six_nodes(("",) * 6, {LEVEL: 9})
-        founded = [sorted(each["voters"]) for each in groups(nodes[0])]
+    def test_an_existing_cluster_moves_its_replicas_under_load_when_it_gets_zones(self) -> None:
+        nodes = self.six_nodes(("",) * 6)
         self.assertNotIn("ZONE", nodes[0].ctl("node", "list")[1])
         rng = random.Random(2)
         self.begin(nodes, rng, 6)
         for node, zone in zip(nodes, ZONES):
-            self.assertEqual([sorted(each["voters"]) for each in groups(node)], founded)
-            self.assertEqual(zones_of(node), ("",) * 6)
             code, _, errors = node.ctl("node", "restart-safe", f"n{node.number}", "--wait")
             self.assertEqual(code, 0, errors)
             self.assertEqual(node.terminate(), 0)
-            node.options = {**node.options, "node.zone": zone, LEVEL: 0}
+            node.options = {**node.options, "node.zone": zone}
             node.start()
             nodes.await_ready()
         self.await_spread(nodes[0])

@@ -5,7 +5,7 @@ import subprocess
 import unittest
 
 from lib.connectors import Standalone
-from lib.dead_letter_cases import CONFLICT, UNAVAILABLE, LetterCase, QueueCases, SkipCases
+from lib.dead_letter_cases import UNAVAILABLE, LetterCase, QueueCases, SkipCases
 from lib.wait import wait_until
 
 
@@ -47,19 +47,6 @@ class OwnNode(LetterCase):
         self.define(self.lenient())
         self.ask("dead-letters", "redrive", self.name)
         self.assertEqual(self.arrived(2), ["one", "two"])
-
-    def test_below_their_feature_level_they_are_only_published(self):
-        self.nodes = [self.node({"cluster.feature_level": 10}).start()]
-        self.publisher, dead = self.client("sensor"), self.subscriber("dead")
-        code, _, err = self.try_put(self.definition(self.strict(), dead_letter_queue={}))
-        self.assertEqual(code, CONFLICT)
-        self.assertIn("dead_letter_queue needs feature level 11", err)
-        self.define(self.strict())
-        self.publish("in/a", b"bad")
-        self.assertEqual(dead.message().payload, b"bad")
-        self.await_status(dead_letters=1, dead_letters_kept=0, lag=0)
-        for verb in (("skip",), ("dead-letters", "list"), ("dead-letters", "redrive")):
-            self.assertEqual(self.ctl(*verb, self.name)[0], CONFLICT)
 
     def test_they_give_way_when_the_disk_budget_is_exceeded(self):
         self.nodes = [self.node({"limits.queue_disk_bytes": "4MiB"}).start()]

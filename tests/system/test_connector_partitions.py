@@ -10,9 +10,5 @@ class Running(Cases.Running):
     count = 1
 
 
-class Upgrade(Cases.Upgrade):
-    count = 1
-
-
 if __name__ == "__main__":
     unittest.main()

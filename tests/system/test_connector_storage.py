@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a standalone node stores of a connector: through a kill, in a backup, and below level 7."""
+"""What a standalone node stores of a connector: through a kill, and in a backup."""
 
 import datetime
 import subprocess
@@ -77,10 +77,8 @@ class Storage(unittest.TestCase):
         received = datetime.datetime.fromisoformat(record["received_at"])
         self.assertTrue(connected <= received <= queued, received)
 
-    def test_below_level_7_connectors_are_refused_and_so_are_their_client_ids(self):
-        node = self.node({"cluster.feature_level": 6, "auth.cluster_users": False}).start()
-        with self.assertRaisesRegex(AssertionError, "feature level 6, which does not support"):
-            stored.put(CTL, node, PART, self.webhook().url)
+    def test_no_client_may_take_the_id_of_a_connector(self):
+        node = self.node({"auth.cluster_users": False}).start()
         for version, code in ((5, 0x85), (4, 2)):
             with node.client(version) as client:
                 self.assertEqual(client.connect("$connector/a/0").code, code)

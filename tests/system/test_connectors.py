@@ -3,7 +3,7 @@
 
 import unittest
 
-from lib.connector_cases import CONFLICT, Mechanism
+from lib.connector_cases import Mechanism
 from lib.connectors import ConnectorCase, Standalone
 from lib.wait import wait_until
 
@@ -31,15 +31,6 @@ class OneNode(Mechanism, ConnectorCase):
         self.assertEqual({each.body[:1] for each in self.hook.await_accepted(9)}, {b"1"})
         self.assertEqual(wait_until(lambda: self.metric("dead_letters_total", self.name),
                                     "the dead letter is counted"), 1)
-
-    def test_a_lower_feature_level_refuses_them(self):
-        node = Standalone(1, {})
-        node.arguments += ["--set", "cluster.feature_level=6"]
-        self.addCleanup(node.stop)
-        self.nodes = [node.start()]
-        code, _, err = self.try_put({self.name: self.sink()})
-        self.assertEqual((code, "feature level 6" in err), (CONFLICT, True), err)
-        self.assertEqual(self.asked("list")["connectors"], [])
 
 
 if __name__ == "__main__":

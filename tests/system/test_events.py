@@ -13,7 +13,7 @@ from lib.case import quorate_only
 from lib.file_broker import FileBroker
 from lib.presence import EVENTS_ON, order_problems
 from lib.presence_cases import Presence, PresenceCase
-from lib.wait import DEADLINE, wait_until
+from lib.wait import DEADLINE
 
 
 def manual(pattern: str) -> list[str]:
@@ -94,22 +94,6 @@ class Options(unittest.TestCase):
             client.connect("device")
             self.assertEqual(client.subscribe("$events/online/+", "news").codes, [0x87, 0])
         self.assertNotIn("client_events_unprotected", broker.output())
-
-
-class OldLevel(PresenceCase):
-    own = True
-    options = {**EVENTS_ON, "cluster.feature_level": 12}
-
-    def test_the_options_wait_for_the_feature_level_and_say_so(self) -> None:
-        node = self.nodes[0]
-        self.client("before").disconnect()
-        wait_until(lambda: "client_events_unavailable" in node.output(), "the warning")
-        del node.options["cluster.feature_level"]
-        node.restart_after_kill()
-        self.client("after")
-        self.assert_outline("after", "connected")
-        self.assertEqual(self.monitor.of("before"), [])
-        self.assertEqual(node.output().count("client_events_unavailable"), 1)
 
 
 class Checker(unittest.TestCase):

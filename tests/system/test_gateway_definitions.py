@@ -1,31 +1,14 @@
 #!/usr/bin/python3
-"""Where OPC UA and BACnet are refused: below their feature level, and in a build without OPC UA."""
+"""A build without OPC UA refuses that gateway, and keeps the others."""
 
 import json
 import unittest
 
-from lib.build_options import NO_OPCUA, has_opcua, without_opcua
+from lib.build_options import without_opcua
 from lib.connectors import ConnectorCase
 from lib.fixture_gateways import definition
 
-WRONG, CONFLICT = 2, 6
-
-
-class BelowLevel15(ConnectorCase):
-    options = {"cluster.feature_level": 14}
-
-    def assert_refused(self, kind):
-        code, _, errors = self.try_put({"c": definition("plant", kind)})
-        self.assertEqual((code, "needs feature level 15" in errors), (CONFLICT, True), errors)
-        listed = json.loads(self.nodes[0].ctl("-o", "json", "connector", "list")[1])
-        self.assertEqual(listed["connectors"], [])
-
-    def test_bacnet_is_refused(self):
-        self.assert_refused("bacnet")
-
-    @unittest.skipUnless(has_opcua(), NO_OPCUA)
-    def test_opc_ua_is_refused(self):
-        self.assert_refused("opcua")
+WRONG = 2
 
 
 class WithoutOpcUa(ConnectorCase):

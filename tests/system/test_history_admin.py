@@ -168,14 +168,5 @@ class OneNode(HistoryAdminCase):
         self.assertEqual(replay.returncode, CONFLICT)
 
 
-class OlderLevel(HistoryAdminCase):
-    options = {"cluster.feature_level": 13}
-
-    def test_every_call_names_the_feature_level(self):
-        for words in (("list",), ("read", "h"), ("purge", "h", "--yes"),
-                      ("replay", "h", "--to", "c", "--yes")):
-            self.assert_refused(CONFLICT, "feature level 13", "history", *words)
-
-
 if __name__ == "__main__":
     unittest.main()

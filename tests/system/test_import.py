@@ -11,7 +11,9 @@ import unittest
 
 from lib import mosquitto_db as db
 from lib.broker import Broker
+from lib.feature_level import FLOOR_LEVEL, level_of_cluster
 from lib.import_cases import ImportCase, connect, run_import
+from lib.nodes import CTL
 from lib.users import ctl
 
 BAD_FILE, BAD_CONFIGURATION, BAD_DIRECTORY = 1, 2, 3
@@ -72,9 +74,10 @@ class RealFile(AloneCase):
         self.assert_refused(broker, "guest1", "bob")
 
     def test_a_lower_feature_level_is_kept(self):
-        broker = self.broker({"cluster.feature_level": 3, "cluster.shards": 1})
+        broker = self.broker({"cluster.feature_level": FLOOR_LEVEL, "cluster.shards": 1})
         self.imported(broker, self.data)
         self.check_everything([broker.start()])
+        self.assertEqual(level_of_cluster(CTL, broker), FLOOR_LEVEL)
 
 
 class CraftedFile(AloneCase):

@@ -35,12 +35,10 @@ class PlannedWills(unittest.TestCase):
         wait_until(lambda: broker.metric("quorate_wills_pending") == 0, "no will is pending")
         self.assertEqual(wills_heard(watcher, watcher), {})
 
-    def test_wills_are_published_at_once_by_default_and_below_feature_level_17(self):
-        for options in ({}, {"mqtt.planned_will_delay": "1h", "cluster.feature_level": 16}):
-            with self.subTest(options):
-                _, watcher = self.restart(options)
-                self.assertEqual({each.payload for each in watcher.messages(4)},
-                                 {b"d0", b"d1", b"d2", b"d3"})
+    def test_wills_are_published_at_once_by_default(self):
+        _, watcher = self.restart({})
+        self.assertEqual({each.payload for each in watcher.messages(4)},
+                         {b"d0", b"d1", b"d2", b"d3"})
 
 
 if __name__ == "__main__":

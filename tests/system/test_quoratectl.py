@@ -11,6 +11,7 @@ import tempfile
 import unittest
 
 from lib.broker import BINARY, Broker
+from lib.feature_level import CURRENT_LEVEL
 from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.ports import free_port
 
@@ -90,7 +91,7 @@ class Alone(unittest.TestCase):
         version = re.search(r"set\(QUORATE_VERSION (\S+)\)",
                             (root / "CMakeLists.txt").read_text())[1]
         level = json.loads(self.ctl("-o", "json", "version")[1])["feature_level"]
-        self.assertGreaterEqual(level, 13)
+        self.assertEqual(level, CURRENT_LEVEL)
         for name, program in (("quorate", BINARY), ("quoratectl", CTL)):
             done = subprocess.run([program, "--version"], capture_output=True, text=True,
                                   check=True, timeout=60)

@@ -9,6 +9,7 @@ import unittest
 
 from lib.case import quorate_only
 from lib.ctl_case import CONFLICT, DENIED, NOT_FOUND, OK, PARTIAL, UNAVAILABLE, USAGE, CtlCase
+from lib.feature_level import CURRENT_LEVEL
 from lib.file_broker import FileBroker
 from lib.ports import free_port
 from lib.users import hashed
@@ -250,7 +251,8 @@ class Alone(unittest.TestCase):
         before = descriptors()
         for _ in range(400):
             self.enterContext(socket.create_connection(("127.0.0.1", self.broker.admin_port)))
-        self.assertEqual(picked(self.broker, ".feature_level", "cluster", "status"), ["17"])
+        self.assertEqual(picked(self.broker, ".feature_level", "cluster", "status"),
+                         [str(CURRENT_LEVEL)])
         self.assertLess(descriptors(), before + 200)
 
     def test_what_is_no_yaml_is_not_taken_for_an_empty_document(self):

@@ -8,10 +8,11 @@ import unittest
 
 from lib.broker import Broker, command_line
 from lib.case import quorate_only
+from lib.feature_level import FLOOR_LEVEL
 from lib.nodes import Nodes
 from lib.recovery import assert_queued, fingerprint, kill_when_marked, newest_wal, queue_messages
 
-FAILURE, DIRECTORY_UNUSABLE = 1, 3
+FAILURE, BAD_CONFIGURATION, DIRECTORY_UNUSABLE = 1, 2, 3
 OPTIONS = {"cluster.shards": 2, "node.loops": 1, "node.workers": 2}
 
 
@@ -102,7 +103,10 @@ class Alone(RefusalCase):
 
     def test_a_configuration_that_does_not_fit(self):
         self.assert_refused(self.broker, "cluster.shards 2", **{"cluster.shards": 3})
-        self.assert_refused(self.broker, "feature level", FAILURE, **{"cluster.feature_level": 5})
+        self.assert_refused(self.broker, "feature level", FAILURE,
+                            **{"cluster.feature_level": FLOOR_LEVEL})
+        self.assert_refused(self.broker, "cluster.feature_level", BAD_CONFIGURATION,
+                            **{"cluster.feature_level": FLOOR_LEVEL - 1})
         other = Nodes(1, OPTIONS)
         self.addCleanup(other.stop)
         other.start()

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Definitions of rules and histories: refusals, loops, files, feature levels and metrics."""
+"""Definitions of rules and histories: refusals, loops, files and metrics."""
 
 import json
 import unittest
@@ -134,8 +134,8 @@ class Files(ConnectorCase):
     def write(self, definitions):
         return self.file("quorate.yaml", json.dumps({"connectors": definitions}))
 
-    def start(self, definitions, options):
-        node = Standalone(1, options)
+    def start(self, definitions):
+        node = Standalone(1, {})
         node.arguments += ["--config", self.write(definitions)]
         self.addCleanup(node.stop)
         self.nodes = [node.start()]
@@ -148,7 +148,7 @@ class Files(ConnectorCase):
         self.assertIn(f"{path}:1: connector a: loop: a -> b -> a", done.stdout)
 
     def test_a_reload_may_replace_a_rule_by_its_reverse_but_not_close_a_loop(self):
-        node = self.start({"a": rule("x", "y")}, {})
+        node = self.start({"a": rule("x", "y")})
         self.write({"b": rule("y", "x")})
         self.assertEqual(node.ctl("config", "reload")[0], 0)
         self.await_state("a", "paused")
@@ -158,20 +158,6 @@ class Files(ConnectorCase):
         node.ctl("config", "reload")
         wait_until(lambda: "loop: b -> c -> b" in node.output(), "the log names the loop")
         self.assertNotIn("z", self.ctl("show", "b", "--definition")[1])
-
-    def test_below_level_14_put_is_refused_and_a_file_waits(self):
-        node = self.start({"r": rule("x", "y"), "h": history("y")}, {"cluster.feature_level": 13})
-        wait_until(lambda: "needs feature level 14" in node.output(), "the log says why")
-        for each in (rule("x", "y"), history("x"), {**hook("x"), "sql": "SELECT 1 AS a"},
-                     hook("x", headers={"rest": "${topic[2..]}"})):
-            code, _, err = self.try_put({"c": each})
-            self.assertEqual((code, "needs feature level 14" in err), (CONFLICT, True), err)
-        self.assertEqual(self.try_put({"c": hook("x", headers={"a": "$${topic[2..]}"})})[0], 0)
-        node.terminate()
-        node.options["cluster.feature_level"] = 14
-        node.start()
-        self.await_state("r")
-        self.await_state("h")
 
 
 if __name__ == "__main__":

@@ -9,9 +9,8 @@ import subprocess
 import unittest
 
 from lib.ctl_case import CONFLICT
-from lib.feature_level import level_of_cluster
 from lib.history import HistoryCase, number_of, position_of
-from lib.nodes import CTL, Nodes
+from lib.nodes import Nodes
 from lib.postgres import Postgres
 from lib.wait import wait_until
 from lib.webhook import Webhook
@@ -233,18 +232,3 @@ class SoleMember(Returns, SnapshotCase):
 
     def start(self):
         self.nodes.start()
-
-
-class RisingLevel(Returns, Restarts, SnapshotCase):
-    """Only the first start is at level 15, where all starts give out the same prefix."""
-
-    options = {**SnapshotCase.options, "cluster.feature_level": 15}
-
-    def setUp(self):
-        super().setUp()
-        self.assertEqual(level_of_cluster(CTL, self.node), 15)
-        del self.node.options["cluster.feature_level"]
-
-    def start(self):
-        super().start()
-        wait_until(lambda: level_of_cluster(CTL, self.node) > 15, "the level rises")

@@ -73,12 +73,6 @@ class OwnBroker(TenantClients, unittest.TestCase):
         create_tenant(self.nodes, "acme", users=())
         self.client(None)
 
-    def test_tenants_need_feature_level_17(self):
-        broker = self.start({"cluster.feature_level": 16})
-        for done in (ctl(broker, "tenant", "create", "acme"),
-                     ctl(broker, "acl", "put", "x", given="rules: [{allow: all, tenant: acme}]")):
-            self.assertIn("feature level 17", done[2])
-
     def test_the_hook_is_asked_about_a_tenants_own_names(self):
         def answer(request):
             if request.path == "/acl":

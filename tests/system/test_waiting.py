@@ -11,10 +11,9 @@ from datetime import datetime
 from lib.connectors import Standalone
 from lib.shared_rights_cases import RightsCase
 from lib.tenants import add_users
-from lib.users import ctl
 from lib.wait import wait_until
-from lib.waiting_cases import (CONFLICT, OVER_QUOTA, CommandCases, DelayedCases, HookCases,
-                               QueueCases, WaitingCase)
+from lib.waiting_cases import (OVER_QUOTA, CommandCases, DelayedCases, HookCases, QueueCases,
+                               WaitingCase)
 
 
 class OneNode(QueueCases, CommandCases, DelayedCases, WaitingCase):
@@ -106,25 +105,6 @@ class Defaults(WaitingCase):
             if rules:
                 self.told("acl", "put", "rules", given=json.dumps({"rules": rules}))
             self.assertEqual(self.command("pump")[0], 403)
-
-
-class BelowLevel17(WaitingCase):
-    options = {"cluster.feature_level": 16}
-
-    @staticmethod
-    def populate(nodes):
-        add_users(nodes, None, "backend")
-
-    def test_each_is_refused_with_its_cause(self):
-        self.refused(CONFLICT, "feature level 17", "queue", "create", "a", "b")
-        self.assertIn("feature level 17", ctl(self.nodes[0], "acl", "put", "x",
-                                              given="rules: [{allow: command}]")[2])
-        for status, body in self.post(topic="a", delay=1), self.command("pump"):
-            self.assertEqual(status, 501)
-            self.assertIn("feature level 17", body["error"])
-        answer = self.client(None).publish("$delayed/1/a", qos=1)
-        self.assertEqual(answer.code, 0x80)
-        self.assertIn("feature level 17", answer.props["reason_string"])
 
 
 class Limits(WaitingCase):

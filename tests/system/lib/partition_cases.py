@@ -6,13 +6,12 @@ import os
 import unittest
 from typing import Any, Callable
 
-from lib.connector_cases import CONFLICT, USAGE
+from lib.connector_cases import USAGE
 from lib.connectors import ConnectorCase
 from lib.nodes import MOVE_DEADLINE
 from lib.wait import let_pass, wait_until
 from lib.webhook import Request, Webhook
 
-LEVEL = "cluster.feature_level"
 TOPICS = 48
 # The problem appears after a minute.
 AWAIT_PROBLEM = bool(os.environ.get("QUORATE_AWAIT_SATURATION"))
@@ -57,14 +56,6 @@ class Cases:
                        MOVE_DEADLINE)
             self.assertEqual(sorted(numbers(), key=lambda number: number % TOPICS),
                              sorted(range(count), key=lambda number: number % TOPICS))
-
-        def restart(self, level: int) -> None:
-            for node in self.nodes:
-                node.kill()
-                node.options[LEVEL] = level
-                node.launch()
-                for each in self.nodes:
-                    each.await_ready()
 
     class Running(Partitions):
         def test_each_message_goes_only_to_the_shard_of_its_partition(self) -> None:
@@ -154,23 +145,3 @@ class Cases:
                         if each["code"] == "connector_saturated"]
             self.saturate(advice, 180)
             self.assertIn("higher `partitions`", advice()[0])
-
-    class Upgrade(Partitions):
-        own = True
-        options = {LEVEL: 11}
-
-        def test_stored_routes_get_selectors_and_more_partitions_wait_for_the_level(self) -> None:
-            code, _, err = self.try_put({"wide": self.sink(partitions=17)})
-            self.assertEqual((code, "partitions above 16 needs feature level 12" in err),
-                             (CONFLICT, True), err)
-            self.put({"old": self.sink(partitions=16)})
-            self.assertEqual(self.ctl("pause", "old")[0], 0)
-            wait_until(lambda: self.routes("p/0") > 1, "all shards get it", MOVE_DEADLINE)
-            self.publish(range(TOPICS))
-            self.restart(0)
-            wait_until(lambda: self.routes("p/0") == self.routes("p/1") == 1,
-                       "the routes have selectors", MOVE_DEADLINE)
-            self.publish(range(TOPICS, 2 * TOPICS))
-            self.assertEqual(self.ctl("resume", "old")[0], 0)
-            self.await_arrived(2 * TOPICS)
-            self.put({"wide": self.sink("other", partitions=17)})

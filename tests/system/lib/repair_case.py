@@ -24,21 +24,15 @@ def logged(node, event):
 @quorate_only
 class RepairCase(unittest.TestCase):
     count = 3
-    options = {}
 
     def setUp(self):
-        self.nodes = DefaultNodes(self.count, {"cluster.shards": SHARDS, **self.options},
-                                  UnreadableNode)
+        self.nodes = DefaultNodes(self.count, {"cluster.shards": SHARDS}, UnreadableNode)
         self.addCleanup(self.nodes.stop)
-        self.prepare()
         self.nodes.start()
         self.queued = {name: queue_messages(self, self.nodes[0], name, 100)
                        for name in (FIRST, SECOND)}
         self.nodes.await_ctl("raft", "hash")
         self.nodes.await_ctl("raft", "snapshot")
-
-    def prepare(self):
-        """Before the nodes start."""
 
     def flip(self, node, name):
         return flip_in(node, "state/*.sst", self.queued[name][50])
