@@ -11,6 +11,7 @@ from lib import mqtt_wire as wire
 from lib.cluster_case import ClusterCase
 from lib.console_http import ConsoleClient
 from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.ports import free_port, reserve_beside
 from lib.wait import DEADLINE, wait_until
 
 REJOINS = "quorate_node_rejoins_total"
@@ -77,10 +78,15 @@ class Rejoin(ClusterCase):
         with open(acl, "w", encoding="ascii") as out:
             out.write("topic readwrite open/#\n")
         self.assertEqual(node.terminate(), 0)
+        node.ports["sn"] = free_port()
         node.options = {**node.options, "auth.acl": acl, "console.listen": "127.0.0.1:0",
-                        "listeners": [*node.listeners(), "mqttsn://127.0.0.1:0"]}
-        node.launch()
+                        "listeners": [*node.listeners(), "ws://127.0.0.1:0",
+                                      f"mqttsn://127.0.0.1:{node.ports['sn']}"]}
+        node.start()
         self.nodes.await_ready()
+        chosen = re.findall(r"ws://127.0.0.1:(\d+)", node.output())[0]
+        node.ports["ws"] = reserve_beside(int(chosen))
+        reserve_beside(node.console_port)
         self.assertEqual(node.ctl("config", "set", "mqtt.server_keep_alive=7s")[0], 0)
         token = json.loads(node.ctl("-o", "json", "token", "issue", "t", "--role", "read")[1])
         os.remove(acl)
@@ -89,7 +95,9 @@ class Rejoin(ClusterCase):
         self.assertEqual(client.connack.props["server_keep_alive"], 7)
         self.assertLess(client.publish("open/t", "x", 1).code, 0x80)
         self.assertEqual(client.publish("closed/t", "x", 1).code, 0x87)
-        port = int(re.findall(r"mqttsn://127.0.0.1:(\d+)", node.output())[0])
+        with node.client(transport_name="ws") as browser:
+            self.assertEqual(browser.connect("browser").code, 0)
+        port = node.ports["sn"]
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as device:
             device.settimeout(DEADLINE)
             device.sendto(b"\x07\x04\x04\x01\x00\x3ca", ("127.0.0.1", port))  # MQTT-SN's CONNECT

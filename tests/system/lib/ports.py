@@ -10,6 +10,7 @@ For TCP that socket does not listen: a server with SO_REUSEADDR binds beside it,
 server a connection is refused. For UDP no server can, so it must go just before the server starts.
 """
 
+import atexit
 import contextlib
 import itertools
 import random
@@ -56,6 +57,16 @@ def reserve(port):
     return holder is not None
 
 
+def reserve_beside(port):
+    """A TCP port that a node was given for port 0, and has now. It binds it again for a rejoin."""
+    holder = socket.socket()
+    for option in socket.SO_REUSEADDR, socket.SO_REUSEPORT:
+        holder.setsockopt(socket.SOL_SOCKET, option, 1)
+    holder.bind(("127.0.0.1", port))
+    _holders[port, socket.SOCK_STREAM] = holder
+    return port
+
+
 def reserve_udp(*ports):
     """Those of these ports that no server has, until `release_udp`."""
     for port in ports:
@@ -68,6 +79,13 @@ def release(*ports, kinds=(socket.SOCK_STREAM, socket.SOCK_DGRAM)):
     for key in itertools.product(ports, kinds):
         if holder := _holders.pop(key, None):
             holder.close()
+
+
+@atexit.register
+def close_all():
+    """Python would otherwise warn of each socket."""
+    for holder in (*_guards, *_holders.values()):
+        holder.close()
 
 
 def release_udp(*ports):
