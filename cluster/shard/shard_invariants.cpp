@@ -19,6 +19,7 @@ class ShardInvariants {
     explicit ShardInvariants(const ShardState& state) : shard_(*state.impl_) {}
 
     Status check() {
+        references_.reserve(shard_.queued_messages_ + shard_.bodies_.size());
         shard_.sessions_.for_each([this](const Session& each) { check_session(each); });
         check_totals();
         check_filters();
@@ -64,10 +65,15 @@ class ShardInvariants {
     }
 
     void require(bool holds, const char* otherwise) {
-        if (holds || !status_.ok()) return;
+        if (!holds) [[unlikely]]
+            fail(otherwise);
+    }
+
+    void fail(const char* rule) {
+        if (!status_.ok()) return;
         std::string text(kind_);
         if (!name_.empty()) text.append(" ").append(name_);
-        status_ = Error{ErrorCode::Corrupt, text.append(": ").append(otherwise)};
+        status_ = Error{ErrorCode::Corrupt, text.append(": ").append(rule)};
     }
 
     void expect_timer(ClusterTime at, TimerKind kind, uint64_t id) {
@@ -446,7 +452,7 @@ class ShardInvariants {
         for (const auto& [id, hold] : shard_.holds_.holds_) {
             const Session* session = shard_.sessions_.find(id);
             if (session == nullptr || !session->durable || session->durable->replays.empty())
-                return require(false, "one has outlived its replays");
+                return fail("one has outlived its replays");
             require(
                 hold.held.empty() || (session->attached() && session->purge_at != ClusterTime()),
                 "messages are held without a connection or a timer");
@@ -584,8 +590,9 @@ class ShardInvariants {
         uint64_t bytes = 0;
         for (auto at = references_.begin(); at != references_.end(); ++bodies) {
             const auto found = store.bodies_.find(at->value());
-            if (found == store.bodies_.end()) return require(false, "one that is in use is gone");
-            const auto end = std::upper_bound(at, references_.end(), *at);
+            if (found == store.bodies_.end()) return fail("one that is in use is gone");
+            const auto end =
+                std::find_if(at, references_.end(), [at](BodyId id) { return id != *at; });
             require(std::cmp_equal(end - at, found->second.references),
                     "the references to one are miscounted");
             bytes += found->second.bytes;

@@ -50,8 +50,8 @@ void ShardState::Impl::list_parts(SharedGroup& group) {
         ++members[part_of(member, identity_.shard, identity_.layout)];
     const std::size_t unmade =
         std::erase_if(members, [&](const auto& part) { return !has_part(group, part.first); });
-    // From feature level 16, the first parts are listed all at once. With only some of them, a hash
-    // strategy would choose other members for a while, and break the order (G15).
+    // The first parts are listed all at once. With only some of them, a hash strategy would
+    // choose other members for a while, and break the order (G15).
     if (unmade > 0 && group.parts.empty() && options_.has(ShardRules::LayoutBounds)) return;
     set_parts(group, GroupParts(members));
 }

@@ -23,6 +23,7 @@
 #include "proto/mqtt/message.h"
 #include "proto/mqtt/topic.h"
 #include "storage/memory_stores.h"
+#include "tests/unit/shard/invariants.h"
 #include "tests/unit/shard/random_commands.h"
 
 namespace {
@@ -35,6 +36,9 @@ constexpr uint8_t kSpreadChoice = 20;
 constexpr uint8_t kEventsChoice = 21;   // the same for those of client events
 constexpr uint8_t kRulesChoice = 22;    // and of rules and histories
 constexpr uint8_t kWaitingChoice = 24;  // and of queues, commands and delayed messages
+constexpr uint8_t kBudgetsChoice = 29;  // and of flow control
+// The shard begins as one of 0.1.0, and the bytes choose the rules of each SetLimits.
+constexpr uint8_t kOldRulesChoice = 30;
 
 ShardState::Identity identity() {
     ShardState::Identity out;
@@ -42,8 +46,9 @@ ShardState::Identity identity() {
     return out;
 }
 
-ShardOptions options() {
+ShardOptions options(uint8_t extras = 0) {
     ShardOptions out;
+    if (extras == kOldRulesChoice) out.rules = ShardRules::Original;
     out.queue_messages_max = 8;
     out.step_limit = 3;
     out.events_pending_max = 16;
@@ -51,14 +56,20 @@ ShardOptions options() {
     return out;
 }
 
-void apply(ShardState& state, storage::MemoryStateStore& store, uint64_t now,
-           std::string_view command) {
+void apply_unchecked(ShardState& state, storage::MemoryStateStore& store, uint64_t now,
+                     std::string_view command) {
     storage::StateBatch batch;
     Actions actions;
     state.begin_entry(now % 7 == 0 ? std::nullopt : std::optional(now * now % 100'000));
     state.apply(ClusterTime(now), command, batch, actions).ignore_because("any bytes are allowed");
     state.end_entry(batch);
     ASSERT(store.write(batch).ok(), "a store in memory");
+}
+
+void apply(ShardState& state, storage::MemoryStateStore& store, uint64_t now,
+           std::string_view command) {
+    apply_unchecked(state, store, now, command);
+    testing::assert_invariants(state);
 }
 
 void read_everything(const ShardState& state, const storage::StateStore& store) {
@@ -85,9 +96,12 @@ void read_everything(const ShardState& state, const storage::StateStore& store) 
 
 // Whatever was applied, a restart finds the same state.
 void check_restart(const ShardState& state, const storage::MemoryStateStore& store) {
-    ShardState again(identity(), options());
+    ShardOptions same = options();
+    same.rules = state.limits().rules;
+    ShardState again(identity(), same);
     ASSERT(again.load(store).ok(), "what was written is read");
     ASSERT(again.digest() == state.digest(), "what was written is what was meant");
+    testing::assert_invariants(again);
     read_everything(state, store);
 }
 
@@ -151,17 +165,23 @@ testing::RandomCommands plausible_commands(RecordReader& in, uint8_t extras) {
     if (extras == kEventsChoice) commands.add_events();
     if (extras == kRulesChoice) commands.add_rules();
     if (extras == kWaitingChoice) commands.add_waiting();
+    if (extras == kBudgetsChoice) commands.add_budgets();
     return commands;
+}
+
+ShardRules some_rules(RecordReader& in) {
+    return static_cast<ShardRules>(in.u8() % (static_cast<unsigned>(kShardRules) + 1));
 }
 
 void run_plausible(RecordReader& in, uint8_t extras) {
     storage::MemoryStateStore store;
-    ShardState state(identity(), options());
+    ShardState state(identity(), options(extras));
     ASSERT(state.load(store).ok(), "an empty store");
     testing::RandomCommands commands = plausible_commands(in, extras);
     uint64_t now = 1;
     while (!in.rest().empty()) {
         now += in.u8() * 10U;
+        if (extras == kOldRulesChoice) commands.set_shard_rules(some_rules(in));
         apply(state, store, now, commands.next());
     }
     check_restart(state, store);
@@ -183,7 +203,7 @@ void damage(RecordReader& in, std::string& command) {
 
 void run_damaged(RecordReader& in, uint8_t extras) {
     storage::MemoryStateStore store;
-    ShardState state(identity(), options());
+    ShardState state(identity(), options(extras));
     ASSERT(state.load(store).ok(), "an empty store");
     testing::RandomCommands commands = plausible_commands(in, extras);
     uint64_t now = 1;
@@ -235,8 +255,6 @@ const storage::MemoryStateStore& sound() {
         attach.session_expiry_s = 10;
         attach.will = WillRequest{message, 1};
         ShardLimits newest = options();
-        newest.flow_control = newest.level9 = newest.level12 = newest.level16 = newest.isolation =
-            newest.prompt_removal = true;
         Attach partition = attach;
         partition.client_id = "p";
         partition.queue_limits = {8, 1U << 20U, QueuePolicy::Reject, 1, 3};
@@ -324,10 +342,10 @@ void run_record(RecordReader& in) {
     CommandHeader header;
     header.lane.lane_class = LaneClass::Leader;
     encode_command(command, header, Tick{});
-    apply(state, store, 1U << 30U, command);
+    apply_unchecked(state, store, 1U << 30U, command);
     command.clear();
     encode_command(command, header, NodeDown{make_incarnation(NodeId(1), 1)});
-    apply(state, store, 1U << 30U, command);
+    apply_unchecked(state, store, 1U << 30U, command);
     read_everything(state, store);
 }
 
@@ -338,6 +356,7 @@ void run_stages(RecordReader in) {
     const auto apply_meta = [&](const std::string& command) {
         storage::StateBatch batch;
         if (meta.apply(command, batch).ok()) ASSERT(store.write(batch).ok(), "a store in memory");
+        testing::assert_invariants(meta);
     };
     FormCluster form{1, {1, 0}, 1, {{"n", "a"}}, {}};
     for (const GroupId group : {kMetaGroup, kWildcardsGroup, group_of(ShardId(0))})
@@ -348,7 +367,7 @@ void run_stages(RecordReader in) {
         encode_meta_command(command, 1, body);
         apply_meta(command);
     }
-    ASSERT(allows(meta.cluster().feature_level, Feature::StagedChanges), "the cluster is formed");
+    ASSERT(meta.cluster().feature_level == kFeatureLevel, "the cluster is formed");
     while (in.rest().size() >= 4) {
         const uint8_t kind = in.u8() % 4;
         const uint64_t stage = in.u8() % 4;
@@ -368,8 +387,42 @@ void run_stages(RecordReader in) {
     ASSERT(meta.load(store).ok() && meta.digest() == digest, "stages and writers read back");
 }
 
+// Nodes of several releases come and go, and the level is raised among them. It never falls.
+void run_levels(RecordReader in) {
+    MetaState meta;
+    auto apply_meta = [&meta, token = uint64_t{0}](const MetaCommandBody& body) mutable {
+        std::string command;
+        encode_meta_command(command, ++token, body);
+        storage::StateBatch batch;
+        const uint32_t level = meta.cluster().feature_level;
+        ASSERT(meta.apply(command, batch).ok(), "a command is answered");
+        ASSERT(meta.cluster().feature_level >= level, "the level never falls");
+        testing::assert_invariants(meta);
+    };
+    FormCluster form{1, {1, 0}, 1, {{"a", "a"}, {"b", "b"}, {"c", "c"}}, {}};
+    for (const GroupId group : {kMetaGroup, kWildcardsGroup, group_of(ShardId(0))})
+        form.groups.push_back({group, {NodeId(1)}, {}});
+    apply_meta(form);
+    for (unsigned step = 0; step < 64 && !in.rest().empty(); ++step) {
+        const NodeId node(1U + in.u8() % 6U);
+        const std::string name(1, static_cast<char>('a' + in.u8() % 4));
+        const uint32_t level = in.u8() % 2 == 0 ? kFeatureLevel : 1U + in.u8() % kFeatureLevel;
+        const MetaCommandBody bodies[] = {
+            StartNode{node, name, level},
+            RaiseLevel{},
+            JoinNode{name, name},
+            IncarnationDown{make_incarnation(node, 1U + in.u8() % 3U)},
+            DecommissionNode{node, "", true},
+            UndrainNode{node},
+            NodeGone{node},
+            ForgetNode{node}};
+        apply_meta(bodies[in.u8() % std::size(bodies)]);
+    }
+}
+
 void run_meta(RecordReader& in) {
     run_stages(in);
+    run_levels(in);
     storage::MemoryStateStore store;
     storage::StateBatch batch;
     // Two records of any kind; 7 is a part of a stage.
@@ -394,6 +447,7 @@ void run_meta(RecordReader& in) {
     }
     MetaState commanded;
     (void)commanded.apply(in.rest(), batch);
+    testing::assert_invariants(commanded);
 }
 
 }  // namespace

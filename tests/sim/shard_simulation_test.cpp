@@ -20,7 +20,7 @@ DiskSimulationOptions options_of(uint64_t seed, ShardWorlds& worlds) {
 uint64_t noticed_by_clients(uint64_t seeds, Mutant mutant, ShardMutant shard_mutant) {
     uint64_t found = 0;
     for (uint64_t seed = 1; seed <= seeds; ++seed) {
-        ShardWorlds worlds(shard_mutant);
+        ShardWorlds worlds(seed, shard_mutant);
         DiskSimulationOptions options = options_of(seed, worlds);
         options.mutant = mutant;
         options.observe = false;
@@ -36,7 +36,7 @@ TEST_CASE("no crash breaks a promise of a shard to its clients", "[M1][M2][M3][M
     uint64_t lost = 0;
     uint64_t cuts = 0;
     for (uint64_t seed = 1; seed <= rounds(60); ++seed) {
-        ShardWorlds worlds;
+        ShardWorlds worlds(seed);
         const DiskSimulationResult result = simulate_disk(options_of(seed, worlds));
         INFO("quorate-sim --layer shard --seed " << seed << " --trace, step " << result.step);
         REQUIRE(result.violation == "");
@@ -78,8 +78,8 @@ TEST_CASE("no crash breaks a promise of a shard to its clients", "[M1][M2][M3][M
 
 TEST_CASE("a run with a shard is the same each time") {
     for (const uint64_t seed : {5U, 99U}) {
-        ShardWorlds first;
-        ShardWorlds second;
+        ShardWorlds first(seed);
+        ShardWorlds second(seed);
         CHECK(simulate_disk(options_of(seed, first)).trace_hash ==
               simulate_disk(options_of(seed, second)).trace_hash);
     }

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "cluster/topics/state_key.h"
+#include "tests/unit/shard/first_rules.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim {
 namespace {
@@ -20,9 +22,11 @@ using cluster::OutboxTarget;
 using cluster::ShardState;
 
 constexpr uint32_t kOutboxWindow = 8;
+constexpr uint64_t kUpgradeOneIn = 500;  // of the commands under old rules
 
-cluster::ShardOptions shard_options() {
+cluster::ShardOptions shard_options(cluster::ShardRules rules) {
     cluster::ShardOptions options;
+    options.rules = rules;
     // Small, so that steps end in the middle and bodies are read from the store.
     options.step_limit = 2;
     options.tail_cache_bytes = 256;
@@ -46,8 +50,8 @@ std::optional<Family> forgotten(ShardMutant mutant) {
 
 class ShardSubject final : public Subject, private cluster::StateMachine {
   public:
-    ShardSubject(ShardWorld& world, ShardMutant mutant)
-        : world_(world), forgotten_(forgotten(mutant)) {}
+    ShardSubject(ShardWorld& world, cluster::ShardRules first_rules, ShardMutant mutant)
+        : world_(world), first_rules_(first_rules), forgotten_(forgotten(mutant)) {}
 
     void begin() override {
         const Incarnation ended = world_.incarnation();
@@ -60,10 +64,12 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
                                                           ClusterTime now) override {
         world_.observe_time(now.value());
         if (!world_.receive(*state_, now, random) || !world_.read_retained(*state_, now, random)) {
-            unreadable_ = true;
+            fault_ = "a state cannot be read";
         }
         drive_outbox(now);
         look_around(now);
+        if (state_->limits().rules < cluster::kShardRules && random.chance(1, kUpgradeOneIn))
+            propose(cluster::testing::upgrade_of(state_->limits()));
         if (!due_.empty() && (world_.closing() || random.chance(2, 3))) {
             std::string command = std::move(due_.front());
             due_.pop_front();
@@ -77,7 +83,7 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
     void close() override { world_.close(); }
     void judge() override { world_.judge(); }
     [[nodiscard]] std::string complaint() const override {
-        return unreadable_ ? "a state cannot be read" : world_.complaint();
+        return fault_.empty() ? world_.complaint() : fault_;
     }
     [[nodiscard]] uint64_t digest() const override { return state_->digest(); }
 
@@ -85,7 +91,7 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
     [[nodiscard]] Status load(storage::StateStore& store, LogIndex /*applied*/,
                               ClusterTime /*time*/) override {
         const ShardState::Identity identity{ShardId(0), cluster::ShardLayout{1, 0}};
-        state_ = std::make_unique<ShardState>(identity, shard_options());
+        state_ = std::make_unique<ShardState>(identity, shard_options(first_rules_));
         return state_->load(store);
     }
 
@@ -102,6 +108,7 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
         }
         state_->end_entry(into);
         if (forgotten_) leave_out(whole, batch);
+        if (!forgotten_ && fault_.empty()) fault_ = cluster::testing::broken_invariant(*state_);
         return commands.finished() ? Status() : Error{ErrorCode::Corrupt, "an entry"};
     }
 
@@ -200,6 +207,7 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
     }
 
     ShardWorld& world_;
+    const cluster::ShardRules first_rules_;
     const std::optional<Family> forgotten_;
     std::unique_ptr<ShardState> state_;
     Actions actions_;
@@ -211,14 +219,15 @@ class ShardSubject final : public Subject, private cluster::StateMachine {
     RouteSerial made_;
     bool owes_node_downs_ = false;
     bool ticking_ = false;
-    bool unreadable_ = false;
+    std::string fault_;
 };
 
 }  // namespace
 
 SubjectFactory ShardWorlds::factory() {
     return [this](GroupId group) -> std::unique_ptr<Subject> {
-        return std::make_unique<ShardSubject>(worlds_[group], mutant_);
+        return std::make_unique<ShardSubject>(worlds_[group], cluster::testing::first_rules(seed_),
+                                              mutant_);
     };
 }
 

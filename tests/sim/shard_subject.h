@@ -26,13 +26,15 @@ enum class ShardMutant : uint8_t {
 // The worlds of one simulation. *Thread*: the simulation's. *Owner*: who runs it; outlives it.
 class ShardWorlds {
   public:
-    explicit ShardWorlds(ShardMutant mutant = ShardMutant::None) : mutant_(mutant) {}
+    explicit ShardWorlds(uint64_t seed, ShardMutant mutant = ShardMutant::None)
+        : seed_(seed), mutant_(mutant) {}
 
     [[nodiscard]] SubjectFactory factory();
     // Sums over all shards.
     [[nodiscard]] ShardSimCounts counts() const;
 
   private:
+    const uint64_t seed_;  // decides the rules that the shards begin with
     const ShardMutant mutant_;
     std::map<GroupId, ShardWorld> worlds_;
 };

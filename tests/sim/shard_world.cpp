@@ -236,7 +236,6 @@ std::string ShardWorld::attach(Client& client, Random& random, ClusterTime now) 
     body.clean_start = clean;
     body.session_expiry_s = client.expiry_s;
     body.receive_maximum = static_cast<uint16_t>(1 + random.below(5));
-    client.receive_maximum = body.receive_maximum;
     body.will = cluster::WillRequest{message, static_cast<uint32_t>(will.delay_ms / 1000)};
     body.connection = {incarnation(client.front), LoopId(), static_cast<uint32_t>(client.index),
                        client.connections};

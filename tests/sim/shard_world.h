@@ -146,7 +146,6 @@ class ShardWorld {
         bool existed = false;
         bool must_clean = false;
         Incarnation wiped_by;  // it may still carry out a clean start that nobody waits for
-        uint16_t receive_maximum = 0;
         SessionId session;
         Epoch epoch;  // 0: not here
         uint64_t away_at = 0;

@@ -122,10 +122,10 @@ Status ShardWorld::receive(const cluster::ShardState& state, ClusterTime now, Ra
         if (client.link != Link::Here || client.front != front) continue;
         if (!closing_ && random.chance(1, 3)) continue;
         if (!view || view->epoch != client.epoch) continue;
-        const uint64_t end = view->first_unacked.value() + client.receive_maximum;
+        const MessageNumber last = state.queue_status(client.session).value().window_end;
         Status read = state.read_queue(client.session, MessageNumber(client.next), kReadAtOnce,
                                        UINT64_MAX, now, [&](const cluster::QueueEntryView& entry) {
-                                           if (entry.number.value() >= end) return false;
+                                           if (entry.number > last) return false;
                                            take(client, entry);
                                            client.next = entry.number.value() + 1;
                                            return complaint_.empty();

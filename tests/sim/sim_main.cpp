@@ -33,7 +33,7 @@ int run_on_disk(const std::string& layer, uint64_t seed, uint64_t seeds, uint32_
                 bool trace) {
     uint64_t failed = 0;
     for (uint64_t i = 0; i < seeds; ++i) {
-        quorate::sim::ShardWorlds worlds;
+        quorate::sim::ShardWorlds worlds(seed + i);
         quorate::sim::DiskSimulationOptions options;
         options.seed = seed + i;
         options.steps = steps;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "tests/unit/shard/invariants.h"
+
 namespace quorate::sim::bridges {
 namespace {
 
@@ -43,6 +45,7 @@ cluster::Answer LocalShard::apply(const cluster::CommandBody& body) {
     cluster::Actions actions;
     const Status applied = state_.apply(kShardTime, command, batch, actions);
     state_.end_entry(batch);
+    cluster::testing::assert_invariants(state_);
     const Status written = store_.write(batch);
     ASSERT(applied.ok() && written.ok(), "the command is well-formed");
     return actions.answers.empty() ? cluster::Answer{} : actions.answers.back();

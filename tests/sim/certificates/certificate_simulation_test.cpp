@@ -13,6 +13,7 @@
 #include "tests/sim/disk_simulation.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/mutant_case.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim {
 namespace {
@@ -108,6 +109,7 @@ class CertificateSubject final : public Subject, private cluster::StateMachine {
                 return done;
         }
         state_->end_entry(batch);
+        cluster::testing::assert_invariants(*state_);
         for (const cluster::Answer& answer : actions.answers)
             check(answer);
         return {};

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "proto/base/hash.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim {
 namespace {
@@ -49,7 +50,6 @@ class PartitionSubject final : public Subject, private cluster::StateMachine {
     [[nodiscard]] Status load(storage::StateStore& store, LogIndex /*applied*/,
                               ClusterTime /*time*/) override {
         cluster::ShardOptions options;
-        options.flow_control = true;
         options.tail_cache_bytes = 256;
         state_ = std::make_unique<ShardState>(ShardState::Identity{ShardId(0), {1, 0}}, options);
         return state_->load(store);
@@ -62,6 +62,7 @@ class PartitionSubject final : public Subject, private cluster::StateMachine {
                 return done;
         }
         state_->end_entry(batch);
+        cluster::testing::assert_invariants(*state_);
         return {};
     }
     void applied(LogIndex /*index*/) override {

@@ -9,6 +9,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/meta_state.h"
 #include "proto/base/hash.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim {
 namespace {
@@ -31,7 +32,7 @@ class RecordSubject final : public Subject, private cluster::StateMachine {
                  {cluster::kMetaGroup, cluster::kWildcardsGroup, cluster::group_of(ShardId(0))})
                 form.groups.push_back({group, {NodeId(1)}, {}});
             cluster::encode_meta_command(command, kSetUpToken, form);
-        } else if (!allows(state_.cluster().feature_level, cluster::Feature::Connectors)) {
+        } else if (!state_.node(NodeId(1))->up()) {
             cluster::encode_meta_command(command, kSetUpToken, cluster::StartNode{NodeId(1), ""});
         } else {
             const std::string read = record();
@@ -72,6 +73,7 @@ class RecordSubject final : public Subject, private cluster::StateMachine {
             if (!answer.ok()) return answer.error();
             if (answer->token != kSetUpToken) answers_.push_back(*answer);
         }
+        if (complaint_.empty()) complaint_ = cluster::testing::broken_invariant(state_);
         return {};
     }
     void applied(LogIndex /*index*/) override {

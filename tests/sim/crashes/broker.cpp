@@ -6,6 +6,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/assert.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim::crashes {
 namespace {
@@ -141,6 +142,7 @@ Status Broker::apply(const cluster::CommandEntry& entry, storage::StateBatch& ba
         if (Status done = shard_->apply(entry.time, *command, into, actions_); !done) return done;
     }
     shard_->end_entry(into);
+    if (mistake_ == Mistake::None) cluster::testing::assert_invariants(*shard_);
     whole.for_each([&](const storage::StateChange& change) {
         if (static_cast<Family>(change.key.front()) == *left_out) return;
         if (change.op == storage::StateOp::Put) batch.put(change.key, change.value);

@@ -191,11 +191,11 @@ void Story::receive() {
     if (link_ != Link::Here) return;
     const auto view = broker_.state().session(session_);
     if (!view || view->epoch != epoch_) return complain("G7: the connection is not the holder");
-    const uint64_t end = view->first_unacked.value() + kReceiveMaximum;
+    const MessageNumber last = broker_.state().queue_status(session_).value().window_end;
     const Status read =
         broker_.state().read_queue(session_, MessageNumber(next_), UINT32_MAX, UINT64_MAX,
                                    broker_.time(), [&](const cluster::QueueEntryView& entry) {
-                                       if (entry.number.value() >= end) return false;
+                                       if (entry.number > last) return false;
                                        take(entry);
                                        next_ = entry.number.value() + 1;
                                        return true;

@@ -57,7 +57,7 @@ void EventWorld::commit(const std::string& command, Actions& first) {
         if (random_.chance(1, 10)) replicas_.elect();
         if (random_.chance(1, 10)) (void)replicas_.crash_a_replica();
     }
-    // A leader that has not yet heard of the feature level stamps none.
+    // Entries of old logs have no wall time.
     first = replicas_.commit(now_, random_.chance(1, 10) ? std::nullopt : std::optional(wall_ms_));
     read_outbox();
     const bool has_room = pending_.size() < kPendingMax;  // so it had throughout the command
@@ -145,7 +145,6 @@ void EventWorld::publish() {
 
 void EventWorld::set_options(bool clients, bool online) {
     ShardLimits limits;
-    limits.flow_control = true;
     limits.outbox_entries_max = 4;
     limits.retained_max = 1;
     limits.client_events = on_ = clients;

@@ -6,6 +6,7 @@
 
 #include "cluster/history/histories.h"
 #include "cluster/worker/flow/trim_plan.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim::histories {
 namespace {
@@ -73,6 +74,8 @@ void HistoryWorld::apply_next(Replica& replica) {
             complain("an entry cannot be applied");
     }
     replica.state->end_entry(batch);
+    if (std::string broken = cluster::testing::broken_invariant(*replica.state); !broken.empty())
+        complain(std::move(broken));
     if (!replica.store->write(batch).ok() || replica.store->false_hints() != 0)
         complain("an entry cannot be written");
     if (std::ranges::count(actions.new_messages, kHistory) != 0 || !actions.live.empty())
@@ -99,10 +102,8 @@ void HistoryWorld::catch_up(Replica& replica) {
 }
 
 void HistoryWorld::load(Replica& replica) {
-    cluster::ShardOptions options;
-    options.flow_control = options.level9 = true;
     replica.state = std::make_unique<cluster::ShardState>(
-        cluster::ShardState::Identity{ShardId(0), {1, 0}}, options);
+        cluster::ShardState::Identity{ShardId(0), {1, 0}}, cluster::ShardOptions());
     ASSERT(replica.state->load(*replica.store).ok(), "a replica cannot load its store");
 }
 

@@ -8,6 +8,7 @@
 #include "cluster/shard/shard_state.h"
 #include "proto/base/environment.h"
 #include "storage/memory_stores.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim {
 namespace {
@@ -47,6 +48,7 @@ class SessionShard {
         cluster::Actions actions;
         const Status applied = state_->apply(kTime, command, batch, actions);
         state_->end_entry(batch);
+        cluster::testing::assert_invariants(*state_);
         const Status stored = store_.write(batch);
         ASSERT(applied.ok() && stored.ok(), "the shard takes the command");
         if (actions.answers.empty()) return std::nullopt;

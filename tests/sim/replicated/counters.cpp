@@ -93,6 +93,7 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "snapshots loaded after a failed read",
     "runs healed with one sound state of several",
     "runs left without a state from which the logs continue",
+    "changes from old rules proposed",
 };
 
 }  // namespace

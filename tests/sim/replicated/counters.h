@@ -97,6 +97,7 @@ enum class Count : uint8_t {
     LoadsRepeated,
     HealedWithOneState,
     NoStateLeft,
+    Upgrades,
     End,
 };
 constexpr uint32_t kCounts = static_cast<uint32_t>(Count::End);

@@ -99,17 +99,10 @@ void Disk::damage() {
     ++stage_.counts[Count::Damages];
     const bool forgets =
         stage_.plan.mutant == Mutant::VoteAfterAmnesia || stage_.plan.mutant == Mutant::AmnesiaOnce;
-    // A damaged state is a lost disk only where no replica may be stateless.
-    switch (forgets ? 0 : stage_.random.below(stage_.plan.allows_stateless ? 2 : 3)) {
-        case 0:
-            store_.forget_writes(1 + stage_.random.below(40));
-            break;
-        case 1:
-            store_.flip_bit(stage_.random);
-            break;
-        default:
-            state_.flip_bit(stage_.random);
-            break;
+    if (forgets || stage_.random.chance(1, 2)) {
+        store_.forget_writes(1 + stage_.random.below(40));
+    } else {
+        store_.flip_bit(stage_.random);
     }
 }
 

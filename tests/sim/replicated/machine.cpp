@@ -4,6 +4,8 @@
 #include <variant>
 
 #include "cluster/topics/state_key.h"
+#include "tests/unit/shard/first_rules.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim::replicated {
 namespace {
@@ -27,6 +29,7 @@ cluster::ShardOptions shard_options(const Plan& plan) {
     options.outbox_window = kOutboxWindow;
     options.received_ids_max = plan.received_ids_max;
     options.first_number = plan.first_number;
+    options.rules = plan.first_rules;
     return options;
 }
 
@@ -76,6 +79,7 @@ Status Machine::load(storage::StateStore& store, LogIndex applied, ClusterTime /
     const bool repeated = unreadable_ == &store;
     unreadable_ = !loaded && loaded.error().code == ErrorCode::Io ? &store : nullptr;
     if (!loaded) return loaded;
+    check_invariants();
     ++loads_;
     damage_.clear();
     fails_next_entry_ = false;
@@ -147,6 +151,13 @@ bool Machine::leaves_out(LogIndex index) const {
            index.value() % 100 == 0;
 }
 
+// A mutant is left to the checker that it is to prove.
+void Machine::check_invariants() {
+    if (stage_.plan.mutant != Mutant::None) return;
+    const std::string broken = cluster::testing::broken_invariant(*state_);
+    if (!broken.empty()) stage_.violate(broken);
+}
+
 Status Machine::apply(const cluster::CommandEntry& entry, storage::StateBatch& batch) {
     ++entries_;
     if (std::exchange(fails_next_entry_, false))
@@ -162,6 +173,9 @@ Status Machine::apply(const cluster::CommandEntry& entry, storage::StateBatch& b
     if (!received_.empty()) forget_received(entry.time, into);
     state_->end_entry(into);
     if (forgets) leave_out(whole, batch);
+    // The other replicas have the same state (R4), so the first to apply an entry checks for all.
+    if (entry.id.index > stage_.checked) check_invariants();
+    stage_.checked = std::max(stage_.checked, entry.id.index);
     applied_ = entry.id.index;
     if (checkers_.wants_state(applied_)) checkers_.state(applied_, state_->digest());
     return commands.finished() ? Status() : Error{ErrorCode::Corrupt, "an entry"};
@@ -211,7 +225,7 @@ void Machine::on_leader(Term term) {
     term_ = term;
     keeper_.begin(group_->term_start());
     keeper_.committed(applied_);
-    ticking_ = false;
+    ticking_ = upgrading_ = false;
     work_left_ = true;  // what an earlier leader had begun
     made_ = RouteSerial();
     handed_over_.clear();
@@ -326,6 +340,11 @@ void Machine::work() {
         held_.pop_front();
     }
     owe_node_downs();
+    const bool old = state_->limits().rules < cluster::kShardRules;
+    if (old && stage_.now >= stage_.plan.upgrade_at_us && !std::exchange(upgrading_, true)) {
+        ++stage_.counts[Count::Upgrades];
+        propose_own(cluster::testing::upgrade_of(state_->limits()));
+    }
     const ClusterTime now = group_->time();
     const auto deadline = state_->next_deadline();
     if (deadline && *deadline <= now && !ticking_) {

@@ -81,6 +81,7 @@ class Machine final : public cluster::StateMachine {
   private:
     void apply_one(ClusterTime time, std::string_view command, storage::StateBatch& batch);
     [[nodiscard]] bool leaves_out(LogIndex index) const;
+    void check_invariants();
     void forget_received(ClusterTime time, storage::StateBatch& batch);
     void leave_out(const storage::StateBatch& whole, storage::StateBatch& batch) const;
     void propose(std::string command);
@@ -119,6 +120,7 @@ class Machine final : public cluster::StateMachine {
     RouteSerial made_;
     bool installed_ = false;
     bool ticking_ = false;
+    bool upgrading_ = false;
     bool work_left_ = false;
     std::string damage_;
     bool fails_next_entry_ = false;

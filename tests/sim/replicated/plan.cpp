@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "tests/sim/kernel/named_random.h"
+#include "tests/unit/shard/first_rules.h"
 
 namespace quorate::sim::replicated {
 namespace {
@@ -107,8 +108,7 @@ void draw_state_loss(Plan& plan, Random& random) {
 
 // The faults of R11, beside all others of the seed.
 void draw_state_faults(Plan& plan, Random& random) {
-    if (plan.allows_stateless && plan.nodes > 1 && random.chance(1, 3))
-        draw_state_loss(plan, random);
+    if (plan.nodes > 1 && random.chance(1, 4)) draw_state_loss(plan, random);
     if (!random.chance(1, plan.state_loss_every_us != 0 ? 2 : 8)) return;
     plan.read_errors_every_us = one_of<Micros>(random, {500'000, 2'000'000, 10'000'000});
     plan.read_errors_max_us = plan.read_errors_every_us * one_of<Micros>(random, {1, 10, 20}) / 10;
@@ -169,8 +169,9 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mutant mutant) {
     plan.quiesce_rounds = one_of(rest, {0U, 1U, 1U, 3U});
     Random failing = named_random(seed, "failures");
     if (!faultless && failing.chance(1, 3)) plan.failures = one_of(failing, {5U, 50U, 500U});
+    plan.first_rules = cluster::testing::first_rules(seed);
+    plan.upgrade_at_us = named_random(seed, "upgrade").below(Micros{seconds} * kSecond_us + 1);
     Random states = named_random(seed, "states");
-    plan.allows_stateless = states.chance(3, 4);
     if (!faultless && mutant == Mutant::None) draw_state_faults(plan, states);
     if (mutant == Mutant::VoteAfterAmnesia || mutant == Mutant::AmnesiaOnce) {
         // What it is about, in every seed.
@@ -268,7 +269,8 @@ std::string describe(const Plan& plan) {
         "{}+{} us, stalls {} to {} us, flush {}, mark {}; step {} x {}, retry {} us; a change "
         "every "
         "{} us, rebuilt after {} us, chunks of {} B, numbers from {}, checked every {}; asleep "
-        "after {} rounds, failed syncs {}; stateless {}, states damaged every {} us, reads fail "
+        "after {} rounds, failed syncs {}; rules {} until {} us, states damaged every {} us, reads "
+        "fail "
         "every {} us (to {}), {} B of log in memory",
         plan.seed, plan.seconds, plan.replicas, plan.nodes, plan.fronts, plan.core_only,
         plan.election_ticks, plan.heartbeat_ticks, plan.entry_bytes, plan.in_flight_commands_max,
@@ -280,9 +282,9 @@ std::string describe(const Plan& plan) {
         plan.sync_us, plan.sync_spread_us, plan.stalls, plan.stall_max_us, plan.flush_every_us,
         plan.mark_every_us, plan.step_every_us, plan.steps_at_once, plan.retry_us,
         plan.change_every_us, plan.rebuild_us, plan.chunk_bytes, plan.first_number,
-        plan.digest_every, plan.quiesce_rounds, plan.failures, plan.allows_stateless,
-        plan.state_loss_every_us, plan.read_errors_every_us, plan.read_errors_max_us,
-        plan.log_memory_bytes);
+        plan.digest_every, plan.quiesce_rounds, plan.failures, static_cast<int>(plan.first_rules),
+        plan.upgrade_at_us, plan.state_loss_every_us, plan.read_errors_every_us,
+        plan.read_errors_max_us, plan.log_memory_bytes);
 }
 
 }  // namespace quorate::sim::replicated

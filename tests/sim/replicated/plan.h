@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 
+#include "cluster/shard/shard_limits.h"
 #include "tests/sim/kernel/wires.h"
 
 namespace quorate::sim::replicated {
@@ -81,7 +82,8 @@ struct Plan {
     std::size_t chunk_bytes = 500;                        // of a snapshot
     uint64_t first_number = 1;                            // of a session's messages
     std::size_t log_memory_bytes = std::size_t{1} << 20;  // older entries are read from the disk
-    bool allows_stateless = false;  // false: a damaged state stops its replica
+    cluster::ShardRules first_rules = cluster::kShardRules;
+    Micros upgrade_at_us = 0;  // from then on, leaders propose today's rules
 
     Micros change_every_us = 0;          // a step of a change of the membership
     Micros rebuild_us = 5 * kSecond_us;  // until a replica that stopped begins anew
@@ -96,8 +98,8 @@ struct Plan {
     Micros front_crash_every_us = 0;
     Micros full_every_us = 0;  // a disk is nearly full for a while
     uint32_t damage_in = 0;  // one crash in so many costs the disk or what is on it, on a minority
-    Micros suspect_after_us = 0;     // silence after which a front-end is declared down
-    Micros state_loss_every_us = 0;  // requires allows_stateless
+    Micros suspect_after_us = 0;  // silence after which a front-end is declared down
+    Micros state_loss_every_us = 0;
     Micros read_errors_every_us = 0;
     Micros read_errors_max_us = 0;
 

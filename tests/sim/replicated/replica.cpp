@@ -37,8 +37,7 @@ Replica::Replica(Stage& stage, Checkers& checkers, uint32_t index)
       checkers_(checkers),
       index_(index),
       clock_(stage, clock_rate(stage), stage.random.below(uint64_t{1} << 40)),
-      disk_(std::make_unique<Disk>(stage, checkers, index)),
-      allows_stateless_(stage.plan.allows_stateless) {}
+      disk_(std::make_unique<Disk>(stage, checkers, index)) {}
 
 Replica::~Replica() = default;
 
@@ -93,7 +92,6 @@ void Replica::start() {
     cluster::GroupContext context{disk_->log(),    disk_->state(), clock_,
                                   &disk_->watch(), this,           this};
     context.log_torn = disk_->torn();
-    context.allows_stateless = &allows_stateless_;
     runner_ = std::make_unique<cluster::GroupRunner>(context, *disk_, options);
     cluster::GroupOptions group;
     group.id = cluster::group_of(ShardId(0));

@@ -4,7 +4,6 @@
 // *Thread*: one. *Owner*: the simulation.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -109,7 +108,6 @@ class Replica final : private cluster::MessageSink, private cluster::StateFlushe
     ReplicaId self_;
     raft::Configuration configuration_;  // of an empty disk
     uint32_t life_ = 0;
-    const std::atomic<bool> allows_stateless_;
     std::unique_ptr<Machine> machine_;
     std::unique_ptr<StateChecker> state_checker_;
     std::unique_ptr<cluster::GroupRunner> runner_;

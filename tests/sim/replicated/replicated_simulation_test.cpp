@@ -80,6 +80,7 @@ TEST_CASE("no fault breaks a promise of a replicated shard", "[M1][M2][M3][M5][M
     CHECK(result.counts[Count::StatelessElected] > 2);
     CHECK(result.counts[Count::SnapshotKeptEntries] > 5);
     CHECK(result.counts[Count::StartsRepeated] > 5);
+    CHECK(result.counts[Count::Upgrades] > 2);
 }
 
 TEST_CASE("a run of a replicated shard is the same each time") {

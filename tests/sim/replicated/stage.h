@@ -171,6 +171,7 @@ class Stage {
     uint64_t leader_time = 0;
     LogIndex made;                                 // of the table, by any leader
     std::array<LogIndex, kReplicasMax> flushed{};  // up to here the state needs no log any more
+    LogIndex checked;                              // for the invariants of the state
     uint64_t hash = 0;
     std::string violation;
 

@@ -19,8 +19,6 @@ void StateChecker::look(const cluster::Group& group, const Machine& machine, con
     if (now.stateless && !before_.stateless) {
         ++stage_.counts[Count::StatesLost];
         if (before_.elected) ++stage_.counts[Count::StateLostByLeader];
-        if (!stage_.plan.allows_stateless)
-            stage_.violate("R11: a replica is stateless although not every leader would help it");
         if (disk.state_sound() && !machine.load_unreadable() && !checkers_.is_lost(replica_))
             stage_.violate("R11: a replica gives up a sound state: " + group.failure());
     }

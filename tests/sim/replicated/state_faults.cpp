@@ -74,8 +74,7 @@ void StateFaults::damage(Replica& replica) {
 
 void StateFaults::fail_reads() {
     const Plan& plan = stage_.plan;
-    // Without stateless replicas, a snapshot that cannot be loaded stops its receiver.
-    const uint64_t stores = plan.allows_stateless ? random_.below(3) : 0;
+    const uint64_t stores = random_.below(3);
     const ReadErrors errors{.until = stage_.now + 1 + random_.below(plan.read_errors_max_us),
                             .one_in = one_of(random_, {1U, 1U, 4U, 20U, 20U}),
                             .log = stores != 1,

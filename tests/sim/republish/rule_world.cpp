@@ -14,7 +14,6 @@ constexpr uint64_t kQueuedMax = 20;
 cluster::ShardOptions small_outbox() {
     cluster::ShardOptions options;
     options.outbox_entries_max = kOutboxMax;
-    options.level9 = true;
     return options;
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/connector/sink/mutants.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::sim::sinks {
 namespace {
@@ -21,10 +22,9 @@ SessionShard::SessionShard(const cluster::QueueLimits& limits, uint16_t window)
 }
 
 void SessionShard::start_from_log() {
-    cluster::ShardOptions options;
-    options.flow_control = true;
     state_ = std::make_unique<cluster::ShardState>(
-        cluster::ShardState::Identity{ShardId(0), cluster::ShardLayout{1, 0}}, options);
+        cluster::ShardState::Identity{ShardId(0), cluster::ShardLayout{1, 0}},
+        cluster::ShardOptions());
     store_ = std::make_unique<storage::MemoryStateStore>();
     const Status loaded = state_->load(*store_);
     ASSERT(loaded.ok(), "an empty store loads");
@@ -37,6 +37,7 @@ void SessionShard::apply(const std::string& command) {
     storage::StateBatch batch;
     const Status applied = state_->apply(ClusterTime(1000), command, batch, actions_);
     state_->end_entry(batch);
+    cluster::testing::assert_invariants(*state_);
     const Status written = store_->write(batch);
     ASSERT(applied.ok() && written.ok(), "a command applies");
 }

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "tests/unit/shard/invariants.h"
+
 namespace quorate::sim::sleepers {
 
 ReplicaSet::ReplicaSet(Random& random, const cluster::ShardOptions& options)
@@ -12,7 +14,6 @@ ReplicaSet::ReplicaSet(Random& random, const cluster::ShardOptions& options)
 
 void ReplicaSet::load(Replica& replica) {
     cluster::ShardOptions options = options_;
-    options.flow_control = true;
     options.tail_cache_bytes = 256;
     options.outbox_window = 10'000;  // wills stay in the outbox, where they are counted
     replica.state = std::make_unique<cluster::ShardState>(
@@ -28,6 +29,7 @@ cluster::Actions ReplicaSet::apply_next(Replica& replica) {
     const Status applied = replica.state->apply(entry.time, entry.command, batch, actions);
     replica.state->end_entry(batch);
     if (!applied.ok() || !replica.store.write(batch).ok()) fault_ = "an entry cannot be applied";
+    if (fault_.empty()) fault_ = cluster::testing::broken_invariant(*replica.state);
     return actions;
 }
 

@@ -1,4 +1,7 @@
 // What feature level 16 adds to commands and records, and to how they are applied.
+#include <array>
+#include <bit>
+
 #include "broker/connector/runtime/record.h"
 #include "cluster/exchange/traffic_fields.h"
 #include "cluster/group/term_starts.h"
@@ -12,15 +15,9 @@
 namespace quorate::cluster::formats {
 namespace {
 
-SetLimits limits_of_level16() {
-    ShardLimits limits;
-    limits.flow_control = limits.level9 = limits.level12 = limits.level16 = true;
-    return {limits};
-}
-
 TEST_CASE("Commands and records of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
-    shard.add("SetLimits", limits_of_level16());
+    shard.set_rules(ShardRules::LayoutBounds);
     shard.add("RecallShared", RecallShared{SessionId(1), "g/t"});
     check_golden("level16/shard_commands.txt", shard.lines);
     check_golden("level16/shard_records.txt", dump_records(shard.store));
@@ -49,9 +46,7 @@ TEST_CASE("A subscription with a copy of its own keeps its bytes", "[formats]") 
 
 TEST_CASE("Prompt removal of level 16 keeps its bytes, and leaves no entry", "[formats]") {
     RecordedShard shard;
-    SetLimits limits = limits_of_level16();
-    limits.limits.isolation = limits.limits.prompt_removal = true;
-    shard.add("SetLimits", limits);
+    shard.set_rules(ShardRules::PromptRemoval);
     Attach attach;
     attach.client_id = "c";
     attach.session_expiry_s = kNeverExpires;
@@ -71,9 +66,7 @@ TEST_CASE("Prompt removal of level 16 keeps its bytes, and leaves no entry", "[f
 
 TEST_CASE("Totals, terms, holds and crashes of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
-    SetLimits limits = limits_of_level16();
-    limits.limits.isolation = true;
-    shard.add("SetLimits", limits);
+    shard.set_rules(ShardRules::Isolation);
     Route member{"$share/g/t", Destination::to_session(ShardId(0), SessionId(1)),
                  mqtt::QoS::AtLeastOnce, false, RouteSerial(1)};
     member.terms = {
@@ -116,7 +109,7 @@ std::string level16_link_bytes(const Item& item) {
 
 TEST_CASE("Restarts, past terms and disk reports of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
-    shard.add("SetLimits", limits_of_level16());
+    shard.set_rules(ShardRules::LayoutBounds);
     shard.attach("Attach", "$connector/c/0", {});
     shard.add("BeginTimeline", BeginTimeline{0x1122334455667788, Term(2000)});
     TermStarts terms;
@@ -126,15 +119,15 @@ TEST_CASE("Restarts, past terms and disk reports of level 16 keep their bytes", 
     REQUIRE(shard.store.write(batch).ok());
     DiskJudge judge;
     const storage::DiskPace pace{.last = std::chrono::seconds(1)};
-    (void)judge.tick({}, pace, {}, true);
-    shard.lines.push_back({"disk-report", judge.tick({}, pace, {}, true).report});
+    (void)judge.tick({}, pace, {});
+    shard.lines.push_back({"disk-report", judge.tick({}, pace, {}).report});
     check_golden("level16/restart_commands.txt", shard.lines);
     check_golden("level16/restart_records.txt", dump_records(shard.store));
 }
 
 TEST_CASE("Timelines, denials and barriers of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
-    shard.add("SetLimits", limits_of_level16());
+    shard.set_rules(ShardRules::LayoutBounds);
     shard.add("BeginTimeline", BeginTimeline{0x1122334455667788});
     shard.attach("Attach", "$connector/c/0", {});
     std::string attached;
@@ -166,8 +159,33 @@ TEST_CASE("Timelines, denials and barriers of level 16 keep their bytes", "[form
                   {"SharedAck", level16_link_bytes(SharedAck{{}, 1, SharedAck::Kind::Denied})}});
 }
 
+TEST_CASE("The six flags of rules decode only as leaders have set them", "[formats]") {
+    // In the order in which they came; the last is in the byte of the queue's flags.
+    constexpr std::array<unsigned, 6> kFlags{2, 4, 8, 64, 128, 2 << 8};
+    constexpr std::size_t kQueueFlagsAt = 13;
+    std::string bytes;
+    RecordWriter out(bytes);
+    kInitialLimits.write(out);
+    for (unsigned mixture = 0; mixture < 64; ++mixture) {
+        unsigned flags = 0;
+        for (unsigned i = 0; i < kFlags.size(); ++i)
+            flags |= (mixture >> i & 1U) * kFlags.at(i);
+        bytes.back() = static_cast<char>(flags);
+        bytes[kQueueFlagsAt] = static_cast<char>(flags >> 8U);
+        RecordReader in(bytes);
+        const ShardLimits limits = ShardLimits::read(in);
+        CHECK(in.finished() == std::has_single_bit(mixture + 1));
+        if (!in.finished()) continue;
+        CHECK(limits.rules == static_cast<ShardRules>(std::popcount(mixture)));
+        std::string again;
+        RecordWriter rewritten(again);
+        limits.write(rewritten);
+        CHECK(again == bytes);
+    }
+}
+
 TEST_CASE("Level 16 lifts the caps on a shard's streams and retained bytes", "[formats][R-5]") {
-    ShardOptions options;
+    ShardOptions options = with_initial_limits({});
     options.retained_bytes_max = 1;
     ShardState state({ShardId(0), {512, 0}}, options);
     const auto apply = [&state](const CommandBody& body) {
@@ -196,10 +214,8 @@ TEST_CASE("Level 16 lifts the caps on a shard's streams and retained bytes", "[f
     CHECK(state.counters().dropped[DropReason::Refused] == 1);
     CHECK(apply(Retain{flat}) == AnswerCode::LimitExceeded);
 
-    SetLimits limits = limits_of_level16();
-    CHECK(apply(limits) == AnswerCode::Applied);
-    limits.limits.level16 = false;
-    CHECK(apply(limits) == AnswerCode::StaleEpoch);
+    CHECK(apply(SetLimits{{.rules = ShardRules::LayoutBounds}}) == AnswerCode::Applied);
+    CHECK(apply(SetLimits{{.rules = ShardRules::RouteSelectors}}) == AnswerCode::StaleEpoch);
     while (pair < 512 * 512)
         REQUIRE(enqueue(pair++) == AnswerCode::Applied);
     CHECK(state.counters().outbox_repeats == 0);

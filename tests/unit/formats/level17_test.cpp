@@ -80,7 +80,7 @@ TEST_CASE("Stages, writers and pruned connectors keep their bytes", "[formats]")
 }
 
 TEST_CASE("A held will keeps its bytes", "[formats]") {
-    testing::Harness shard;
+    testing::Harness shard(with_initial_limits({}));
     const std::string will = testing::flat("will", "gone");
     Attach attach;
     attach.client_id = "c";
@@ -101,7 +101,7 @@ TEST_CASE("A held will keeps its bytes", "[formats]") {
 
 TEST_CASE("A page ahead of its turn keeps its bytes, and is taken once", "[formats]") {
     const ShardLayout layout{4, 0};
-    testing::Harness shard({}, layout.shards);
+    testing::Harness shard(with_initial_limits({}), layout.shards);
     Attach attach;
     attach.client_id = "c";
     attach.session_expiry_s = 60;

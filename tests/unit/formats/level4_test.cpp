@@ -28,7 +28,7 @@ TEST_CASE("The commands of level 4 keep their bytes", "[formats]") {
     add("Attach.limits", attach);
     ShardLimits limits;
     limits.queue_full = QueuePolicy::Pace;
-    limits.flow_control = true;
+    limits.rules = ShardRules::FlowControl;
     add("SetLimits.pace", SetLimits{limits});
     add("EnqueueGroup.drop_oldest", EnqueueGroup{"g/b", message, sample_source(), true});
     add("TrimQueue", TrimQueue{SessionId(21), Epoch(22), MessageNumber(23), QueueBudget::Index});

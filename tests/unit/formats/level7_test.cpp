@@ -33,7 +33,7 @@ TEST_CASE("The origin of a message keeps its bytes", "[formats]") {
 
 TEST_CASE("The shard commands of level 7 and what they store keep their bytes", "[formats]") {
     ShardOptions options;
-    options.flow_control = true;
+    options.rules = ShardRules::FlowControl;
     ShardState state({ShardId(0), {1, 0}}, options);
     storage::MemoryStateStore store;
     REQUIRE(state.load(store).ok());

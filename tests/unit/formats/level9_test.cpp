@@ -24,9 +24,7 @@ std::string bytes_read_back(const Item& item) {
 
 TEST_CASE("The commands, answers and records of feature level 9 keep their bytes", "[formats]") {
     RecordedShard shard;
-    ShardLimits limits;
-    limits.flow_control = limits.level9 = true;
-    shard.add("SetLimits", SetLimits{limits});
+    shard.set_rules(ShardRules::StoredGroups);
     shard.add("SetClock", SetClock{{Term(2), ClusterTime(900), 1'700'000'000'000, 12'000}});
 
     mqtt::MessageView message = sample_message("t", "m", mqtt::QoS::ExactlyOnce);

@@ -156,6 +156,16 @@ TEST_CASE("The meta commands of feature level 16 keep their bytes", "[formats]")
     check_golden("level16/meta_commands.txt", lines);
 }
 
+TEST_CASE("The meta command that raises an old cluster's level keeps its bytes", "[formats]") {
+    GoldenLines lines;
+    add_meta(lines, "RaiseLevel", RaiseLevel{});
+    check_golden("level18/meta_commands.txt", lines);
+    const auto command =
+        decode_meta_command(golden_bytes("level18/meta_commands.txt", "RaiseLevel"));
+    REQUIRE(command.ok());
+    CHECK(std::holds_alternative<RaiseLevel>(command->body));
+}
+
 TEST_CASE("All 18 meta commands of cdd5ea1 decode and encode to the same bytes", "[formats]") {
     std::set<std::size_t> kinds;
     for (const GoldenLine& line : read_golden(kMetaCommandsFile)) {

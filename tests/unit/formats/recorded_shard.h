@@ -6,6 +6,7 @@
 #include "tests/unit/catch.h"
 #include "tests/unit/formats/golden.h"
 #include "tests/unit/formats/samples.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::cluster::formats {
 
@@ -16,9 +17,10 @@ class RecordedShard {
         REQUIRE(state.load(store).ok());
     }
 
+    // A file that needs later rules begins with their SetLimits.
     static ShardOptions options() {
         ShardOptions made;
-        made.flow_control = true;
+        made.rules = ShardRules::FlowControl;
         return made;
     }
     void add(const std::string& name, const CommandBody& body) {
@@ -36,7 +38,9 @@ class RecordedShard {
         REQUIRE(state.apply(now, bytes, batch, actions).ok());
         state.end_entry(batch);
         REQUIRE(store.write(batch).ok());
+        CHECK(testing::broken_invariant(state).empty());
     }
+    void set_rules(ShardRules rules) { add("SetLimits", SetLimits{{.rules = rules}}); }
     void attach(const std::string& name, std::string_view client,
                 const std::optional<GatewayRequest>& gateway) {
         Attach body;

@@ -54,7 +54,7 @@ OwedReplay sample_owed_replay() {
 }
 
 ShardLimits sample_limits() {
-    ShardLimits limits;
+    ShardLimits limits = kInitialLimits;
     limits.queue_messages_max = 501;
     limits.queue_bytes_max = 502'000;
     limits.queue_full = QueuePolicy::Reject;

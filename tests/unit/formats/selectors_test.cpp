@@ -6,9 +6,7 @@ namespace {
 
 TEST_CASE("Commands and records with selectors keep their bytes", "[formats]") {
     RecordedShard shard;
-    ShardLimits limits;
-    limits.flow_control = limits.level9 = limits.level12 = true;
-    shard.add("SetLimits", SetLimits{limits});
+    shard.set_rules(ShardRules::RouteSelectors);
     Attach partition;
     partition.client_id = "$connector/c/63";
     partition.session_expiry_s = kNeverExpires;

@@ -219,8 +219,8 @@ void add_upkeep_commands(GoldenLines& lines) {
     add_command(lines, "Tick", Tick{});
     add_command(lines, "Void.plain", Void{});
     add_command(lines, "Void.refused", make<Void>([&](auto& v) { v.refused = true; }));
-    // The defaults of ShardLimits apply to every shard without a SetLimits: they are stored format.
-    SetLimits set;
+    // These apply to every shard without a SetLimits, so they are stored format.
+    SetLimits set{kInitialLimits};
     add_command(lines, "SetLimits.defaults", set);
     set.limits = sample_limits();
     add_command(lines, "SetLimits.reject", set);

@@ -97,7 +97,7 @@ class ScriptedShard {
 
   private:
     storage::MemoryStateStore store_;
-    ShardState state_{sample_identity(), ShardOptions{}};
+    ShardState state_{sample_identity(), with_initial_limits({})};
     GoldenLines changes_;
 };
 
@@ -254,7 +254,7 @@ TEST_CASE("A shard writes the same changes and records as cdd5ea1 at its feature
     check_golden(kShardChangesFile, shard.changes());
     check_golden(kShardRecordsFile, dump_records(shard.store()));
 
-    ShardState loaded(sample_identity(), ShardOptions{});
+    ShardState loaded(sample_identity(), with_initial_limits({}));
     REQUIRE(loaded.load(shard.store()).ok());
     CHECK(loaded.digest() == shard.state().digest());
 }
@@ -268,7 +268,7 @@ TEST_CASE("The shard records of cdd5ea1 load whole", "[formats]") {
 
     storage::MemoryStateStore store;
     fill_store(store, records);
-    ShardState state(sample_identity(), ShardOptions{});
+    ShardState state(sample_identity(), with_initial_limits({}));
     REQUIRE(state.load(store).ok());
     CHECK(state.now() == kScriptTime);
     CHECK(state.limits() == sample_limits());

@@ -47,9 +47,7 @@ void record_part(RecordedShard& shard, const std::string& group) {
 
 TEST_CASE("Commands and records of spread groups keep their bytes", "[formats]") {
     RecordedShard shard(kSpreadShards);
-    ShardLimits limits;
-    limits.flow_control = limits.level9 = limits.level12 = true;
-    shard.add("SetLimits", SetLimits{limits});
+    shard.set_rules(ShardRules::RouteSelectors);
     record_home(shard, group_with_home(true));
     record_part(shard, group_with_home(false));
     check_golden("level12/spread_commands.txt", shard.lines);

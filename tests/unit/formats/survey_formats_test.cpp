@@ -1,4 +1,4 @@
-// What Feature::RetainedSurvey adds to parcels.
+// What surveys of retained messages add to parcels.
 #include "cluster/exchange/parcel_codec.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/formats/golden.h"

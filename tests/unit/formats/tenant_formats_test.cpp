@@ -123,9 +123,7 @@ TEST_CASE("A tenant's session, will and command keep their bytes", "[formats]") 
 TEST_CASE("A queue's part and the outbox entries of level 17 keep their bytes", "[formats]") {
     constexpr uint32_t kShards = 4;
     RecordedShard shard(kShards);
-    ShardLimits limits;
-    limits.flow_control = limits.level9 = limits.level12 = limits.level16 = true;
-    shard.add("SetLimits", SetLimits{limits});
+    shard.set_rules(ShardRules::LayoutBounds);
     std::string group = "g/t";
     while (shard_of_group(group, {kShards, 0}) == ShardId(0))
         group += 't';

@@ -1,4 +1,4 @@
-// The sections of parcels that Feature::TermWitness adds.
+// The sections of parcels that carry the witnesses of a term.
 #include "cluster/exchange/parcel_codec.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/formats/golden.h"

@@ -51,7 +51,6 @@ class ConnectorShard : public Harness {
   private:
     static ShardOptions options_with(uint64_t outbox_entries_max) {
         ShardOptions made;
-        made.flow_control = made.level9 = true;
         made.outbox_entries_max = outbox_entries_max;
         return made;
     }

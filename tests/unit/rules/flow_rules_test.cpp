@@ -15,7 +15,6 @@ ShardLimits paced_limits(uint32_t messages_max) {
     ShardLimits limits;
     limits.queue_messages_max = messages_max;
     limits.queue_full = QueuePolicy::Pace;
-    limits.flow_control = true;
     return limits;
 }
 
@@ -25,7 +24,8 @@ struct FlowScene {
     AttachResult session;
 
     explicit FlowScene(const ShardLimits& limits, uint16_t window,
-                       std::optional<QueueLimits> own = std::nullopt) {
+                       std::optional<QueueLimits> own = std::nullopt)
+        : harness(with_initial_limits({})) {
         set_limits(limits);
         connect(window, own);
         run(Subscribe{session.session, session.epoch, {{"t", mqtt::QoS::ExactlyOnce}}});
@@ -213,7 +213,7 @@ TEST_CASE("A reject queue is never trimmed; capped, it refuses until it has drai
 }
 
 TEST_CASE("Flow control begins with SetLimits, spares old connections, and never ends", "[G11]") {
-    FlowScene scene(ShardLimits{}, 4);
+    FlowScene scene(kInitialLimits, 4);
     scene.publish(10);
     scene.acknowledge({{MessageNumber(2), AckKind::Puback}, {MessageNumber(3), AckKind::Puback}});
     scene.set_limits(paced_limits(1'000'000));
@@ -221,19 +221,8 @@ TEST_CASE("Flow control begins with SetLimits, spares old connections, and never
     scene.lose_connection();
     scene.connect(4);
     CHECK(scene.status().window_end == MessageNumber(6));
-    scene.set_limits(ShardLimits{});
+    scene.set_limits(kInitialLimits);
     CHECK(scene.harness.state().limits() == paced_limits(1'000'000));
-}
-
-TEST_CASE("Below level 4 a leader proposes nothing that an older node cannot read", "[G11]") {
-    ShardLimits configured = paced_limits(kDefaultQueueLimits.messages_max);
-    configured.queue_bytes_max = kDefaultQueueLimits.bytes_max;
-    CHECK(without_flow_control(configured, ShardLimits{}) == ShardLimits{});
-    ShardLimits present;
-    present.queue_messages_max = kDefaultQueueLimits.messages_max;
-    CHECK(without_flow_control(configured, present) == present);
-    configured.queue_messages_max = 500;
-    CHECK(without_flow_control(configured, present).queue_messages_max == 500);
 }
 
 // Few acknowledgements, and large drops that make the numbers come round.

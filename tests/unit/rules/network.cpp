@@ -6,6 +6,7 @@
 #include "proto/base/assert.h"
 #include "proto/mqtt/message.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::cluster::rules {
 
@@ -48,6 +49,7 @@ Actions ReplicatedShard::apply(std::string_view command) {
         const Status applied = replicas_[i].state->apply(now, command, batch, actions);
         ASSERT(applied.ok(), "schedules send commands");
         replicas_[i].state->end_entry(batch);
+        testing::assert_invariants(*replicas_[i].state);
         const Status written = replicas_[i].store->write(batch);
         ASSERT(written.ok(), "memory takes everything");
         if (i == leader_) out = std::move(actions);

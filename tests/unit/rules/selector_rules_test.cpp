@@ -14,13 +14,10 @@ namespace {
 // A shard of sessions, the group that holds its routes, and an owner who follows them.
 class Selecting {
   public:
-    explicit Selecting(bool level12 = true) { set_level(level12); }
+    explicit Selecting(ShardRules rules = kShardRules) { set_rules(rules); }
 
-    void set_level(bool level12) {
-        ShardLimits limits;
-        limits.flow_control = limits.level9 = true;
-        limits.level12 = level12;
-        owes_ = sessions_.by_leader(SetLimits{limits}).routes_wanted || owes_;
+    void set_rules(ShardRules rules) {
+        owes_ = sessions_.by_leader(SetLimits{{.rules = rules}}).routes_wanted || owes_;
     }
     // With one partition it is an ordinary client.
     void connect(const std::string& client, uint16_t partition, uint16_t partitions) {
@@ -134,7 +131,7 @@ class Selecting {
         return table.match(topic, found) && !found.shards.empty();
     }
 
-    ReplicatedShard sessions_{ShardId(0), 8};
+    ReplicatedShard sessions_{ShardId(0), 8, with_initial_limits({})};
     ReplicatedShard topics_{ShardId(7), 8};
     uint32_t leader_ = 2;
     LaneEnd clients_{NodeId(1), sessions_.id()};
@@ -250,22 +247,22 @@ TEST_CASE("The routes of a session follow when it attaches as another partition"
 }
 
 Violation upgrade_with_stored_routes() {
-    Selecting scene(false);
+    Selecting scene(ShardRules::StoredGroups);
     scene.join("partition", 1, 4);
     const Wire before = scene.send_route();
     if (!std::get<Route>(decode_command(before.at(0))->body).selector.takes_all())
-        return "an older node cannot read the route";
+        return "an old entry makes another route than it did";
     scene.make(before);
     scene.move();
     scene.make();
-    scene.set_level(true);
+    scene.set_rules(kShardRules);
     const Wire narrower = scene.send_route();
     if (Violation lost = scene.publish(); !lost.empty()) return lost;
     scene.make(narrower);
     return scene.settled();
 }
 
-TEST_CASE("Stored routes get selectors with the feature level, and not before", "[R-4]") {
+TEST_CASE("Stored routes get selectors with their rules, and not before", "[R-4]") {
     schedule(upgrade_with_stored_routes,
              {RuleMutant::SelectorBeforeLevel, RuleMutant::SelectorsNotAdded});
 }

@@ -64,7 +64,6 @@ SpreadCluster::SpreadCluster(const SpreadOptions& options) {
         links_[{from, shard_at(worker)}].push_back(std::move(parcel));
     });
     ShardOptions limits;
-    limits.flow_control = true;
     limits.queue_full =
         options.messages_max && !options.paces ? QueuePolicy::Reject : QueuePolicy::Pace;
     if (options.messages_max)

@@ -1,4 +1,4 @@
-// What the state machine does from feature level 9 on, so that no message goes unaccounted for.
+// What the state machine does so that no message goes unaccounted for.
 #include <string>
 #include <vector>
 
@@ -16,7 +16,6 @@ using Payloads = std::vector<std::string>;
 struct AccountingScene {
     static ShardOptions options() {
         ShardOptions made;
-        made.flow_control = made.level9 = true;
         made.queue_messages_max = 20;
         made.outbox_entries_max = 2;
         return made;
@@ -130,9 +129,9 @@ TEST_CASE("A replay that ends in the write-back buffer leaves no tombstone") {
     CHECK(!has_replay());
 }
 
-TEST_CASE("From level 16, a queue that is acknowledged leaves nothing in the write-back buffer") {
+TEST_CASE("Today's rules leave nothing of an acknowledged queue in the write-back buffer") {
     for (const bool prompt : {false, true}) {
-        AccountingScene scene;
+        AccountingScene scene{Harness(with_initial_limits({})), {}, {}};
         storage::PendingChanges buffer;
         scene.harness.on_batch = [&buffer](const storage::StateBatch& batch) {
             batch.for_each([&buffer](const storage::StateChange& change) { buffer.apply(change); });
@@ -144,7 +143,7 @@ TEST_CASE("From level 16, a queue that is acknowledged leaves nothing in the wri
             scene.run(Ack{scene.session.session, scene.session.epoch, {{MessageNumber(number)}}});
         };
         ShardLimits limits = AccountingScene::options();
-        limits.prompt_removal = prompt;
+        limits.rules = prompt ? kShardRules : ShardRules::Isolation;
         scene.run(SetLimits{limits});
         scene.connect();
         scene.run(
@@ -159,7 +158,8 @@ TEST_CASE("From level 16, a queue that is acknowledged leaves nothing in the wri
         CHECK(scene.queued() == Payloads{"a3"});
         acknowledge(3);
         CHECK(has_entries() == !prompt);
-        CHECK(scene.run(SetLimits{AccountingScene::options()}).code ==
+        limits.rules = ShardRules::Isolation;
+        CHECK(scene.run(SetLimits{limits}).code ==
               (prompt ? AnswerCode::StaleEpoch : AnswerCode::Applied));
     }
 }

@@ -16,7 +16,6 @@ using Topics = std::vector<GatewayResult::Topic>;
 struct GatewayScene {
     static ShardOptions options() {
         ShardOptions made;
-        made.flow_control = true;
         made.queue_messages_max = 5;
         made.queue_full = QueuePolicy::Pace;
         return made;

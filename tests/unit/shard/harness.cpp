@@ -2,6 +2,7 @@
 
 #include "proto/mqtt/message.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/shard/invariants.h"
 
 namespace quorate::cluster::testing {
 
@@ -45,6 +46,7 @@ void Harness::apply_bytes(std::string_view command, bool checked) {
     twin_->end_entry(twin_batch);
     REQUIRE(twin_store_.write(twin_batch).ok());
     if (!checked) return;
+    REQUIRE(broken_invariant(*state_) == "");
     REQUIRE(state_->digest() == twin_->digest());
     REQUIRE(loaded()->digest() == state_->digest());
 }
@@ -54,6 +56,7 @@ std::unique_ptr<ShardState> Harness::loaded() const {
     const Status status = fresh->load(store_);
     INFO((status.ok() ? std::string() : status.error().message));
     REQUIRE(status.ok());
+    REQUIRE(broken_invariant(*fresh) == "");
     return fresh;
 }
 

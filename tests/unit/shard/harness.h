@@ -17,8 +17,8 @@ class Harness {
   public:
     explicit Harness(const ShardOptions& options = {}, uint32_t shards = 1);
 
-    // Applies and, unless `checked` is false, compares replicas. The actions of the first replica
-    // stay in `actions` until the next call.
+    // Applies and, unless `checked` is false, checks invariants and compares replicas. The actions
+    // of the first replica stay in `actions` until the next call.
     void apply(const CommandHeader& header, const CommandBody& body, bool checked = true);
     void apply_bytes(std::string_view command, bool checked);
     // The next command of a lane.

@@ -60,7 +60,8 @@ TEST_CASE("A purge leaves what may be on its way, QoS 2 up to the mark, and what
 TEST_CASE(
     "What is given back to a shared group needs no room, and is counted when there is no group") {
     ShardOptions options;
-    options.group_messages_max = 1;
+    options.queue_messages_max = options.group_messages_max = 1;
+    options.queue_full = QueuePolicy::Reject;
     Harness harness(options);
     run_line(harness, "attach c1");
     run_line(harness, "route $share/g/t session,0,1 serial=1");

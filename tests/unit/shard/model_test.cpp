@@ -1,14 +1,18 @@
 // Random commands against one shard and against a model that is as plain as possible. A failure
 // prints its seed; QUORATE_SEED=n runs that seed alone.
 #include <cstdlib>
+#include <iterator>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "proto/base/environment.h"
 #include "proto/mqtt/publisher.h"
 #include "proto/mqtt/topic.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/shard/first_rules.h"
 #include "tests/unit/shard/harness.h"
+#include "tests/unit/shard/invariants.h"
 #include "tests/unit/shard/random_commands.h"
 
 namespace quorate::cluster::testing {
@@ -39,17 +43,35 @@ struct ModelSession {
     uint64_t receive_maximum = 0;
     uint64_t next = 1;
     uint64_t mark = 0;
+    uint64_t offered = 0;  // the highest message that has been in a window
+    bool counts_messages = false;
+    bool evicted = false;
     std::map<uint64_t, ModelMessage> queue;
     std::map<std::string, ModelSubscription> subscriptions;
     std::set<uint16_t> received;
 
     [[nodiscard]] uint64_t first() const { return queue.empty() ? next : queue.begin()->first; }
-    [[nodiscard]] uint64_t sent() const {
-        return attached ? std::max(mark, first() + receive_maximum - 1) : mark;
+    // The Receive Maximum-th open message, or else the last. The oldest rules count numbers.
+    [[nodiscard]] uint64_t window_end() const {
+        if (!counts_messages) return first() + receive_maximum - 1;
+        if (queue.size() < receive_maximum) return next - 1;
+        return std::next(queue.begin(), static_cast<std::ptrdiff_t>(receive_maximum - 1))->first;
     }
+    [[nodiscard]] uint64_t sent() const { return attached ? std::max(mark, window_end()) : mark; }
     [[nodiscard]] bool droppable(uint64_t number) const {
         const ModelMessage& message = queue.at(number);
         return !message.pubrec && (number > sent() || (message.qos == 1 && !attached));
+    }
+    // Drops the oldest messages that may go. False: more than `keep` are left.
+    bool trim(uint64_t keep) {
+        for (auto at = queue.begin(); at != queue.end() && queue.size() > keep;)
+            at = droppable(at->first) ? queue.erase(at) : std::next(at);
+        return queue.size() <= keep;
+    }
+    void note_offered() {
+        const auto behind = queue.upper_bound(window_end());
+        if (attached && behind != queue.begin())
+            offered = std::max(offered, std::prev(behind)->first);
     }
 };
 
@@ -59,7 +81,11 @@ class Run {
         limit_ = harness_.options().queue_messages_max;
     }
 
+    void upgrade() { apply(upgrade_of(harness_.options())); }
+
     void step() {
+        for (auto& [client, model] : sessions_)
+            model.note_offered();
         harness_.now = ClusterTime(harness_.now.value() + random_.below(300));
         const std::string client = "c" + std::to_string(random_.below(4));
         switch (random_.below(12)) {
@@ -90,6 +116,9 @@ class Run {
             CHECK(view->next.value() == model.next);
             CHECK(view->first_unacked.value() == model.first());
             CHECK(view->subscriptions == model.subscriptions.size());
+            const QueueStatus status = harness_.state().queue_status(view->id).value();
+            CHECK(status.evicted == model.evicted);
+            if (model.attached) CHECK(status.window_end.value() == model.window_end());
             compare_queue(view->id, model);
         }
         const std::string& filter = kFilters[random_.below(kFilters.size())];
@@ -111,9 +140,11 @@ class Run {
   private:
     static ShardOptions options(uint64_t seed) {
         ShardOptions out;
-        if (seed % 2 == 0) out.queue_messages_max = 6;
+        out.rules = first_rules(seed);
+        if (seed % 2 == 0 || out.rules != kShardRules) out.queue_messages_max = 6;
         if (seed % 3 == 0) out.tail_cache_bytes = 0;
         if (seed % 4 >= 2) out.queue_full = QueuePolicy::DropNewest;
+        if (seed % 6 == 0) out.queue_full = QueuePolicy::Pace;
         return out;
     }
 
@@ -125,6 +156,7 @@ class Run {
 
     void apply(const CommandBody& body) {
         harness_.apply(harness_.header(), body, random_.chance(1, 40));
+        REQUIRE(broken_invariant(harness_.state()) == "");
     }
 
     void attach(const std::string& client) {
@@ -142,6 +174,9 @@ class Run {
         if (clean) sessions_.erase(client);
         ModelSession& model = sessions_[client];
         purge(model);
+        if (std::exchange(model.evicted, false)) model.trim(limit_);
+        if (!model.counts_messages) model.offered = model.mark;
+        model.counts_messages = harness_.state().limits().has(ShardRules::FlowControl);
         model.id = result.session;
         model.attached = true;
         ++model.epoch;
@@ -154,7 +189,7 @@ class Run {
         ModelSession* model = find(client, true);
         if (model == nullptr) return;
         const uint64_t written = random_.below(model->sent() + 1);
-        const uint64_t last = model->next - 1;
+        const uint64_t last = model->counts_messages ? model->offered : model->next - 1;
         apply(
             Detached{model->id, Epoch(model->epoch), DetachHow::Lost, {}, MessageNumber(written)});
         model->mark = std::max(model->mark, std::min(written, last));
@@ -176,8 +211,9 @@ class Run {
             std::vector<uint64_t> gone;
             for (const auto& [number, message] : model.queue) {
                 if (there.contains(number)) continue;
-                CHECK(message.expires_at != 0);
-                CHECK(message.expires_at <= harness_.now.value());
+                const bool expired =
+                    message.expires_at != 0 && message.expires_at <= harness_.now.value();
+                CHECK((expired || (model.evicted && there.size() == limit_)));
                 CHECK(model.droppable(number));
                 gone.push_back(number);
             }
@@ -250,15 +286,14 @@ class Run {
     }
 
     bool make_room(ModelSession& model) const {
-        while (model.queue.size() >= limit_) {
-            if (harness_.options().queue_full != QueuePolicy::DropOldest) return false;
-            auto at = model.queue.begin();
-            while (at != model.queue.end() && !model.droppable(at->first))
-                ++at;
-            if (at == model.queue.end()) return false;
-            model.queue.erase(at);
+        const QueuePolicy policy = harness_.options().queue_full;
+        // A connected client that is paced gets a quarter more, and is evicted before it loses any.
+        if (policy == QueuePolicy::Pace && model.attached && !model.evicted) {
+            if (model.queue.size() < limit_ + limit_ / 4) return true;
+            model.evicted = true;
         }
-        return true;
+        return policy == QueuePolicy::DropNewest ? model.queue.size() < limit_
+                                                 : model.trim(limit_ - 1);
     }
 
     void acknowledge(const std::string& client) {
@@ -351,6 +386,7 @@ void run(uint64_t seed) {
     INFO("QUORATE_SEED=" << seed);
     Run run(seed);
     for (int i = 0; i < 600; ++i) {
+        if (i == 300 && first_rules(seed) != kShardRules) run.upgrade();
         run.step();
         if (i % 5 == 0) run.check();
     }
@@ -381,20 +417,28 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
         options.queue_qos0 = seed % 3 == 0;
         options.shared_handover_on_disconnect = seed % 2 == 0;
         options.tail_cache_bytes = seed * 100;
-        options.flow_control = options.level9 = seed % 4 == 3;
-        options.level12 = seed % 8 == 3;
-        options.level16 = options.isolation = options.prompt_removal = seed % 16 == 3;
-        Harness harness(options, 1);
+        options.rules = first_rules(seed);
+        const bool spread = seed % 5 == 3;
+        Harness harness(options, spread ? 4 : 1);
         Random random(seed);
-        RandomCommands commands([&random](uint64_t bound) { return random.below(bound); });
+        RandomCommands commands([&random](uint64_t bound) { return random.below(bound); }, spread);
+        commands.set_shard_rules(options.rules);
         if (seed % 3 == 1) commands.add_rules();
         if (seed % 3 == 0) commands.add_waiting();
+        if (seed % 4 == 2) commands.add_events();
+        if (options.rules == kShardRules) commands.add_budgets();
         for (int i = 0; i < 500; ++i) {
+            if (i == 250 && options.rules != kShardRules) {
+                harness.apply(Harness::leader_header(), upgrade_of(harness.state().limits()));
+                commands.set_shard_rules(kShardRules);
+                commands.add_budgets();
+            }
             harness.now = ClusterTime(harness.now.value() + random.below(500));
             harness.apply_bytes(commands.next(), i % 8 == 0);
+            REQUIRE(broken_invariant(harness.state()) == "");
             if (i % 100 == 50) harness.restart();
         }
-        for (uint32_t step = 0; options.level9 && step < 50; ++step) {  // until no replay holds any
+        for (uint32_t step = 0; step < 50; ++step) {  // until no replay holds any
             harness.now = ClusterTime(harness.now.value() + 1'000);
             harness.apply(Harness::leader_header(), Tick{}, false);
         }

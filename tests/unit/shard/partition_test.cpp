@@ -14,7 +14,6 @@ namespace {
 struct PartitionScene {
     static ShardOptions options() {
         ShardOptions made;
-        made.flow_control = true;
         made.queue_messages_max = 10;
         return made;
     }
@@ -75,7 +74,7 @@ TEST_CASE("A partition takes only its topics: queued, live and retained") {
     }
     REQUIRE_FALSE(own.empty());
     CHECK(live == own);
-    CHECK(scene.queued_topics() == own);
+    CHECK(scene.queued_topics().empty());  // live messages wait for the retained ones
     scene.run(
         Replay{scene.session.session, "#", replay, {}, {messages.begin(), messages.end()}, {}});
     own.insert(own.end(), live.begin(), live.end());
@@ -114,7 +113,8 @@ TEST_CASE("The largest limits replace the shard's, and yield to a node's budget"
                                      QueuePolicy::Reject, QueuePolicy::Pace}) {
         INFO("policy " << static_cast<int>(policy));
         PartitionScene scene({1U << 24U, uint64_t{1} << 42U, policy});
-        scene.subscribe(mqtt::QoS::AtLeastOnce);
+        const ReplayId replay = scene.subscribe(mqtt::QoS::AtLeastOnce);
+        scene.run(Replay{scene.session.session, "#", replay, {}, {}, {}});
         const std::string message = flat("t", "m");
         for (int i = 0; i < 50; ++i)
             scene.run(Enqueue{message, {}, {}});

@@ -10,12 +10,6 @@ namespace {
 
 constexpr uint32_t kPartShards = 4;
 
-ShardOptions spreading_options() {
-    ShardOptions options;
-    options.flow_control = options.level9 = options.level12 = true;
-    return options;
-}
-
 // A part with one durable member, under random commands.
 class PartWalk {
   public:
@@ -64,7 +58,7 @@ class PartWalk {
         return harness.state().queue_status(session_.session).value_or(QueueStatus{});
     }
 
-    Harness harness{spreading_options(), kPartShards};
+    Harness harness{ShardOptions(), kPartShards};
     uint64_t admitted = 0;
     uint64_t acknowledged = 0;
 
@@ -126,7 +120,7 @@ TEST_CASE("Replicas agree on any commands of spread groups", "[R-13][R4]") {
     uint64_t parts = 0;
     uint64_t homes = 0;
     for (uint64_t seed = 1; seed <= 20; ++seed) {
-        Harness harness(spreading_options(), kPartShards);
+        Harness harness(ShardOptions(), kPartShards);
         Random random(seed);
         RandomCommands commands([&random](uint64_t bound) { return random.below(bound); }, true);
         for (int i = 0; i < 400; ++i) {

@@ -126,10 +126,7 @@ TEST_CASE("An outbox entry that a shard refuses for any reason is counted and lo
 
 TEST_CASE("A group has the widest terms of its members, and keeps its length when one leaves",
           "[G17]") {
-    ShardOptions options;
-    options.flow_control = options.level9 = options.level12 = options.level16 = options.isolation =
-        true;
-    Harness shard(options);
+    Harness shard;
     const auto change = [&](uint64_t id, const std::optional<QueueLimits>& limits) {
         Route route{"$share/g/t", Destination::to_session(ShardId(0), SessionId(id)),
                     mqtt::QoS::AtLeastOnce, !limits, RouteSerial(limits ? 1 : 2)};
@@ -156,9 +153,7 @@ TEST_CASE("A group has the widest terms of its members, and keeps its length whe
 }
 
 TEST_CASE("A message for a large group does not rewrite its members", "[R-13]") {
-    ShardOptions options;
-    options.flow_control = options.level9 = options.level12 = options.level16 = true;
-    Harness shard(options);
+    Harness shard;
     const auto change_members = [&](bool remove) {
         for (uint64_t id = 1; id <= 40; ++id) {
             shard.apply(shard.header(),

@@ -32,12 +32,20 @@ class RandomCommands {
     // And those of declared queues, commands to devices and delayed messages.
     void add_waiting() { waiting_ = true; }
 
+    // And those of flow control and the message clock.
+    void add_budgets() { budgets_ = true; }
+
+    // Of each SetLimits from now on.
+    void set_shard_rules(ShardRules rules) { shard_rules_ = rules; }
+
     // The encoded next command.
     [[nodiscard]] std::string next() {
         CommandBody body = spread_ && below_(4) == 0 ? of_spread_group() : this->body();
         if (events_) add_events_to(body);
         if (rules_) add_rules_to(body);
         if (waiting_) add_waiting_to(body);
+        if (budgets_) add_budgets_to(body);
+        if (auto* set = std::get_if<SetLimits>(&body)) set->limits.rules = shard_rules_;
         CommandHeader header;
         const bool leader =
             std::holds_alternative<Tick>(body) || std::holds_alternative<NodeDown>(body) ||
@@ -363,6 +371,30 @@ class RandomCommands {
         }
     }
 
+    void add_budgets_to(CommandBody& body) {
+        if (auto* set = std::get_if<SetLimits>(&body)) {
+            if (below_(2) == 0) set->limits.queue_full = QueuePolicy::Pace;
+            return;
+        }
+        if (auto* connect = std::get_if<Attach>(&body)) {
+            if (connect->queue_limits)
+                connect->queue_limits->policy = static_cast<QueuePolicy>(below_(4));
+            return;
+        }
+        const uint64_t choice = below_(30);
+        if (choice == 0) {
+            body = TrimQueue{session(), epoch(), MessageNumber(below_(20))};
+        } else if (choice == 1) {
+            body = Evict{session(), epoch()};
+        } else if (choice == 2) {
+            body = CapQueue{session(), below_(2) == 0 ? group() : "",
+                            static_cast<uint32_t>(below_(4))};
+        } else if (choice == 3) {
+            downtime_ms_ += below_(5) * 1000;
+            body = SetClock{{Term(1), ClusterTime(1), 1, downtime_ms_}};
+        }
+    }
+
     [[nodiscard]] CommandBody rare() {
         switch (below_(7)) {
             case 0: {
@@ -395,6 +427,9 @@ class RandomCommands {
     bool events_ = false;
     bool rules_ = false;
     bool waiting_ = false;
+    bool budgets_ = false;
+    ShardRules shard_rules_ = kShardRules;
+    uint64_t downtime_ms_ = 0;
     std::map<Lane, CommandNumber> numbers_;
     std::map<uint32_t, uint32_t> starts_;
     std::string message_;

@@ -9,9 +9,7 @@ namespace quorate::cluster::testing {
 namespace {
 
 TEST_CASE("A page that came ahead tells again how far live messages must wait", "[R-4]") {
-    ShardOptions options;
-    options.level9 = true;
-    Harness harness(options);
+    Harness harness;
     run_line(harness, "attach c1");
     run_line(harness, "subscribe c1 t/#,1,replay");
     const SessionId session = harness.state().session(std::string_view("c1")).value().id;

@@ -48,6 +48,7 @@ TEST_CASE("What an outbox hands over twice is retained once", "[R-2][R-5]") {
 
 TEST_CASE("What an outbox owes and finds no room leaves nothing older behind", "[G4]") {
     ShardOptions options;
+    options.rules = ShardRules::RouteSelectors;  // later ones have room for every replacement
     options.retained_bytes_max = 100;
     Harness shard(options);
     const std::string older = flat("t", "older");
@@ -99,7 +100,7 @@ TEST_CASE("What a loop brings again is retained once, in whatever order it came"
 TEST_CASE("What a limit has refused is refused again when its loop brings it again", "[G4][G10]") {
     using Refusal = Retain::Refusal;
     ShardOptions options;
-    options.retained_bytes_max = 300;
+    options.retained_max = 1;
     Harness shard(options);
     const auto bring = [&](uint64_t number, const std::string& message,
                            Refusal refusal = Refusal::Lasts) {
@@ -109,15 +110,14 @@ TEST_CASE("What a limit has refused is refused again when its loop brings it aga
         apply(shard, Retain{message, item, refusal});
         return std::get<RetainResult>(shard.actions.answers.at(0).result).code;
     };
-    const std::string large(200, 'x');
-    CHECK(bring(1, flat("a", large)) == mqtt::ReasonCode::Success);
-    CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
-    CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(bring(1, flat("a", "first")) == mqtt::ReasonCode::Success);
+    CHECK(bring(2, flat("b", "second")) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(bring(2, flat("b", "second")) == mqtt::ReasonCode::QuotaExceeded);
     // Now there is room, and a newer value.
     CHECK(bring(3, flat("a", "")) == mqtt::ReasonCode::Success);
     CHECK(bring(4, flat("b", "newer")) == mqtt::ReasonCode::Success);
     shard.restart();
-    CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(bring(2, flat("b", "second")) == mqtt::ReasonCode::QuotaExceeded);
     CHECK(payload(shard, "b") == "newer");
     // One owner had no room, the next has.
     CHECK(bring(5, flat("b", ""), Refusal::Decided) == mqtt::ReasonCode::QuotaExceeded);
@@ -128,9 +128,8 @@ TEST_CASE("What a limit has refused is refused again when its loop brings it aga
     CHECK(bring(6, flat("b", ""), Refusal::Decided) == mqtt::ReasonCode::Success);
     CHECK(payload(shard, "b") == "newest");
     // Beside copies of level 2 it counts as taken, as it does there.
-    CHECK(bring(7, flat("c", large + large), Refusal::Forgotten) ==
-          mqtt::ReasonCode::QuotaExceeded);
-    CHECK(bring(7, flat("c", large + large), Refusal::Forgotten) == mqtt::ReasonCode::Success);
+    CHECK(bring(7, flat("c", "more"), Refusal::Forgotten) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(bring(7, flat("c", "more"), Refusal::Forgotten) == mqtt::ReasonCode::Success);
 }
 
 TEST_CASE("What no loop waits for any more is neither retained nor for anybody", "[R-2][G4]") {

@@ -9,7 +9,7 @@
 namespace quorate::cluster::testing {
 namespace {
 
-TEST_CASE("Devices that connect, acknowledge a message and leave cause no range deletion") {
+TEST_CASE("Devices that connect, acknowledge messages and leave cause no range deletion") {
     uint64_t in_batches = 0;
     uint64_t in_database = 0;
     storage::WriteBackBuffer buffer(1U << 20U, [&](std::span<const storage::StateChange> changes) {
@@ -29,8 +29,10 @@ TEST_CASE("Devices that connect, acknowledge a message and leave cause no range 
         run_line(harness, "attach c expiry=100");
         run_line(harness, "subscribe c t,1");
         run_line(harness, "enqueue t hello qos=1");
+        run_line(harness, "enqueue t again qos=1");
         if (visit % 3 == 0) REQUIRE(buffer.write_back_all().ok());
-        run_line(harness, "ack c puback," + std::to_string(visit));
+        run_line(harness, "ack c puback," + std::to_string(2 * visit - 1));
+        run_line(harness, "ack c puback," + std::to_string(2 * visit));
         run_line(harness, "detached c normal");
     }
     run_line(harness, "end-session c");
