@@ -10,7 +10,6 @@
 #include "broker/access/rules_text.h"
 #include "broker/access/words.h"
 #include "broker/config/rule_list.h"
-#include "broker/config/units.h"
 #include "broker/config/yaml_document.h"
 #include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
@@ -18,6 +17,8 @@
 
 namespace quorate::broker {
 namespace {
+
+constexpr std::array<std::string_view, 6> kFlagWords = {"true", "false", "yes", "no", "on", "off"};
 
 // What the keys of one rule say, before it is a rule.
 struct Conditions {
@@ -122,7 +123,7 @@ class AccessReader final : public RuleReader {
 
     void check_no_flag(const std::string& key, const YAML::Node& node, std::string_view remedy) {
         const std::string& word = node.Scalar();  // empty for a list
-        if (word.size() < 2 || !parse_boolean(word).has_value()) return;
+        if (std::ranges::count(kFlagWords, lower_case(word)) == 0) return;
         warnings.add(rule_.line, fmt::format("{0} \"{1}\" is taken as a name; {2}, or write [{1}] "
                                              "if that is the name",
                                              key, word, remedy));
