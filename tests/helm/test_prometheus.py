@@ -14,6 +14,7 @@ import yaml
 
 import chart
 from lib.broker import Broker
+from lib.manual import example
 from lib.nodes import Nodes
 from lib.ports import free_port
 from lib.prometheus import Prometheus
@@ -35,9 +36,7 @@ def address(node: Broker) -> str:
 
 
 def manual_configuration() -> Any:
-    with open(os.path.join(chart.ROOT, "docs", "monitoring.md"), encoding="utf-8") as page:
-        section = page.read().split("\n## Prometheus\n")[1]
-    return yaml.safe_load(section.split("```yaml\n")[1].split("```")[0])
+    return yaml.safe_load(example("docs/monitoring.md", "scrape_configs"))
 
 
 @unittest.skipUnless(shutil.which("prometheus"), "prometheus is not installed")

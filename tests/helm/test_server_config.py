@@ -5,6 +5,7 @@ import os
 import re
 import tempfile
 import unittest
+from pathlib import Path
 
 import yaml
 
@@ -12,6 +13,7 @@ import chart
 from lib.broker import command_line
 from lib.build_options import NO_OPCUA, has_opcua
 from lib.certs import Certificates, make_leaf
+from lib.manual import WARNING, all_blocks
 from lib.tokens import key_set
 from lib.users import hashed
 from test_render import VALUES, values_of
@@ -32,6 +34,8 @@ class ServerConfig(chart.ChartCase):
         with tempfile.TemporaryDirectory() as folder:
             certificates = Certificates(os.path.join(folder, "made"))
             cert, key = make_leaf(folder, "q-0", certificates.authority, "URI:quorate:///name/q-0")
+            Path(cert).write_bytes(Path(cert).read_bytes()
+                                   + Path(certificates.authority[0]).read_bytes())
             links = {"ca.crt": certificates.authority[0], "tls.crt": cert, "tls.key": key}
             for part in ("tls", "links", "admin", "jwt", "jwt/admin", "console"):
                 os.makedirs(os.path.join(folder, part))
@@ -40,8 +44,11 @@ class ServerConfig(chart.ChartCase):
             for part in ("psk", "users"):
                 os.makedirs(os.path.join(folder, part))
             file = os.path.join(folder, "quorate.yaml")
-            for name in sorted(each[:-5] for each in os.listdir(VALUES)):
-                objects = chart.render(values_of(name))
+            sets = {each: values_of(each[:-5]) for each in sorted(os.listdir(VALUES))}
+            manual = {block.place: yaml.safe_load(block)
+                      for block in all_blocks() if block.kind == "values"}
+            for name, values in (sets | manual).items():
+                objects = chart.render(values)
                 config = yaml.safe_dump(chart.server_config(objects))
                 config = config.replace("/etc/quorate-users", "/etc/quorate/users")
                 for place in ("/etc/quorate", "/run/quorate", "/var/lib/quorate"):
@@ -60,6 +67,8 @@ class ServerConfig(chart.ChartCase):
                     if "opcua:" in config and not has_opcua():
                         self.skipTest(NO_OPCUA)
                     self.assertEqual(done.returncode, 0, done.stdout + config)
+                    if name in manual:
+                        self.assertNotRegex(done.stdout, WARNING)
 
     def test_the_nodes_of_the_compose_file_pass_it_and_are_each_others_seeds(self):
         file = os.path.join(os.path.dirname(__file__), "../../deploy/compose.yaml")

@@ -1,13 +1,12 @@
 """The commands of the README and the manual run as written, on the default ports."""
 
 import importlib.util
-import re
 import sys
 import unittest
 from pathlib import Path
 
 from lib.case import quorate_only
-from lib.manual import Terminal, commands, why_not, write_examples
+from lib.manual import Terminal, commands, example, why_not, write_examples
 
 QUICKSTART = "./deploy/quickstart.sh"
 THREE_NODES = "docs/three-nodes.md"
@@ -23,29 +22,14 @@ class Manual(unittest.TestCase):
             self.skipTest(reason)
         self.terminal = Terminal(FASTER)
         self.addCleanup(self.terminal.close)
+        self.follow = self.terminal.follow
         self.follow(["ip link set lo up"])
-
-    def follow(self, steps):
-        for command in steps:
-            result = self.terminal.run(command)
-            report = f"\n$ {command}\n{result.output}{result.errors}"
-            status = re.search(r"# exits with (\d+)$", command)
-            if result.status != (int(status.group(1)) if status else 0):
-                nodes = self.terminal.run("jobs; tail -n 60 ./*.log").output
-                self.fail(f"exit code {result.status}{report}{nodes}")
-            if printed := re.search(r"# prints: (.*)$", command):
-                self.assertEqual(result.output.strip(), printed.group(1), report)
-            if part := re.search(r"# output contains: (.*)$", command):
-                self.assertIn(part.group(1), result.output, report)
-            # A reader types the next command after the signalled processes have exited.
-            if killed := re.fullmatch(r"kill (?:-9 )?([^;]*)", command):
-                self.terminal.wait_for(f"! kill -0 {killed.group(1)}")
 
     def assert_no_broker_is_left(self):
         self.follow(["grep -x quorate /proc/[0-9]*/comm  # exits with 1"])
 
     def test_readme_and_install(self):
-        start, tests = commands("README.md")[:2]
+        start, tests = example("README.md", "./tests/run.sh").commands()
         # The first stays in the foreground, and the second is what runs this test.
         self.assertEqual([each.split("#")[0].strip() for each in (start, tests)],
                          [QUICKSTART, "./tests/run.sh"])
@@ -64,8 +48,11 @@ class Manual(unittest.TestCase):
     def test_messages_that_wait(self):
         self.follow([SET_PATH, f"QUORATE_MQTT__DELAYED_PUBLISH=true {QUICKSTART} >out.log 2>&1 &"])
         self.terminal.wait_for("grep -q 'quorate is ready' out.log")
-        for page in "declared-queues", "commands", "delayed-messages":
-            self.follow(commands(f"docs/{page}.md"))
+        self.follow(commands("docs/declared-queues.md") + commands("docs/commands.md")
+                    + commands("docs/delayed-messages.md"))
+
+    def test_a_first_history(self):
+        self.follow(commands("docs/history.md"))
 
     def test_cluster(self):
         self.follow(commands("docs/cluster.md"))
@@ -153,8 +140,9 @@ class Manual(unittest.TestCase):
 
     def test_pages_that_use_the_cluster(self):
         self.follow(commands("docs/cluster.md", "Start three nodes"))
-        for page in ("troubleshooting", "quoratectl", "monitoring", "backup"):
-            self.follow(commands(f"docs/{page}.md"))
+        self.follow(commands("docs/troubleshooting.md") + commands("docs/quoratectl.md")
+                    + example("docs/upgrading.md", "restart-safe n1").commands()
+                    + commands("docs/monitoring.md") + commands("docs/backup.md"))
         self.assert_no_broker_is_left()
 
     def test_disaster_recovery(self):

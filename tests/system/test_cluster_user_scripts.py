@@ -4,14 +4,12 @@ import json
 import re
 import subprocess
 import unittest
-from pathlib import Path
 
 from lib.case import quorate_only
+from lib.manual import example
 from lib.nodes import BARE_ENVIRONMENT
 from lib.rights_cases import USERS, SiteCase
 from lib.wait import wait_until
-
-MANUAL = Path(__file__).parents[2] / "docs/quoratectl.md"
 
 
 @quorate_only
@@ -20,9 +18,9 @@ class OneNode(SiteCase, unittest.TestCase):
         site = self.prepare(USERS)
         site.start()
         (site.folder / "devices.txt").write_text("Device ID\r\n+4915\r\n#12\r\npump 7\r\n")
-        example = re.search(r"## Secrets in scripts.*?bash\n(.*?)```", MANUAL.read_text(), re.S)[1]
+        script = example("docs/quoratectl.md", "secrets.tsv")
         done = subprocess.run(
-            ["bash", "-ec", example], cwd=site.folder, capture_output=True, text=True, check=True,
+            ["bash", "-ec", script], cwd=site.folder, capture_output=True, text=True, check=True,
             env={**BARE_ENVIRONMENT, "QUORATECTL_SERVER": f"127.0.0.1:{site[0].admin_port}"})
         self.assertRegex(done.stderr, r"txt:1: .* like a header.*\n.*txt:3: .*#12")
         for name, secret in [json.loads(done.stdout)["users"][0].values()] + [

@@ -13,12 +13,12 @@ PAGE = "connectors/kafka.md"
 
 
 class Tokens(KafkaCase):
-    def put_example(self, number, tokens, replacements):
+    def put_example(self, example, tokens, replacements):
         """The relay, which takes these tokens."""
         certificates = Certificates(self.folder)
         relay = self.relay(tls=server_context(certificates), users=tokens)
         self.kafka.create_topic("plant")
-        text = re.sub(r"kafka-1:\d+", f'"{relay.brokers[0]}"', manual_example(PAGE, number))
+        text = re.sub(r"kafka-1:\d+", f'"{relay.brokers[0]}"', example)
         for old, new in {"{}": json.dumps(tls_files(certificates)), **replacements}.items():
             text = text.replace(old, new)
         self.name = "lake"
@@ -30,7 +30,7 @@ class Tokens(KafkaCase):
         provider = Webhook(lambda request: reply(200, json.dumps(
             {"access_token": issued[-1], "expires_in": 3600}).encode()) if issued else 503).start()
         self.addCleanup(provider.stop)
-        relay = self.put_example(2, {b"first-token": extensions}, {
+        relay = self.put_example(manual_example(PAGE, 2), {b"first-token": extensions}, {
             "https://login.example.com": provider.url, "kafka.secret": self.file("secret", "s\n")})
         self.publish("plant/a", "1")
         self.await_error(f"no OAuth token from {provider.url}.*503")
@@ -46,7 +46,7 @@ class Tokens(KafkaCase):
         self.assertEqual(set(relay.logins), {"OAUTHBEARER"})
 
     def test_the_example_with_a_token_file_follows_the_file(self):
-        relay = self.put_example(3, {b"first-token": []},
+        relay = self.put_example(manual_example(PAGE, 3), {b"first-token": []},
                                  {"kafka.token": self.file("token", "stale-token\n")})
         self.publish("plant/a", "1")
         self.await_error(f"{relay.brokers[0]}.*SASL authentication error")

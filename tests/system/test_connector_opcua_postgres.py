@@ -7,9 +7,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from lib.broker import ROOT
 from lib.connectors import manual_example
-from lib.manual import commands
+from lib.manual import Result, check, commands, example
 from lib.opcua_case import OpcuaCase
 from lib.postgres import Postgres
 from lib.wait import wait_until
@@ -23,16 +22,13 @@ class Manual(OpcuaCase):
         ctl = f'quoratectl() {{ {shlex.join(self.nodes[0].ctl_command())} "$@"; }}\n'
         done = subprocess.run(["bash", "-c", ctl + command], cwd=self.nodes[0].home, text=True,
                               capture_output=True, check=False)
-        status = re.search(r"# exits with (\d+)$", command)
-        self.assertEqual(done.returncode, int(status[1]) if status else 0,
-                         f"{command}\n{done.stdout}{done.stderr}")
+        check(command, Result(done.returncode, done.stdout, done.stderr))
 
     def test_readings_become_rows(self) -> None:
         database, home = Postgres(), Path(self.nodes[0].home)
         self.addCleanup(database.close)
-        text = Path(ROOT, "docs", PAGE).read_text(encoding="utf-8")
-        create, query = re.findall(r"^```sql\n(.*?)^```", text, re.S | re.M)
-        database.sql(create)
+        database.sql(example(f"docs/{PAGE}", "CREATE TABLE"))
+        query = example(f"docs/{PAGE}", "SELECT")
         (home / "pg.dsn").write_text(database.dsn() + "\n", encoding="utf-8")
         (home / "press.password").write_text("s3cret\n", encoding="utf-8")
         (home / "plant.yaml").write_text(

@@ -12,10 +12,12 @@ import time
 
 from lib import certs
 from lib.connectors import manual_example
+from lib.manual import example
 from lib.postgres import PASSWORD
-from lib.postgres_cases import PAGE, PostgresCase, manual_sql
+from lib.postgres_cases import PostgresCase
 from lib.wait import wait_until
 
+PAGE = "connectors/postgresql.md"
 TAGS = ["NULL", "", "a,b", "{\"}", "\\", "\t\n"]
 
 
@@ -133,7 +135,7 @@ class PostgresConnector(PostgresCase):
         return self.db.dsn(port=server.port) + "?sslmode=disable"
 
     def test_the_example_of_the_manual(self):
-        self.db.sql(manual_sql(0))
+        self.db.sql(example(f"docs/{PAGE}", "TABLE readings"))
         self.put(manual_example(PAGE).replace("pg.dsn", self.file("pg.dsn", self.db.dsn())))
         self.publisher.publish("plant/press/state", b'{"t": 21.5}', qos=0)
         [row] = self.await_rows(1, "readings", "archive")
@@ -287,7 +289,7 @@ class PostgresConnector(PostgresCase):
         self.await_values("a" + "b" * 300_000)
 
     def test_the_upsert_of_the_manual(self):
-        self.db.sql(manual_sql(1))
+        self.db.sql(example(f"docs/{PAGE}", "TABLE latest"))
         self.put(manual_example(PAGE, 1).replace("pg.dsn", self.file("pg.dsn", self.db.dsn())))
         self.publish('{"t": 1}', '{"t": 2}', topic="plant/press/state")
         wait_until(lambda: self.db.sql("SELECT device, value FROM latest") == "press|2",
@@ -501,7 +503,8 @@ class PostgresConnector(PostgresCase):
         self.assertIn("own_cursor will be created", text)
         self.assertIn("not checked: the values of messages", text)
         self.db.sql("REVOKE CREATE ON SCHEMA public FROM guest")
-        self.db.sql(manual_sql(2).split(";")[0].replace("quorate_cursor", "own_cursor"))
+        self.db.sql(example(f"docs/{PAGE}", "TABLE quorate_cursor").split(";")[0]
+                    .replace("quorate_cursor", "own_cursor"))
         self.assert_test_fails("needs SELECT, INSERT and UPDATE")
         self.db.sql("GRANT SELECT, INSERT, UPDATE ON own_cursor TO guest")
         self.assertEqual(self.run_check()[0], 0)

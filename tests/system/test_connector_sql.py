@@ -9,6 +9,7 @@ import unittest
 from lib import kafka
 from lib.broker import ROOT, SANITIZED
 from lib.connectors import manual_example
+from lib.manual import example, examples
 from lib.postgres_cases import PostgresCase
 from lib.sink_case import user_properties
 from lib.wait import wait_until
@@ -32,10 +33,8 @@ def table_rows(text):
 
 def recipes():
     """(name, YAML, rows of the table) of each rule in the page."""
-    for section in re.split(r"^#+ ", page("rule-recipes.md"), flags=re.M):
-        found = re.search(r"^```yaml\n(connectors:\n  (\w+):.*?)^```", section, re.S | re.M)
-        if found and "republish:" in found[1]:
-            yield found[2], found[1], table_rows(section)
+    for block in examples("docs/connectors/rule-recipes.md", "republish:"):
+        yield block.split()[1].rstrip(":"), block, table_rows(block.after)
 
 
 class Sql(PostgresCase):
@@ -207,14 +206,13 @@ class Sql(PostgresCase):
                        lambda: f"{name} has done all and no more: {counts()}")
 
     def test_the_online_table_follows_real_clients(self):
-        section = page("rule-recipes.md").split("\n## An online table")[1].split("\n## ")[0]
-        create, definition = re.findall(r"^```\w+\n(.*?)^```", section, re.S | re.M)
-        self.db.sql(create)
+        definition = example("docs/connectors/rule-recipes.md", "table: online")
+        self.db.sql(example("docs/connectors/rule-recipes.md", "TABLE online"))
         self.put(definition.replace("pg.dsn", self.file("pg.dsn", self.db.dsn())))
         self.client("pump").abort()
         self.client("pump")
         self.client("valve").abort()
-        expected = [[name, *map(json.loads, rest)] for name, *rest in table_rows(section)]
+        expected = [[name, *map(json.loads, rest)] for name, *rest in table_rows(definition.after)]
 
         def rows():
             return [list(row.values()) for row in self.db.rows(

@@ -1,15 +1,12 @@
 """Histories as MQTT clients read them, on one node."""
 
-import re
 import shutil
 import subprocess
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.case import quorate_only
 from lib.go_auth import READ, SUBSCRIBE, UserStore
 from lib.history import HistoryCase, history, number_of, position_of
-from lib.manual import Terminal, commands, why_not
 from lib.users import ctl, hashed
 from lib.wait import wait_until
 
@@ -275,20 +272,3 @@ class WithAuthHook(HistoryCase):
             self.assertEqual(payloads(reader.until("end")), ["a", "slow", "b"])
         self.assertEqual(self.store.checks("plant/#"), [SUBSCRIBE] * 3)
         self.assertEqual(writer.subscribe("$history/h/latest/plant/no-4").codes, [NOT_AUTHORIZED])
-
-
-@quorate_only
-class Manual(unittest.TestCase):
-    def test_a_first_history(self):
-        if reason := why_not():
-            self.skipTest(reason)
-        terminal = Terminal({"QUORATE_CLUSTER__SHARDS": "4"})
-        self.addCleanup(terminal.close)
-        for command in ["ip link set lo up", *commands("docs/history.md")]:
-            result = terminal.run(command)
-            report = f"\n$ {command}\n{result.output}{result.errors}"
-            self.assertEqual(result.status, 0, report)
-            if printed := re.search(r"# prints: (.*)$", command):
-                self.assertEqual(result.output.strip(), printed.group(1), report)
-            if part := re.search(r"# output contains: (.*)$", command):
-                self.assertIn(part.group(1), result.output, report)

@@ -1,17 +1,16 @@
 """Bridges of mosquitto and EMQX's `$queue/`: the same tests for one node and for three."""
 
-import re
 import shutil
 import subprocess
 import tempfile
 import unittest
-from pathlib import Path
 from typing import Any
 
 from lib import mqtt_wire as wire
-from lib.broker import CALM, MOSQUITTO, ROOT
+from lib.broker import CALM, MOSQUITTO
 from lib.client import Client
 from lib.device_cases import Devices
+from lib.manual import example
 from lib.mosquitto import Mosquitto
 from lib.users import ctl
 from lib.wait import DEADLINE, wait_until
@@ -41,11 +40,7 @@ def will_on(topic: str, payload: bytes = b"0") -> dict[str, Any]:
 
 def recipe(port: int) -> str:
     """The lines of mosquitto.conf that an operator copies from the manual."""
-    page = Path(ROOT, "docs", "migration.md").read_text(encoding="utf-8")
-    block = next(each for each in re.findall(r"```\w*\n(.*?)```", page, re.DOTALL)
-                 if "NEW-HOST" in each)
-    lines = block.replace("NEW-HOST:1883", f"127.0.0.1:{port}").splitlines()
-    return "".join(line.strip() + "\n" for line in lines)
+    return example("docs/migration.md", "NEW-HOST").replace("NEW-HOST:1883", f"127.0.0.1:{port}")
 
 
 def seen(packet: wire.Packet) -> tuple[str, bytes, bool]:

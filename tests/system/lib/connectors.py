@@ -3,7 +3,6 @@
 import collections
 import json
 import os
-import re
 import signal
 import sys
 import tempfile
@@ -11,9 +10,10 @@ import threading
 import time
 import unittest
 
-from lib.broker import ROOT, Broker
+from lib.broker import Broker
 from lib.case import quorate_only
 from lib.client import Closed
+from lib.manual import blocks
 from lib.nodes import MOVE_DEADLINE, Node, Nodes
 from lib.partition import Partition
 from lib.ports import free_port
@@ -26,8 +26,7 @@ MOVE_SECONDS = float(os.environ.get("QUORATE_MOVE_SECONDS", MOVE_DEADLINE))
 
 def manual_example(page, number=0):
     """The text of a YAML block of docs/PAGE that begins with `connectors:`."""
-    with open(os.path.join(ROOT, "docs", page), encoding="utf-8") as text:
-        return re.findall(r"^```yaml\n(connectors:.*?)^```", text.read(), re.S | re.M)[number]
+    return [block for block in blocks(f"docs/{page}") if block.kind == "connectors"][number]
 
 
 def metrics_with_a_connector(nodes, folder):

@@ -2,22 +2,13 @@
 
 import datetime
 import json
-import os
-import re
 
 from lib import sparkplug_wire as sp
-from lib.broker import ROOT
 from lib.connectors import ConnectorCase
 from lib.postgres import Postgres
 from lib.wait import DEADLINE, wait_until
 
-PAGE = "connectors/postgresql.md"
 TIMED = {"t": "${json:/t}", "v": "${json:/v}"}
-
-
-def manual_sql(number):
-    with open(os.path.join(ROOT, "docs", PAGE), encoding="utf-8") as page:
-        return re.findall(r"^```sql\n(.*?)^```", page.read(), re.S | re.M)[number]
 
 
 def in_days(days):
