@@ -67,7 +67,7 @@ void Outbox::account(const OutboxEntry& entry, bool added) {
     if (added) {
         awaited_.emplace(entry.awaited, entry.body);
     } else {
-        awaited_.erase({entry.awaited, entry.body});
+        awaited_.extract({entry.awaited, entry.body});
     }
 }
 

@@ -170,7 +170,8 @@ class Outbox {
     OutboxNumber floor_;
     std::map<OutboxTarget, Target> targets_;
     std::vector<OutboxTarget> dirty_;
-    std::set<std::pair<AwaitKey, BodyId>> awaited_;
+    // The stored will of an MQTT-SN client has one body, however often it is published.
+    std::multiset<std::pair<AwaitKey, BodyId>> awaited_;
     Usage all_;
     Usage for_connections_;
     Usage wills_;

@@ -271,6 +271,19 @@ TEST_CASE("The stored will is in force again with each CONNECT, until it is repl
     CHECK(scene.published() == Texts{"first", "first", "second"});
 }
 
+TEST_CASE("A client waits for its stored will as often as that is in the outbox", "[R-11]") {
+    GatewayScene scene;
+    scene.detach(DetachHow::Lost);
+    REQUIRE(scene.connect());
+    scene.detach(DetachHow::Lost);
+    REQUIRE(scene.published() == Texts{"first", "first"});
+    for (const uint64_t number : {1U, 2U}) {
+        CHECK(scene.harness.state().will_unfinished(scene.session.session));
+        scene.run(OutboxDone{{OutboxTargetKind::Topic, ShardId(0), {}}, {OutboxNumber(number)}});
+    }
+    CHECK_FALSE(scene.harness.state().will_unfinished(scene.session.session));
+}
+
 TEST_CASE("Clean Start deletes everything, and does not publish a sleeper's will", "[R-11]") {
     GatewayScene scene;
     scene.run(scene.topic(1, "a"));
