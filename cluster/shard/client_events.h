@@ -68,8 +68,7 @@ class ClientEvents {
     [[nodiscard]] EventMessage offline(const Session& session);
     [[nodiscard]] EventMessage session_ended(const Session& session, SessionEndCause cause);
 
-    // Appends to the shard's record. Writes nothing before the first event, so that older builds
-    // can still read that record.
+    // Appends to the shard's record. Writes nothing before the first event, as old entries did.
     void write(RecordWriter& out) const;
     void read(RecordReader& in);
 

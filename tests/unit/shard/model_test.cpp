@@ -434,6 +434,7 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
                 commands.add_budgets();
             }
             harness.now = ClusterTime(harness.now.value() + random.below(500));
+            commands.aim_at(harness.state().sessions(SessionId(), 100));
             harness.apply_bytes(commands.next(), i % 8 == 0);
             REQUIRE(broken_invariant(harness.state()) == "");
             if (i % 100 == 50) harness.restart();

@@ -9,9 +9,11 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "cluster/sessions/subscription_index.h"
 #include "cluster/shard/command.h"
+#include "cluster/shard/shard_state.h"
 #include "proto/mqtt/message.h"
 
 namespace quorate::cluster::testing {
@@ -34,6 +36,9 @@ class RandomCommands {
 
     // And those of flow control and the message clock.
     void add_budgets() { budgets_ = true; }
+
+    // Most commands then name one of these sessions and its epoch, and so take effect.
+    void aim_at(std::vector<SessionView> sessions) { aims_ = std::move(sessions); }
 
     // Of each SetLimits from now on.
     void set_shard_rules(ShardRules rules) { shard_rules_ = rules; }
@@ -80,10 +85,16 @@ class RandomCommands {
         return kClients[below_(4)];
     }
     [[nodiscard]] SessionId session() {
+        aimed_epoch_.reset();
+        if (!aims_.empty() && below_(8) != 0) {
+            const SessionView& aim = aims_[below_(aims_.size())];
+            aimed_epoch_ = aim.epoch;
+            return aim.id;
+        }
         const uint64_t newest = 1 + sessions_;
         return SessionId(newest > 6 ? newest - below_(6) : 1 + below_(6));
     }
-    [[nodiscard]] Epoch epoch() { return Epoch(1 + below_(3)); }
+    [[nodiscard]] Epoch epoch() { return aimed_epoch_ ? *aimed_epoch_ : Epoch(1 + below_(3)); }
     [[nodiscard]] std::string_view filter() {
         static constexpr std::string_view kFilters[] = {
             "t", "t/x", "t/+", "#", "$share/g/t/+", "$share/g/t/+", "$share/h/t", "bad/#/x"};
@@ -430,6 +441,8 @@ class RandomCommands {
     bool budgets_ = false;
     ShardRules shard_rules_ = kShardRules;
     uint64_t downtime_ms_ = 0;
+    std::vector<SessionView> aims_;
+    std::optional<Epoch> aimed_epoch_;  // of the last session()
     std::map<Lane, CommandNumber> numbers_;
     std::map<uint32_t, uint32_t> starts_;
     std::string message_;
