@@ -29,6 +29,7 @@ struct Meta {
         const auto answer = state.apply(command, batch);
         REQUIRE(answer.ok());
         REQUIRE(store.write(batch).ok());
+        if (const Status sound = state.check_invariants(); !sound.ok()) FAIL(sound.error().message);
         return *answer;
     }
     MetaCode code(const MetaCommandBody& body) { return ask(body).code; }
