@@ -27,9 +27,9 @@ SharedBytes shared_message() {
 // A series of two messages, then a single message.
 SharedBytes sample_run() {
     RunWriter run;
-    run.add(sample_message("a", "1", mqtt::QoS::AtMostOnce), true);
-    run.add(sample_message("a", "2", mqtt::QoS::AtMostOnce), true);
-    run.add(sample_message("b", "3", mqtt::QoS::AtMostOnce), true);
+    run.add(sample_message("a", "1", mqtt::QoS::AtMostOnce));
+    run.add(sample_message("a", "2", mqtt::QoS::AtMostOnce));
+    run.add(sample_message("b", "3", mqtt::QoS::AtMostOnce));
     return SharedBytes(as_bytes(run.bytes()));
 }
 
