@@ -58,8 +58,11 @@ std::vector<std::string> examples_of(const Command& command) {
     for (std::string& line : out) {
         if (line.find("quoratectl ") == std::string::npos) line.insert(0, words + " ");
     }
-    const bool needs_argument = std::ranges::any_of(
-        command.flags, [](const Flag& flag) { return flag.positional() && *flag.names != '['; });
+    // A command that asks for confirmation has to be told what to act on.
+    const bool needs_argument = std::ranges::any_of(command.flags, [](const Flag& flag) {
+        return (flag.positional() && *flag.names != '[') || flag.name() == "--yes" ||
+               flag.about.ends_with("; required");
+    });
     if (!command.group && !needs_argument) out.insert(out.begin(), words);
     return out;
 }
