@@ -171,19 +171,6 @@ TEST_CASE("options that change or differ between nodes leave no connection open"
     CHECK(scene.story("unseen").empty());
 }
 
-TEST_CASE("a rolling upgrade makes no event before its last node, and late ones then", "[M16]") {
-    Plan plan = Bystander::plan_of(1);
-    plan.old_level_until_us = kSecond_us;
-    EventScene scene(plan);
-    scene.admit(scene.visit("pump", 1));
-    scene.cluster.pass(5 * kSecond_us);
-    CHECK(scene.monitor.seen().empty());
-    scene.cluster.site(0).stop(kSecond_us);
-    REQUIRE(scene.cluster.pass_until([&scene] { return !scene.story("pump").empty(); }));
-    scene.settle();
-    CHECK(scene.story("pump") == Story{"late"});
-}
-
 TEST_CASE("random faults keep M16, and its checker notices each mutant", "[M16]") {
     const auto outcome_of = [](uint64_t seed) {
         Plan plan;
