@@ -12,26 +12,36 @@ constexpr uint64_t kPlenty = 1U << 20;
 // Of each message here: topic and payload are one byte each.
 constexpr uint64_t kMessageBytes = 2;
 
+// A connection that was attached under these rules keeps a window that counts numbers.
+ShardOptions original_rules() {
+    ShardOptions options;
+    options.rules = ShardRules::Original;
+    return options;
+}
+
 struct Setup {
     explicit Setup(uint16_t receive_maximum, const ShardOptions& options = {}) : node(options) {
         session = node.attach("c", 1, receive_maximum);
         node.subscribe(session, "t");
+        ShardLimits today = options;
+        today.rules = kShardRules;
+        node.shard.apply(node.shard.header(), SetLimits{today}, false);
     }
     void enqueue(int count, std::optional<uint32_t> expiry_s = {}) {
         const std::string message = flat("t", "m", mqtt::QoS::AtLeastOnce, false, expiry_s);
         for (int i = 0; i < count; ++i)
             node.shard.apply(node.shard.header(), Enqueue{message, {}, {}}, false);
     }
-    void ack(const Numbers& numbers) {
+    void ack(const Numbers& numbers, AckKind kind = AckKind::Puback) {
         Ack ack{session.session, session.epoch, {}};
         for (const uint64_t number : numbers)
-            ack.items.push_back({MessageNumber(number), AckKind::Puback});
+            ack.items.push_back({MessageNumber(number), kind});
         node.shard.apply(node.shard.header(), ack, false);
         feed.windows_moved();
     }
     void want(uint64_t next, uint32_t credit, uint64_t received = 0, uint64_t room = kPlenty) {
         feed.want({ShardId(0), session.session, session.epoch, MessageNumber(next), credit,
-                   received, room});
+                   received, room, false, window});
     }
     // The numbers that a turn sends.
     Numbers send() {
@@ -52,12 +62,14 @@ struct Setup {
 
     Node node;
     AttachResult session;
+    uint16_t window = 0;  // an adaptive one, whose credit bounds what is sent
     SessionFeed feed{node.router};
     std::vector<SessionFeed::Expired> expired;
 };
 
 TEST_CASE("Nothing is sent that was not asked for", "[R-6]") {
     Setup setup(10);
+    setup.window = 5;
     setup.enqueue(3);
     setup.feed.touch(setup.session.session);
     CHECK(setup.send().empty());
@@ -68,6 +80,7 @@ TEST_CASE("Nothing is sent that was not asked for", "[R-6]") {
 
 TEST_CASE("Credit that is left is used for what comes later", "[R-6]") {
     Setup setup(10);
+    setup.window = 5;
     setup.want(1, 3);
     CHECK(setup.send().empty());
     setup.enqueue(2);
@@ -83,9 +96,21 @@ TEST_CASE("Credit that is left is used for what comes later", "[R-6]") {
     CHECK(setup.send() == Numbers{4});
 }
 
-TEST_CASE("Nothing is sent beyond the Receive Maximum after the first unacknowledged",
-          "[R-6][MQTT-3.3.4-9]") {
+TEST_CASE("No more than the Receive Maximum is unacknowledged", "[R-6][MQTT-3.3.4-9]") {
     Setup setup(3);
+    setup.enqueue(8);
+    setup.want(1, 100);
+    CHECK(setup.send() == Numbers{1, 2, 3});
+    setup.ack({2, 3});
+    CHECK(setup.send() == Numbers{4, 5});
+    CHECK(setup.send().empty());
+    setup.ack({1});
+    CHECK(setup.send() == Numbers{6});
+}
+
+TEST_CASE("A window that counts numbers begins at the first unacknowledged one",
+          "[R-6][MQTT-3.3.4-9][upgrade]") {
+    Setup setup(3, original_rules());
     setup.enqueue(8);
     setup.want(1, 100);
     CHECK(setup.send() == Numbers{1, 2, 3});
@@ -122,7 +147,7 @@ TEST_CASE("A feed that begins in the middle of a connection counts from what tha
     CHECK(setup.send() == Numbers{1, 2});
 }
 
-TEST_CASE("What stands behind dropped messages is sent when the window has passed them", "[R-6]") {
+TEST_CASE("What stands behind dropped messages is sent when the window has room", "[R-6]") {
     ShardOptions options;
     options.queue_messages_max = 8;
     Setup setup(3, options);
@@ -135,12 +160,12 @@ TEST_CASE("What stands behind dropped messages is sent when the window has passe
     CHECK(setup.send().empty());
     setup.ack({1});
     setup.want(4, 1);
-    CHECK(setup.send().empty());
+    CHECK(setup.send() == Numbers{16});
     // The loop asks as soon as it has the acknowledgements, before they are committed.
     setup.want(4, 3);
     CHECK(setup.send().empty());
     setup.ack({2, 3});
-    CHECK(setup.send() == Numbers{16, 17, 18});
+    CHECK(setup.send() == Numbers{17, 18});
 }
 
 TEST_CASE("A long queue is sent in pages, all of it and in order", "[R-6]") {
@@ -165,10 +190,12 @@ TEST_CASE("An expired message is named for settling and never sent", "[R-6][MQTT
     setup.enqueue(1);
     setup.node.shard.now = ClusterTime(setup.node.shard.now.value() + 5000);
     setup.want(1, 10);
-    CHECK(setup.send() == Numbers{2});
+    CHECK(setup.send().empty());
     REQUIRE(setup.expired.size() == 1);
     CHECK(setup.expired[0].number == MessageNumber(1));
     CHECK(setup.expired[0].session == setup.session.session);
+    setup.ack({1}, AckKind::Expired);
+    CHECK(setup.send() == Numbers{2});
 }
 
 TEST_CASE("An earlier connection gets nothing", "[R-6][R-7]") {

@@ -282,7 +282,7 @@ TEST_CASE("A new leader of a shared group hears which of its durable members are
 TEST_CASE("A command that no link takes is refused, and what is behind it goes on", "[R-3][R-9]") {
     Others others;
     LedShard led(&others.nodes);
-    const std::string large(GroupPost::kLargestEntry, 'x');
+    const std::string large(GroupPost::kLargestFragmented, 'x');
     CHECK(led.code(led.ask(EndSession{large})) == AnswerCode::LimitExceeded);
     CHECK(led.attach("c").session != SessionId());
 }

@@ -43,12 +43,15 @@ struct Setup {
         leader.touch(kGroup);
         work();
     }
-    void publish(std::string_view payload, mqtt::QoS qos = mqtt::QoS::AtLeastOnce) {
-        const std::string bytes = flat("t", payload, qos);
-        GroupPublish publish;
-        publish.group = {ShardId(0), kGroup};
-        publish.message = SharedBytes(as_bytes(bytes));
-        leader.publish(publish, node.shard.state());
+    // An entry of the outbox, picked for the connection in slot 1 of the other node.
+    void pick(std::string_view payload) {
+        const std::string bytes = flat("t", payload);
+        OutboxEntryView entry;
+        entry.group = kGroup;
+        entry.message = *mqtt::decode_message(bytes);
+        entry.source.number = OutboxNumber(++picked);
+        entry.member = Destination::to_connection(away(1));
+        leader.send_picked({}, entry, SharedBytes(as_bytes(bytes)));
     }
     void settle(const SharedDelivery& delivery, SharedAck::Kind kind = SharedAck::Kind::Settled) {
         leader.ack({ShardId(0), delivery.ticket, kind, {}, delivery.term});
@@ -82,40 +85,35 @@ struct Setup {
     std::vector<OutboxNumber> done;
     std::vector<SharedDelivery> deliveries;
     uint64_t serial = 0;
+    uint64_t picked = 0;
+    uint64_t picks_proposed = 0;
     SharedLeader leader{
         ShardId(0),
         node.router,
         {},
-        [](const CommandBody&, uint64_t) {},
+        [this](const CommandBody&, uint64_t) { ++picks_proposed; },
         [this](const OutboxTarget&, OutboxNumber number, HandedOver) { done.push_back(number); },
         [] { return ClusterTime(); }};
 };
-
-OutboxSource source(uint64_t number) {
-    OutboxSource out;
-    out.stream = {ShardId(0), Generation(1), {OutboxTargetKind::Topic, ShardId(0), {}, {}}};
-    out.number = OutboxNumber(number);
-    return out;
-}
 
 TEST_CASE("What a link may have lost is sent again under the same name, until it is settled",
           "[R-5]") {
     Setup setup;
     setup.connection(Setup::away(1));
     for (const char* payload : {"a", "b", "c"})
-        setup.publish(payload);
+        setup.pick(payload);
     CHECK(setup.sent() == Texts{"1:a", "1:b", "1:c"});
     const auto first = setup.deliveries;
     CHECK(first[2].number == 3);
     CHECK(first[2].term == Term(4));
     setup.settle(first[0]);
-    setup.leader.peers_changed({kAway});
+    for (const PickedFlight& flight : setup.leader.picked_flights(kThere))
+        setup.leader.resend_picked(flight.ticket, first.at(flight.number.value() - 1).message);
     CHECK(setup.sent() == Texts{"1:b", "1:c"});
     CHECK(setup.deliveries[0].number == 2);
     CHECK(setup.deliveries[0].ticket == first[1].ticket);
     CHECK(setup.deliveries[0].done == 1);
-    setup.leader.peers_changed({NodeId(7)});
-    CHECK(setup.sent().empty());
+    CHECK(setup.leader.picked_flights(make_incarnation(NodeId(7), 1)).empty());
 }
 
 TEST_CASE("When a link begins anew, its shard's leader sends a member what was under way on it",
@@ -153,62 +151,61 @@ TEST_CASE("When a link begins anew, its shard's leader sends a member what was u
 TEST_CASE("A ticket of an earlier leader settles nothing", "[R-0]") {
     Setup setup;
     setup.connection(Setup::away(1));
-    setup.publish("a");
+    setup.pick("a");
     (void)setup.sent();
     SharedDelivery old = setup.deliveries.at(0);
     old.term = Term(3);
     setup.settle(old);
-    setup.leader.peers_changed({kAway});
-    CHECK(setup.sent() == Texts{"1:a"});
+    CHECK(setup.done.empty());
+    CHECK(setup.leader.picked_flights(kThere).size() == 1);
 }
 
-TEST_CASE("When a node ends, QoS 1 that its connections had goes to others, and QoS 2 ends",
-          "[R-1][MQTT-4.8.2-4][MQTT-4.8.2-5]") {
+TEST_CASE("When a node ends, what its connections had is left to the shard's NodeDown", "[R-1]") {
     Setup setup;
     setup.connection(Setup::away(1));
-    setup.publish("one");
-    setup.publish("two", mqtt::QoS::ExactlyOnce);
-    CHECK(setup.sent().size() == 2);
+    setup.pick("one");
+    CHECK(setup.sent().size() == 1);
     setup.connection(Node::connection(9));
     setup.others.peers.learn(kAway, Incarnation(), kThere.next());
     setup.node.turn();
     setup.leader.peers_changed({});
     setup.work();
-    CHECK(setup.sent() == Texts{"9:one"});
-    CHECK(setup.leader.drops().counts[DropReason::SessionEnded] == 1);
+    CHECK(setup.leader.picked_flights(kThere).empty());
+    CHECK(setup.sent().empty());
+    CHECK(setup.done.empty());
 }
 
 TEST_CASE("Room that a broken link may have told is asked for again", "[R-9]") {
     Setup setup;
     setup.connection(Setup::away(1));
-    setup.publish("a");
+    for (int i = 0; i < 40; ++i) {
+        setup.node.shard.apply(
+            setup.node.shard.header(),
+            EnqueueGroup{.group = kGroup, .message = flat("t", "x"), .source = {}, .always = true},
+            false);
+    }
+    setup.leader.touch(kGroup);
+    setup.work();
+    const uint64_t window = SharedLeaderOptions().member_window;
+    REQUIRE(setup.picks_proposed == window);
+    setup.pick("x");
     (void)setup.sent();
     setup.settle(setup.deliveries.at(0), SharedAck::Kind::NoRoom);
-    setup.work();
-    const auto again = setup.sent();
-    for (int i = 0; i < 40; ++i)
-        setup.publish("x");
-    const std::size_t without = again.size() + setup.sent().size();
+    CHECK(setup.picks_proposed == window);
     setup.leader.peers_changed({kAway});
     setup.work();
-    CHECK(setup.sent().size() > without);
+    CHECK(setup.picks_proposed == window + 1);
 }
 
 TEST_CASE("A picked message is named by its shard's outbox, for the next leader", "[R-5]") {
     Setup setup;
     setup.connection(Setup::away(1));
-    const std::string bytes = flat("t", "m");
-    OutboxEntryView entry;
-    entry.group = kGroup;
-    entry.message = *mqtt::decode_message(bytes);
-    entry.source = source(4);
-    entry.member = Destination::to_connection(Setup::away(1));
-    setup.leader.send_picked({}, entry, SharedBytes(as_bytes(bytes)));
+    setup.pick("m");
     CHECK(setup.sent() == Texts{"1:m"});
     REQUIRE(setup.deliveries.at(0).source);
-    CHECK(setup.deliveries.at(0).source->number == OutboxNumber(4));
+    CHECK(setup.deliveries.at(0).source->number == OutboxNumber(1));
     setup.settle(setup.deliveries.at(0));
-    CHECK(setup.done == std::vector<OutboxNumber>{OutboxNumber(4)});
+    CHECK(setup.done == std::vector<OutboxNumber>{OutboxNumber(1)});
 }
 
 }  // namespace

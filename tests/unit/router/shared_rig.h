@@ -20,7 +20,13 @@ struct SharedRig {
     // With `among`: one of several nodes.
     explicit SharedRig(const SharedLeaderOptions& leader_options = {},
                        const OtherNodes* among = nullptr)
-        : options(leader_options), node({}, among) {}
+        : options(leader_options), node(pacing(), among) {}
+    // As a node's defaults. Under another policy a backlog goes to the group's replicated queue.
+    static ShardOptions pacing() {
+        ShardOptions shard;
+        shard.queue_full = QueuePolicy::Pace;
+        return shard;
+    }
 
     void connection(uint32_t slot, bool remove = false) {
         connection(Node::connection(slot), remove);
