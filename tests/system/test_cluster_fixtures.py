@@ -5,7 +5,7 @@ import unittest
 
 from lib import fixture_case
 from lib.case import quorate_only
-from lib.feature_level import CURRENT_LEVEL, level_of_cluster
+from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL, level_of_cluster
 from lib.fixture_apply import ApplyChecks
 from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
@@ -23,6 +23,7 @@ from lib.wait import wait_until
 @quorate_only
 class ThreeNodes(fixture_case.FixtureCase):
     release = "cdd5ea1"
+    running = 3
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -31,17 +32,21 @@ class ThreeNodes(fixture_case.FixtureCase):
         for node in nodes:
             node.data_dir = str(folder / f"n{node.number}")
             cls.configure(node)
-        cls.nodes = list(nodes.start())
-        wait_until(lambda: level_of_cluster(CTL, nodes[0]) == CURRENT_LEVEL,
-                   f"the cluster has feature level {CURRENT_LEVEL}", FORM_DEADLINE)
+        cls.cluster, cls.nodes = nodes, nodes[:cls.running]
+        cls.before_start(cls.nodes)
+        nodes.await_ready([node if node.is_running() else node.launch() for node in cls.nodes])
+        level = CURRENT_LEVEL if cls.running == len(nodes) else FLOOR_LEVEL
+        wait_until(lambda: level_of_cluster(CTL, nodes[0]) == level,
+                   f"the cluster has feature level {level}", FORM_DEADLINE)
         wait_until(cls.leaders_rest, "each shard has its preferred leader", FORM_DEADLINE)
 
     @classmethod
     def leaders_rest(cls) -> bool:
         """A leader that moves may repeat a message in flight, and these tests count messages."""
         groups = ask(CTL, cls.nodes[0], "cluster", "topology")["groups"]
+        missing = range(cls.running + 1, 4)
         return all(group["leader"] == group["wanted"][0] for group in groups
-                   if group["name"].startswith("shard"))
+                   if group["name"].startswith("shard") and group["wanted"][0] not in missing)
 
     def test_the_replicas_of_every_group_are_equal(self) -> None:
         def compared() -> set[str]:

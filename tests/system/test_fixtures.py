@@ -31,6 +31,7 @@ class OneNode(fixture_case.FixtureCase):
         node.data_dir = str(cls.unpack(f"{cls.release}/one-node.tar.xz") / "n1")
         cls.configure(node)
         cls.addClassCleanup(node.stop)
+        cls.before_start([node])
         cls.nodes = [node.start()]
 
 

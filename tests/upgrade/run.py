@@ -10,6 +10,7 @@ Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 
 import argparse
 import itertools
+import shutil
 import sys
 import time
 from pathlib import Path
@@ -195,12 +196,16 @@ class Upgrade:
 
 def join_old_cluster(old: str, new: str) -> None:
     """As when a lost machine is replaced in the middle of an upgrade."""
-    nodes = Nodes(3, {"cluster.bootstrap_expect": 2})
-    for node, binary in zip(nodes, (old, old, new), strict=True):
-        node.binary = binary
+    nodes = Nodes(3)
+    for node in nodes:
+        node.binary = old
     try:
-        nodes.await_ready([nodes[0].launch(), nodes[1].launch()])
-        nodes.await_ready([nodes[2].launch()]).await_spread()
+        nodes.start()
+        lost = nodes[2]
+        lost.kill()
+        shutil.rmtree(lost.data_dir)
+        lost.binary = new
+        nodes.await_ready([lost.launch()]).await_spread()
     finally:
         nodes.stop()
 
@@ -221,7 +226,8 @@ def main() -> int:
     upgrade = Upgrade(chosen.old.resolve(), chosen.new.resolve())
     try:
         problems = upgrade.run(chosen.seconds, chosen.backlog)
-        join_old_cluster(upgrade.old, upgrade.new)
+        if not problems:
+            join_old_cluster(upgrade.old, upgrade.new)
     except AssertionError as failure:
         problems = [str(failure)]
     finally:

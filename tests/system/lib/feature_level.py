@@ -5,7 +5,6 @@ from pathlib import Path
 
 from lib.broker import ROOT, Broker
 from lib.fixture_state import ask
-from lib.nodes import Nodes
 
 _HEADER = Path(ROOT, "cluster/meta/features.h").read_text(encoding="utf-8")
 # The lowest level at which a node of this tree serves, and the highest.
@@ -15,13 +14,3 @@ FLOOR_LEVEL, CURRENT_LEVEL = (int(re.findall(rf"\b{name} = (\d+);", _HEADER)[0])
 
 def level_of_cluster(ctl: str, node: Broker) -> int:
     return int(ask(ctl, node, "cluster", "status")["feature_level"])
-
-
-def level_of_build(ctl: str, binary: str) -> int:
-    """The level of a new cluster of one node of this build."""
-    nodes = Nodes(1, {"cluster.shards": 1})
-    nodes[0].binary = binary
-    try:
-        return level_of_cluster(ctl, nodes.start()[0])
-    finally:
-        nodes.stop()

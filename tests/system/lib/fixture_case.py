@@ -1,6 +1,7 @@
 """Checks that a broker which opened a stored fixture holds all of lib/fixture_state.py."""
 
 import contextlib
+import itertools
 import json
 import shutil
 import tarfile
@@ -39,6 +40,10 @@ class FixtureCase(unittest.TestCase):
     @staticmethod
     def configure(node: Broker) -> None:
         """Adds the options that the checks of a later release need, before the node starts."""
+
+    @classmethod
+    def before_start(cls, nodes: list[Broker]) -> None:
+        """Lets a test of the migration run the nodes first."""
 
     @classmethod
     def unpack(cls, archive: str) -> Path:
@@ -180,8 +185,10 @@ class FixtureCase(unittest.TestCase):
             expected = [(f"job {n}".encode(), 1 + n // 2 % 2) for n in range(state.GROUP_MESSAGES)]
             self.assertCountEqual([(each.payload, each.qos) for one in received for each in one],
                                   [*expected, (b"job 9", 2)])
-            for one in received:
-                payloads = [each.payload for each in one]
+            # The messages of a member that resumes late are handed over behind the other's own.
+            for one, turn in itertools.product(received, range(state.GROUP_MEMBERS)):
+                payloads = [each.payload for each in one
+                            if int(each.payload[4:]) % state.GROUP_MEMBERS == turn]
                 self.assertEqual(payloads, sorted(payloads))
 
     def test_retained_messages_have_their_last_values(self) -> None:
