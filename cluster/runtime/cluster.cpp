@@ -625,6 +625,9 @@ Result<MetaCode> Cluster::change_users(std::vector<TextChange> changes) {
 }
 
 Result<MetaCode> Cluster::change_rules(std::vector<TextChange> changes) {
+    // Unlike a batch, the removal of one list that does not exist is answered NotFound.
+    if (changes.size() == 1 && !changes.front().text)
+        return impl_->nodes->change(RemoveRules{changes.front().name});
     return impl_->nodes->change(ChangeRules{std::move(changes)});
 }
 
