@@ -6,12 +6,11 @@
 namespace quorate::cluster::test {
 namespace {
 
-// A follower whose state has become another one than the leader's, and which has stopped for it.
+// A follower that has stopped, because its ID is void.
 uint32_t stopped_follower(Nodes& nodes) {
     const uint32_t wrong = nodes.follower();
-    nodes.node(wrong).machine.forget(1);
+    nodes.node(wrong).group->renounce();
     nodes.propose(20);
-    REQUIRE(nodes.node(wrong).group->health() == GroupHealth::Failed);
     return wrong;
 }
 
@@ -127,7 +126,7 @@ TEST_CASE("a replica that is asked twice begins anew once [R6]") {
     const Status again = one.group->rejoin(ReplicaId(5), three, [&begun] { ++begun; });
     REQUIRE_FALSE(again.ok());
     CHECK(again.error().code == ErrorCode::Unavailable);
-    CHECK(one.group->health() == GroupHealth::Failed);
+    CHECK(one.group->health() == GroupHealth::Amnesic);
     CHECK(begun == 0);
     REQUIRE(one.flush_one());
     CHECK(begun == 1);

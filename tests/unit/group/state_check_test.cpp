@@ -33,9 +33,17 @@ void propose_singly(Nodes& nodes, int count) {
         nodes.propose(1);
 }
 
+// It has the state of all commands so far, under its first ID.
+void check_rebuilt(Nodes& nodes, Node& node, uint64_t commands) {
+    nodes.pass(30);
+    CHECK(node.group->health() == GroupHealth::Sound);
+    CHECK(node.group->self().value() <= 3);
+    CHECK(node.machine.number(1) == commands);
+}
+
 }  // namespace
 
-TEST_CASE("a replica whose state is not the majority's stops, also after a restart [R4]") {
+TEST_CASE("a replica whose state is not the majority's takes theirs, also for good [R4]") {
     Nodes nodes(8);
     nodes.propose(10);
     const uint32_t wrong = nodes.follower();
@@ -43,28 +51,12 @@ TEST_CASE("a replica whose state is not the majority's stops, also after a resta
     CHECK(one.runner->counters().state_checks > 0);
     one.machine.forget(1);
     nodes.propose(20);
-    CHECK(one.group->health() == GroupHealth::Failed);
-    CHECK(one.group->failure().find("differs from the majority's") != std::string::npos);
     CHECK(one.runner->counters().states_differ == 1);
-    // Its state is as wrong as before, and its log still holds the check.
-    nodes.start(wrong);
-    nodes.propose(1);
-    CHECK(one.group->health() == GroupHealth::Failed);
-    // The others go on, and it comes back with their state under a new name.
-    CHECK(nodes.elect().machine.number(1) == 31);
     CHECK(nodes.elect().runner->counters().states_differ == 0);
-    const raft::Configuration three = Nodes::options(1).configuration;
-    REQUIRE(one.group->rejoin(ReplicaId(4), three).ok());
-    nodes.where[ReplicaId(4)] = wrong;
-    raft::Configuration next = three;
-    std::erase(next.voters, ReplicaId(wrong));
-    next.learners = {ReplicaId(4)};
-    REQUIRE(nodes.elect().group->change(next).ok());
+    check_rebuilt(nodes, one, 30);
+    nodes.start(wrong);
     nodes.propose(20);
-    CHECK(one.group->health() == GroupHealth::Sound);
-    CHECK(one.machine.number(1) == 51);
-    CHECK(one.runner->counters().states_differ == 1);  // that of its start
-    CHECK(one.runner->counters().state_checks > 0);
+    check_rebuilt(nodes, one, 50);
 }
 
 TEST_CASE("replicas that were restarted or got a snapshot have written the same [R4]") {
@@ -86,17 +78,17 @@ TEST_CASE("replicas that were restarted or got a snapshot have written the same 
     }
 }
 
-TEST_CASE("a leader that a majority outvotes gives its leadership away, and stops [R4]") {
+TEST_CASE("a leader that a majority outvotes gives its leadership away, and is rebuilt [R4]") {
     Nodes nodes(8);
     nodes.propose(10);
     Node& wrong = nodes.elect();
     const Term term = wrong.group->term();
     wrong.machine.forget(1);
     propose_singly(nodes, 20);
-    CHECK(wrong.group->health() == GroupHealth::Failed);
-    CHECK(wrong.group->failure().find("differs from the majority's") != std::string::npos);
-    CHECK(sound(nodes) == 2);
+    CHECK(wrong.runner->counters().states_differ > 0);
+    check_rebuilt(nodes, wrong, 30);
     Node& next = nodes.elect();
+    CHECK(&next != &wrong);
     CHECK(next.machine.number(1) == 30);
     // Handed over, not lost: one election, which nobody had to wait for.
     CHECK(next.group->term() == term.next());
@@ -155,8 +147,7 @@ TEST_CASE("a voter that was away decides between two that differ [R4]") {
     nodes.away.clear();
     nodes.pass(30);
     nodes.propose(10);
-    CHECK(nodes.node(wrong).group->health() == GroupHealth::Failed);
-    CHECK(sound(nodes) == 2);
+    check_rebuilt(nodes, nodes.node(wrong), 40);
     CHECK(nodes.elect().machine.number(1) == 40);
 }
 
@@ -171,7 +162,7 @@ TEST_CASE("a learner is compared with the only voter [R4]") {
     nodes.pass(5);
     nodes.node(wrong).machine.forget(1);
     nodes.propose(20);
-    CHECK(nodes.node(wrong).group->health() == GroupHealth::Failed);
+    check_rebuilt(nodes, nodes.node(wrong), 30);
     CHECK(leader.group->leading());
 }
 
