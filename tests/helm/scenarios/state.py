@@ -218,7 +218,7 @@ def stopped_upgrade(testbed):
         users, before = release.secret("users"), release.uids()
         identities = [each["id"] for each in release.members()]
         queue_messages(release)
-    assert "must be 0, or at least 17" in release.refused()
+    assert "must be 0, or at least 17" in release.refused("updateStrategy=OnDelete")
     assert "delete all pods at once" in release.refused("config.cluster.feature_level=0")
     assert release.uids() == before
     with testbed.load(), testbed.fault():
