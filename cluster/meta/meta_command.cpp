@@ -295,10 +295,8 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
         }
         case 12:
             return read_configured(in);
-        case 13: {
-            const std::string_view name = in.text();
-            return PutUser{name, in.text()};
-        }
+        case 13:
+            return PutUser{in.text(), in.text()};
         case 14:
             return RemoveUser{in.text()};
         case 15: {

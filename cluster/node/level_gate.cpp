@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "cluster/link/wire/peer.h"
+#include "cluster/link/link.h"
 
 namespace quorate::cluster {
 

@@ -1,6 +1,5 @@
 #include "cluster/node/level_gate.h"
 
-#include "cluster/link/wire/peer.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/meta/meta_harness.h"
 
