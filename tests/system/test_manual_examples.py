@@ -284,7 +284,7 @@ class Connectors(Scene):
         self.write("chart.json", json.dumps({"connectors": values["connectors"]}))
         self.sh("quoratectl connector put chart.json",
                 """mosquitto_pub -q 1 -t plant/oven/state -m '{"t": 7}'""")
-        self.await_row(database, "SELECT value FROM readings WHERE device IS NULL", "7")
+        self.await_row(database, "SELECT value FROM readings WHERE state IS NULL", "7")
 
     def test_a_message_is_skipped_and_redriven(self):
         hook = Webhook(lambda request: 503 if b"90" in request.body else 200)
