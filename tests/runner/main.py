@@ -159,6 +159,9 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
     jobs = with_builds([job for job in chosen if job not in left_out])
     costs = Costs(TIMES, LOCAL_TIMES)
     announce(title, jobs, costs)
+    if options.ci:
+        print(f"after minute {deadline.LAST_START_MINUTE}, only builds, linters and tests of three "
+              "nodes start", flush=True)
     if options.list:
         print(*(f"  {job.name}" for job in jobs), sep="\n")
         return Tally()

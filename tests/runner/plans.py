@@ -52,7 +52,9 @@ CI = Plan(CI_PARTS["plain"].take + CI_PARTS["sanitized"].take, CI_PARTS["plain"]
 PARTS = {
     "system": plan("style lint seeds compile system interop helm upgrade", "interop/matrix"),
     "matrix": plan("interop/matrix"),
-    "cluster": plan("cluster cluster-conformance quic-conformance"),
+    "cluster": plan("cluster/test_cluster_[a-j]*"),
+    "cluster-2": plan("cluster cluster-conformance quic-conformance",
+                      "cluster/test_cluster_[a-j]*"),
     "tenants": plan("tenant-conformance"),
     "simulation": plan("unit sim search mutants"),
     "asan-unit": plan("asan/unit asan/sim asan/seeds"),

@@ -138,7 +138,8 @@ class Bystander(threading.Thread):
             reader = self.site.subscriber("bystander", "own-live", "own/live", at=1)
             while not self.seconds or not self.ending.wait(0.02):
                 number, began = len(self.seconds), time.monotonic()
-                assert send_all(self.writer, "own/live", [number]) == [0]
+                codes = send_all(self.writer, "own/live", [number])
+                assert codes == [0], f"{codes} after {time.monotonic() - began:.1f} s"
                 self.seconds.append(time.monotonic() - began)
                 read_through(reader, number)
         except Exception as failure:
