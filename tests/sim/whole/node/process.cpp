@@ -124,7 +124,8 @@ Process::Process(World world)
                        if (answer.code != cluster::MetaCode::Applied) return;
                        // Not within the turn in which it was applied.
                        world_.stage.after(1, world_.node,
-                                          [this, own = answer.incarnation] { started(own); });
+                                          [this, own = answer.incarnation,
+                                           now = world_.stage.now()] { await_floor(own, now); });
                    });
 }
 
@@ -246,6 +247,18 @@ cluster::StateMachine& Process::machine(GroupId group) {
     if (group == kMetaGroup) return meta_;
     if (group == kWildcardsGroup) return *wildcards_;
     return *shards_[cluster::shard_of_group(group)->value()];
+}
+
+// As NodeControl::await_floor. A new cluster is below the floor until its founders have started.
+void Process::await_floor(Incarnation incarnation, Micros since) {
+    constexpr Micros kLookEvery_us = 10'000;
+    constexpr Micros kRaiseAfter_us = 3 * kSecond_us;
+    if (meta_.view().state->cluster().feature_level >= cluster::kFeatureFloor)
+        return started(incarnation);
+    if (world_.stage.now() >= since + kRaiseAfter_us)
+        worker_of(kMetaGroup).post_reserved([this] { meta_.raise_level(); });
+    world_.stage.after(kLookEvery_us, world_.node,
+                       [this, incarnation, since] { await_floor(incarnation, since); });
 }
 
 // As ClusterNodes::join and Cluster::start.

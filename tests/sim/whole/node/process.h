@@ -142,6 +142,7 @@ class Process final : public LinkEnds,
     void remove_copy(GroupId id);
     void look_around();
     void form();
+    void await_floor(Incarnation incarnation, Micros since);
     void started(Incarnation incarnation);
     void tick(uint32_t worker, uint32_t count);
     void await_clients(Micros until, const Work& left);

@@ -135,7 +135,7 @@ void Bystander::write() {
         Process* process = sites_[node]->process();
         if (process == nullptr || stage_.asleep(node)) continue;
         for (const GroupId shard : shards()) {
-            if (!process->leads(shard)) continue;
+            if (!process->shard(*cluster::shard_of_group(shard)).serving()) continue;
             process->group(shard)->propose(command).ignore_because("written again soon");
         }
     }
