@@ -6,16 +6,8 @@ import unittest
 from lib import fixture_case
 from lib.case import quorate_only
 from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL, level_of_cluster
-from lib.fixture_apply import ApplyChecks
-from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
-from lib.fixture_edge import EdgeChecks
-from lib.fixture_events import EventChecks
-from lib.fixture_gateways import GatewayChecks
-from lib.fixture_history import HistoryChecks
-from lib.fixture_scale_out import ScaleOutChecks
+from lib.fixture_levels import add_levels
 from lib.fixture_state import OPTIONS, ask
-from lib.fixture_tenants import TenantChecks
-from lib.fixture_waiting import WaitingChecks
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
 from lib.wait import wait_until
 
@@ -55,27 +47,7 @@ class ThreeNodes(fixture_case.FixtureCase):
         self.assertEqual(wait_until(compared, "all replicas are compared", 60), {"same"})
 
 
-class ThreeNodesOfLevel8(EdgeChecks, ConnectorChecks, ThreeNodes):
-    release = "level8"
-
-
-class ThreeNodesOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks,
-                          ThreeNodes):
-    release = "level12"
-
-
-class ThreeNodesOfLevel15(GatewayChecks, HistoryChecks, EventChecks, ThreeNodesOfLevel12):
-    release = "level15"
-    has_origins = True
-
-
-class ThreeNodesOfLevel16(ThreeNodesOfLevel15):
-    release = "level16"
-
-
-class ThreeNodesOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, ThreeNodesOfLevel16):
-    release = "level17"
-
+add_levels(globals(), ThreeNodes, 8, 12, 15, 16, 17)
 
 if __name__ == "__main__":
     unittest.main()

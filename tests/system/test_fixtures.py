@@ -8,21 +8,14 @@ from lib import fixture_case
 from lib.broker import Broker
 from lib.build_options import without_opcua
 from lib.case import quorate_only
-from lib.fixture_apply import ApplyChecks
-from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
-from lib.fixture_edge import EdgeChecks
-from lib.fixture_events import EventChecks
-from lib.fixture_gateways import GatewayChecks
-from lib.fixture_history import HistoryChecks
-from lib.fixture_scale_out import ScaleOutChecks
+from lib.fixture_levels import add_levels, of_level
 from lib.fixture_state import OPTIONS, ask
-from lib.fixture_tenants import TenantChecks
-from lib.fixture_waiting import WaitingChecks
 from lib.nodes import CTL
 
 
 @quorate_only
 class OneNode(fixture_case.FixtureCase):
+    spread = False
     release = "cdd5ea1"
 
     @classmethod
@@ -62,42 +55,15 @@ class Backup(fixture_case.FixtureCase):
         cls.nodes = [node.start()]
 
 
-class BackupOfLevel8(EdgeChecks, ConnectorChecks, Backup):
-    release = "level8"
-
-
-class BackupOfLevel12(EdgeChecks, ConnectorChecks, DeadLetterChecks, ScaleOutChecks, Backup):
-    release = "level12"
-
-
-class BackupOfLevel16(GatewayChecks, HistoryChecks, EventChecks, BackupOfLevel12):
-    release = "level16"
-    has_origins = True
-
-
-class BackupOfLevel15WithoutOpcUa(BackupOfLevel16):
-    release = "level15"
-
-    @staticmethod
-    def configure(node: Broker) -> None:
-        BackupOfLevel16.configure(node)
+class BackupOfLevel15WithoutOpcUa(of_level(Backup, 15)):
+    @classmethod
+    def configure(cls, node: Broker) -> None:
+        super().configure(node)
         node.binary = without_opcua()
 
 
-class OneNodeOfLevel16(GatewayChecks, HistoryChecks, EventChecks, EdgeChecks, ConnectorChecks,
-                       DeadLetterChecks, ScaleOutChecks, OneNode):
-    release = "level16"
-    has_origins = True
-    spread = False
-
-
-class OneNodeOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, OneNodeOfLevel16):
-    release = "level17"
-
-
-class BackupOfLevel17(ApplyChecks, TenantChecks, WaitingChecks, BackupOfLevel16):
-    release = "level17"
-
+add_levels(globals(), OneNode, 16, 17)
+add_levels(globals(), Backup, 8, 12, 16, 17)
 
 if __name__ == "__main__":
     unittest.main()

@@ -33,6 +33,7 @@ class FixtureCase(unittest.TestCase):
     packet_ids: dict[str, dict[str, list[int]]]
     maxDiff = None
     restored = False  # which frees the packet IDs of QoS 2 publishes
+    spread = True  # a shared group, from level 12 on; false for what a single node wrote
     has_origins = False  # from level 13 on, messages are stored with their time and sender
     more_retained: tuple[str, ...] = ()  # topics beside those of fixture_state.py
     more_users: tuple[str, ...] = ()  # users beside PARTS

@@ -81,8 +81,6 @@ def write_connector(writer: PartWriter, publisher: Client) -> None:
 class ScaleOutChecks:
     """Mix it into a FixtureCase of level 12 or later."""
 
-    spread = True  # false for what a single node wrote
-
     def test_one_member_gets_the_backlog_of_all_parts_of_a_spread_group(self: Any) -> None:
         for part in PARTS:
             group = CTL, self.nodes[0], share_filter(part)
