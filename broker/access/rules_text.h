@@ -48,6 +48,7 @@ struct StorableRules {
     std::vector<std::string> warnings;
     // The first rule that gives clients without a tenant topics by their ID alone. 0: none does.
     uint32_t trusts_client_id_at = 0;
+    uint32_t cross_tenant_true_at = 0;  // a rule with `cross_tenant: true`; 0: none
 };
 // Checks a list that the cluster is to store.
 [[nodiscard]] Result<StorableRules> storable_rules(const AccessText& from);

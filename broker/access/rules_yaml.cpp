@@ -36,6 +36,7 @@ class AccessReader final : public RuleReader {
 
     std::vector<AccessRule> rules;
     RuleWarnings warnings;
+    uint32_t cross_tenant_true_at = 0;
 
   private:
     void begin(uint32_t line) override {
@@ -116,6 +117,7 @@ class AccessReader final : public RuleReader {
         const std::string word = lower_case(node.Scalar());
         if (word == "true") {
             rule_.cross_tenants = {std::string(kEveryTenant)};
+            cross_tenant_true_at = rule_.line;
         } else if (word != "false") {
             rule_.cross_tenants = tenants(key, node);
         }
@@ -292,6 +294,15 @@ class AccessReader final : public RuleReader {
     std::string shares_;
 };
 
+Result<AccessRules> read_access_rules(const AccessText& from, AccessReader& reader) {
+    const Status read = reader.read(
+        {from.text, from.file, kAccessRulesMax, "{allow: publish, topic: \"a/#\"}", from.stored});
+    if (!read.ok()) return read.error();
+    if (!from.stored) reader.warnings.check_order(reader.rules);
+    return AccessRules(std::move(reader.rules), AccessRules::Subscribing::Whole,
+                       reader.warnings.list());
+}
+
 }  // namespace
 
 Result<StorableRules> storable_rules(const AccessText& from) {
@@ -304,7 +315,9 @@ Result<StorableRules> storable_rules(const AccessText& from) {
             "YAML rules; name the file in auth.acl on each node, or rewrite "
             "it as a list under the key rules");
     }
-    const Result<AccessRules> rules = parse_yaml_rules({*text, from.file, from.listeners});
+    const AccessText decoded{*text, from.file, from.listeners};
+    AccessReader reader(decoded);
+    const Result<AccessRules> rules = read_access_rules(decoded, reader);
     if (!rules) return rules.error();
     const auto read_as_stored = [&from](const std::string& list) {
         return parse_yaml_rules({list, from.file, {}, true});
@@ -316,17 +329,13 @@ Result<StorableRules> storable_rules(const AccessText& from) {
     if (const Result<AccessRules> again = read_as_stored(*plain); !again) return again.error();
     return StorableRules{.text = std::move(plain).value(),
                          .warnings = rules->warnings(),
-                         .trusts_client_id_at = rules->line_trusting_client_id()};
+                         .trusts_client_id_at = rules->line_trusting_client_id(),
+                         .cross_tenant_true_at = reader.cross_tenant_true_at};
 }
 
 Result<AccessRules> parse_yaml_rules(const AccessText& from) {
     AccessReader reader(from);
-    const Status read = reader.read(
-        {from.text, from.file, kAccessRulesMax, "{allow: publish, topic: \"a/#\"}", from.stored});
-    if (!read.ok()) return read.error();
-    if (!from.stored) reader.warnings.check_order(reader.rules);
-    return AccessRules(std::move(reader.rules), AccessRules::Subscribing::Whole,
-                       reader.warnings.list());
+    return read_access_rules(from, reader);
 }
 
 }  // namespace quorate::broker

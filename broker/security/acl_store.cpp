@@ -156,6 +156,12 @@ Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::s
     }
     Result<StorableRules> rules = storable_rules({text, name, listener_urls_});
     if (!rules.ok()) return rules.error();
+    if (rules->cross_tenant_true_at != 0 && !cluster_.has(cluster::Feature::CrossTenantTrue)) {
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("{}:{}: cross_tenant: true requires feature level 18; write \"*\" "
+                                 "instead, or upgrade all nodes first",
+                                 name, rules->cross_tenant_true_at)};
+    }
     if (rules->trusts_client_id_at != 0 && !binds_client_ids_) {
         rules->warnings.push_back(fmt::format(
             "{}:{}: the rule trusts ${{clientid}}, and a client can choose the ID of another one "

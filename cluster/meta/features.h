@@ -28,6 +28,7 @@ enum class Feature : uint32_t {
     StagedChanges = 17,
     Tenants = 17,
     WaitingMessages = 17,  // records of declared queues
+    CrossTenantTrue = 18,  // in stored ACL lists, where 0.6.0 takes it for a tenant's name
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -3,6 +3,7 @@
 
 import json
 import unittest
+from pathlib import Path
 
 from lib.ctl_case import OK, CtlCase
 from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL
@@ -71,6 +72,11 @@ class Unlike(CtlCase):
     def levels(self, nodes=(0, 1, 2)):
         return {self.asked("cluster", "status", node=at)["feature_level"] for at in nodes}
 
+    def put_of_level_18(self):
+        rules = Path(self.nodes[0].home, "rules.yaml")
+        rules.write_text("rules: [{allow: all, topic: '#', cross_tenant: true}]")
+        return "acl", "put", "all", str(rules), "--dry-run"
+
     def test_the_oldest_node_holds_the_level_back_and_cannot_return_once_it_has_risen(self):
         old, name = self.nodes[2], self.away(self.topic())
         readers = [self.client(node) for node in self.nodes]
@@ -81,6 +87,8 @@ class Unlike(CtlCase):
         for reader in readers:
             self.assertCountEqual(self.payloads(reader.messages(3)), ["1", "2", "3"])
         self.assertEqual(self.levels(), {FLOOR_LEVEL})
+        code, _, errors = self.nodes[0].ctl(*self.put_of_level_18())
+        self.assertEqual((code, "requires feature level 18" in errors), (2, True), errors)
         self.doCleanups()  # a node that stops would send its clients away one by one
 
         self.assertEqual(old.terminate(), 0)
@@ -88,6 +96,7 @@ class Unlike(CtlCase):
         self.assertEqual(self.levels((0, 1)), {FLOOR_LEVEL}, "it may come back")
         self.start_upgraded(old)
         wait_until(lambda: self.levels() == {CURRENT_LEVEL}, "the level rises")
+        self.assertEqual(self.nodes[0].ctl(*self.put_of_level_18())[0], 0)
 
         self.assertEqual(old.terminate(), 0)
         old.options[LEVEL] = FLOOR_LEVEL
