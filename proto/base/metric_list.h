@@ -157,7 +157,7 @@
     VALUE(NotFound, "404") VALUE(MethodNotAllowed, "405") VALUE(Timeout, "408") \
     VALUE(TooLarge, "413") VALUE(UnsupportedType, "415") VALUE(BadContent, "422") \
     VALUE(Quota, "429") VALUE(HeaderTooLarge, "431") VALUE(Unavailable, "503") \
-    VALUE(Gone, "410") VALUE(NotImplemented, "501") VALUE(NotAcknowledged, "504")
+    VALUE(Gone, "410") VALUE(NotAcknowledged, "504")
 #define QUORATE_LABEL_CONSOLE_RESULT(VALUE) \
     VALUE(Ok, "ok") VALUE(Invalid, "invalid") VALUE(Unauthenticated, "unauthenticated") \
     VALUE(Forbidden, "forbidden") VALUE(Limited, "limited") VALUE(Failed, "failed")
