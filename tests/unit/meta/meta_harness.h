@@ -33,6 +33,8 @@ struct Meta {
         return *answer;
     }
     MetaCode code(const MetaCommandBody& body) { return ask(body).code; }
+    // Forms a cluster and starts its founders, which gives it today's level.
+    void found(const std::vector<std::string>& names, uint32_t replication, uint32_t shards);
 };
 
 // Nodes named "n1" to "nN"; every group on the first nodes, as many as there is replication.
@@ -57,6 +59,13 @@ inline FormCluster form_of(const std::vector<std::string>& names, uint32_t repli
         form.groups.push_back(std::move(founding));
     }
     return form;
+}
+
+inline void Meta::found(const std::vector<std::string>& names, uint32_t replication,
+                        uint32_t shards) {
+    REQUIRE(code(form_of(names, replication, shards)) == MetaCode::Applied);
+    for (uint32_t node = 1; node <= names.size(); ++node)
+        REQUIRE(code(StartNode{NodeId(node), names[node - 1]}) == MetaCode::Applied);
 }
 
 }  // namespace quorate::cluster::test

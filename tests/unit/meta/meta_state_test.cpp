@@ -120,7 +120,7 @@ TEST_CASE("From level 16, a node that joins takes the record of the oldest that 
 
 TEST_CASE("A restart finds the same state, and nothing of before is left after a second load") {
     Meta meta;
-    meta.ask(form_of({"n1", "n2", "n3"}, 3, 4));
+    meta.found({"n1", "n2", "n3"}, 3, 4);
     const NodeId node = meta.ask(JoinNode{"a", "h:1"}).node;
     meta.ask(StartNode{node, "h:1"});
     const NodeId other = meta.ask(JoinNode{"b", "h:2"}).node;
@@ -150,7 +150,7 @@ TEST_CASE("A restart finds the same state, and nothing of before is left after a
 
 TEST_CASE("A user is replaced only while he is as he was read") {
     Meta meta;
-    meta.ask(form_of({"n1"}, 1, 1));
+    meta.found({"n1"}, 1, 1);
     CHECK(meta.code(ReplaceUser{"alice", "new", hash64("one")}) == MetaCode::Stale);
     meta.ask(PutUser{"alice", "two"});
     CHECK(meta.code(ReplaceUser{"alice", "new", hash64("one")}) == MetaCode::Stale);
@@ -161,7 +161,7 @@ TEST_CASE("A user is replaced only while he is as he was read") {
 TEST_CASE("Users come, change and go, and who reads them keeps what he has") {
     Meta meta;
     CHECK(meta.code(PutUser{"alice", "one"}) == MetaCode::NotFormed);
-    meta.ask(form_of({"n1"}, 1, 1));
+    meta.found({"n1"}, 1, 1);
     CHECK(meta.code(RemoveUser{"alice"}) == MetaCode::NotFound);
     CHECK(meta.code(PutUser{"", "x"}) == MetaCode::Invalid);
     meta.ask(PutUser{"alice", "one"});
@@ -231,7 +231,7 @@ TEST_CASE(
 
 TEST_CASE("Lists of access rules are kept beside users, within bounds of their own") {
     Meta meta;
-    meta.ask(form_of({"n1"}, 1, 1));
+    meta.found({"n1"}, 1, 1);
     const std::string largest(MetaState::kRuleBytesMax, 'x');
     CHECK(meta.code(PutRules{"plant", largest}) == MetaCode::Applied);
     CHECK(meta.code(PutRules{"plant", largest + "x"}) == MetaCode::LimitExceeded);
