@@ -2,13 +2,16 @@
 
 import dataclasses
 import math
-import zlib
+import random
+import re
 from collections.abc import Mapping
 
-from jobs import Job, Kind, matches
+from jobs import ROOT, Job, Kind, matches
 
 LINTERS = ("style", "lint")
 THREE_NODES = ("cluster", "cluster-conformance", "asan/cluster", "tenant-conformance/3")
+# Files of the suite `system` may have cases of three nodes beside those of one.
+STARTS_CLUSTER = re.compile(r"\bNodes\((?!1\b)|ClusterCase|ThreeNodes|\bcount = [3-9]")
 LAST_START_MINUTE = 78
 STOP_MINUTE = 79  # CI must end within 80 minutes, and one job can take many.
 # Within a round the schedule orders the jobs so that they overlap well. Without rounds, a job that
@@ -32,13 +35,17 @@ class Deadline:
         return now >= self.stop and self.round_of(job) > 0
 
 
+def must_finish(job: Job) -> bool:
+    source = ROOT / "tests/system" / f"{job.name.removeprefix('asan/').removeprefix('system/')}.py"
+    return (job.kind is Kind.BUILD or matches(job.name, (*LINTERS, "unit", *THREE_NODES)) or
+            source.is_file() and bool(STARTS_CLUSTER.search(source.read_text(encoding="utf-8"))))
+
+
 def for_ci(jobs: list[Job], commit: str, started: float) -> Deadline:
-    """Builds, linters, tests of three nodes and the jobs that others need must finish. The rest is
-    in the order of its names, from a place that the commit decides."""
+    """Builds, linters, unit tests, tests of three nodes and the jobs that others need must finish.
+    The commit shuffles the rest, so that a short run leaves out some jobs of every suite."""
     needed = {name for job in jobs for name in job.after}
-    rest = sorted(job.name for job in jobs if job.kind is not Kind.BUILD and job.name not in needed
-                  and not matches(job.name, LINTERS + THREE_NODES))
-    first = zlib.crc32(commit.encode())
-    rounds = {name: 1 + (place - first) % len(rest) // ROUND_JOBS
-              for place, name in enumerate(rest)}
+    rest = sorted(job.name for job in jobs if not must_finish(job) and job.name not in needed)
+    random.Random(commit).shuffle(rest)
+    rounds = {name: 1 + place // ROUND_JOBS for place, name in enumerate(rest)}
     return Deadline(rounds, started + 60 * LAST_START_MINUTE, started + 60 * STOP_MINUTE)

@@ -255,7 +255,7 @@ class Order(WithFolder):
 
     def test_the_commit_decides_the_order_and_each_job_is_first_and_last_for_some(self):
         jobs = [shell("system/exclusive", "", kind=Kind.EXCLUSIVE), shell("system/heavy", ""),
-                *(shell(f"{suite}/{name}", "") for suite in ("system", "unit") for name in "ab")]
+                *(shell(f"{suite}/{name}", "") for suite in ("system", "sim") for name in "ab")]
 
         def order(commit):
             return sum(self.turns(jobs, "system/heavy 10 20", str(commit)), [])
@@ -439,7 +439,9 @@ class Plans(unittest.TestCase):
             sanitized = f"asan/{job.name}"
             self.assertTrue(plans.CI.has(job.name) or
                             (plans.CI.has(sanitized) and not matches(sanitized, partial)), job.name)
-            self.assertEqual(job.name in rounds, job.suite == "system", job.name)
+            self.assertTrue(job.suite == "system" or job.name not in rounds, job.name)
+        self.assertEqual([f"system/{name}" in rounds for name in ("new", "test_backup")],
+                         [True, False])
 
     def test_each_excuse_names_only_jobs_that_ci_runs(self):
         for name, excuse in read_list(HERE / "all_only.txt").items():
