@@ -75,7 +75,7 @@ class Unlike(CtlCase):
     def put_of_level_18(self):
         rules = Path(self.nodes[0].home, "rules.yaml")
         rules.write_text("rules: [{allow: all, topic: '#', cross_tenant: true}]")
-        return "acl", "put", "all", str(rules), "--dry-run"
+        return "acl", "put", "all", "-f", str(rules), "--dry-run"
 
     def test_the_oldest_node_holds_the_level_back_and_cannot_return_once_it_has_risen(self):
         old, name = self.nodes[2], self.away(self.topic())
