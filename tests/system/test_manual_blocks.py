@@ -56,13 +56,14 @@ class Blocks(unittest.TestCase):
             return list(faults(manual.parse("a.md", text), taken))
         marker = "<!-- not run: it needs a device -->\n"
         for text in ("Run:\n\n    ls\n", "1. Run:\n\n   ```sh\n   ls\n   ```\n", "\n\n~~~\nls\n~~~",
-                     "\n\n```yml\na: b\n```", "\n\n```yaml\nrules: [{allow: all}]\n```"):
+                     "\n\n```yml\na: b\n```", "\n\n```yaml\nrules: [{allow: all}]\n```",
+                     "\n\n```text\ncurl a\n```", "\n\n```yaml\nnode: {}\nconnectors: {}\n```"):
             self.assertRegex(found(text)[0], "a.md:3: no test runs")
             self.assertEqual(found(text, "a.md:3"), [])
         self.assertEqual(found(f"{marker}\n    ls\n"), [])
         self.assertEqual(found(f"{marker}\n    ls\n", "a.md:3"), ["a.md:3: remove the marker"])
         self.assertEqual(len(found(f"{marker}\n    ls\n\nThen:\n\n    ls\n")), 1)
-        for text in (marker, f"{marker}Run:\n\n    ls\n",
+        for text in (marker, "> ```sh\n> ls\n> ```\n", f"{marker}Run:\n\n    ls\n",
                      "<!-- not run on this page: it needs a device -->\n"):
             self.assertRaises(AssertionError, found, text)
 

@@ -76,7 +76,8 @@ class Block(str):
     @property
     def kind(self) -> str:
         """Which reader it is for."""
-        if self.language in ("", "sh", "bash"):
+        if self.language in ("", "sh", "bash") or (
+                self.language == "text" and re.match(r"(quoratectl|mosquitto_.ub|curl) ", self)):
             return "commands"
         if self.language != "yaml":
             return self.language
@@ -88,7 +89,9 @@ class Block(str):
         if first == "rules":
             return ("acl" if re.search(r"\b(allow|deny):", self) else
                     "queue_rules" if "queue" in self else "content_rules")
-        return first if first in ("connectors", "tenants", "queues") else "configuration"
+        if re.search(r"^connectors:", self, re.MULTILINE):
+            return "connectors"
+        return first if first in ("tenants", "queues") else "configuration"
 
     def commands(self) -> list["Block"]:
         found, pending = [], ""
@@ -102,6 +105,7 @@ class Block(str):
 
 
 def parse(page: str, text: str) -> list[Block]:
+    assert not re.search(r"^ *>\s*(```|~~~)", text, re.MULTILINE), f"{page} quotes a block"
     found, section, reason, reason_of_page = [], "", "", ""
     for part in PARTS.finditer(text):
         place = f"{page}:{text.count(chr(10), 0, part.start()) + 1}"
