@@ -65,13 +65,16 @@ TEST_CASE("the retained search of a wildcard filter costs messages by nodes, not
                 fleet.pass(kSpan_us);
             });
             CHECK(guest.heard().size() == (handling == mqtt::RetainHandling::Send ? 1U : 0U));
-            return rates.messages() * kSpan_us / kSecond_us;
+            const double streams = rates.sent[static_cast<std::size_t>(Purpose::Publishes)];
+            return std::pair(streams * kSpan_us / kSecond_us,
+                             rates.messages() * kSpan_us / kSecond_us);
         };
-        const double route =
-            messages(fmt::format("a{}", expiry_s), mqtt::RetainHandling::DoNotSend);
-        const double both = messages(fmt::format("b{}", expiry_s), mqtt::RetainHandling::Send);
+        const auto route = messages(fmt::format("a{}", expiry_s), mqtt::RetainHandling::DoNotSend);
+        const auto both = messages(fmt::format("b{}", expiry_s), mqtt::RetainHandling::Send);
         INFO("session expiry " << expiry_s);
-        CHECK(both - route < 2 * kFleetNodes + 50);  // reading every shard takes about 400
+        CHECK(both.first - route.first < 2 * kFleetNodes + 10);
+        // Reading every shard takes about 400 in all. Idle Raft traffic varies by about 100.
+        CHECK(both.second - route.second < 200);
     }
 }
 

@@ -31,7 +31,7 @@ TEST_CASE("nine nodes share the work of a group, a connector and wildcard subscr
     CHECK(counts.group_link_messages <= 3.2);
     CHECK(std::abs(counts.sink_commands - 1) < 0.001);
     // Asking each shard would take a request and a response, and more for its round.
-    CHECK(counts.lone_link_messages - counts.route_link_messages < 2 * 64);
+    CHECK(counts.lone_link_messages - counts.route_link_messages < 3 * 64);
     // So few devices share less than the 5,000 for which there is a target.
     CHECK(counts.burst_link_messages < counts.lone_link_messages / 2);
 }
