@@ -7,7 +7,6 @@ runs, in which the builds take turns. quoratectl must be beside each build.
 Exit code: 1 if a run fails, a delivery check does, or a target is missed.
 """
 
-import resource
 import sys
 
 import cluster_targets
@@ -15,7 +14,7 @@ from batches_loads import Trial
 from cluster_loads import Figures, Load, Meter
 from cluster_tables import cell, print_table, print_verdicts
 from cluster_targets import Target, Verdict
-from clusters import Quorate, running, usage
+from clusters import Quorate, raise_file_limit, running
 from connector_nodes import Nodes
 from interleaved import (Build, Measurements, Results, collect, findings, make_parser, meter_of,
                          print_threads)
@@ -35,7 +34,7 @@ TRIALS = {"fleet": Trial.fleet, "return": lambda trial: trial.visits(returning=T
 PAIRS = Load(LOADS["workers"], "pairs --clients {1000} --qos 1 --persistent --rate {1000}")
 TARGETS = [
     Target("fleet", "grpc", 13), Target("fleet", "syncs", 5),
-    Target("fleet", "cpu_us", 0.7, over="baseline"), Target("fleet", "p50_ms", 1, over="baseline"),
+    Target("fleet", "cpu_us", 1.05, "baseline"), Target("fleet", "p50_ms", 1.05, "baseline"),
     Target("return", "p50_commits", 2), Target("workers=4", "grpc", 1.3, over_load="workers=1"),
     *(Target(load, "rate", 0.95, "baseline", ">=") for load in ("rule_loop", "rule_loop_busy"))]
 COLUMNS = {"rate": "Per second", "p50_ms": "p50, ms", "p99_ms": "p99, ms", "cpu_us": "CPU, µs",
@@ -45,9 +44,8 @@ WITH_RANGE = ("rate", "p50_ms", "cpu_us", "grpc")
 
 
 def pairs(meter: Meter, build: Build, loops: int, workers: int) -> Figures:
-    settings = {"cluster.linger": "20ms", "node.loops": str(loops), "node.workers": str(workers)}
-    if "cluster.link_interval" in usage(build.binary):
-        settings["cluster.link_interval"] = "20ms"
+    settings = {"cluster.linger": "20ms", "cluster.link_interval": "20ms",
+                "node.loops": str(loops), "node.workers": str(workers)}
     with running(Quorate(build.binary, NODES, {**build.settings, **settings})) as cluster:
         figures = meter.exchange(cluster, PAIRS)
     return {name.removeprefix("ack_"): value for name, value in figures.items()}
@@ -75,8 +73,7 @@ def judge(results: Results) -> list[Verdict]:
 def main() -> int:
     options = make_parser(__doc__, LOADS, seconds=5, warmup=3).parse_args()
     meter = meter_of(options)
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    raise_file_limit()
 
     def measure(build: Build, nodes: int) -> Measurements:
         for load in options.only:

@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from cluster_loads import BASIC, LOADS, Figures
+from cluster_loads import LOADS, Figures
 
 OWN = ("quorate", "quorate-alone")
 SIGNS = {"<=": operator.le, "<": operator.lt, ">=": operator.ge}
@@ -83,33 +83,14 @@ class Verdict:
         return self.value is not None and bool(SIGNS[self.sign](self.value, self.limit))
 
 
-BASELINES = ("cdd5ea1", "46a31caa", "4bb3b92d")
-QOS0_TARGETS = [Target("I", "e2e_p50_ms", 1), Target("I", "cpu_us", 1, "nats", "<")]
-# One node. The ratios are meant for commit 46a31caa, and cdd5ea1 costs about the same.
-FLEET_TARGETS = [target for load in ("B", "C") for target in (
-    Target(load, "cpu_us", 0.5, "baseline"), Target(load, "ack_p50_ms", 3))]
-# The ratios to the baseline are meant for commit cdd5ea1.
+ONE_NODE_TARGETS = [Target(load, "ack_p50_ms", 3) for load in ("B", "C")]
 CLUSTER_TARGETS = [
-    *(Target(load, "cpu_us", limit, "baseline") for load, limit in {
-        "A": 0.5, "B": 0.5, "C": 0.6, "D": 0.55, "F": 0.6, "G": 0.6, "H": 0.6, "I": 0.55,
-        "J": 0.55, "idle": 0.5}.items()),
-    *(Target(load, "ack_p50_ms", limit, "baseline")
-      for load, limit in {"A": 0.75, "B": 0.7, "C": 0.4}.items()),
-    Target("E", "rate", 1.5, "baseline", ">="),
-    *QOS0_TARGETS,
+    Target("I", "e2e_p50_ms", 1),
+    Target("I", "cpu_us", 1, "nats", "<"),
     Target("F7", "cpu_us", 1.4, over_load="F"),
 ]
-# The ratios are meant for commit 4bb3b92d.
-PUBLIC_TARGETS = [
-    *(Target(load, "cpu_us", limit, "baseline") for load, limit in {
-        "sharedsub-1K-5-1K-1K": 0.6, "p2p-100kB": 0.7, "durable-p2p-5K": 0.7,
-        "durable-p2p-1K": 0.6, "offline-fanout-1K": 0.5}.items()),
-    Target("durable-p2p-5K", "ack_p50_ms", 0.5, "baseline"),
-    Target("durable-p2p-1K", "ack_p50_ms", 5),
-]
-PUBLIC_QOS0_TARGETS = [Target("I", "e2e_p50_ms", 0.5, "baseline"),
-                       Target("I", "cpu_us", 1, "baseline")]
 COMMON_TARGETS = [
+    Target("durable-p2p-1K", "ack_p50_ms", 5),
     Target("idle", "disk_bytes", 0),
     Target("offline", "session_kib", 1.0),
     Target("visits", "growth", 1.25),
@@ -127,11 +108,10 @@ PEER_TARGETS = [
 ]
 
 
-def not_slower_except(targets: list[Target]) -> Iterator[Target]:
-    """`targets`, and for all other loads that they are hardly slower than the baseline."""
-    yield from targets
+def not_slower() -> Iterator[Target]:
+    """Each load of messages is hardly slower than with the baseline."""
     for name, load in LOADS.items():
-        if name == "idle" or load.once or any(target.load == name for target in targets):
+        if name == "idle" or load.once:
             continue
         yield Target(name, "cpu_us", SLOWER_RATIO_MAX, "baseline")
         if not load.paced:
@@ -141,22 +121,15 @@ def not_slower_except(targets: list[Target]) -> Iterator[Target]:
             yield Target(name, latency, SLOWER_RATIO_MAX, "baseline")
 
 
-def judge(results: Results, nodes: int, with_baseline: bool,
-          baseline: str = BASELINES[0]) -> list[Verdict]:
+def judge(results: Results, nodes: int, with_baseline: bool) -> list[Verdict]:
     """The targets whose loads and brokers were asked for."""
-    if with_baseline and baseline == "4bb3b92d":
-        targets = list(not_slower_except(PUBLIC_TARGETS + PUBLIC_QOS0_TARGETS * (nodes > 1)))
-    elif nodes == 1:
-        targets = list(not_slower_except(FLEET_TARGETS))
-    elif with_baseline and baseline == "46a31caa":
-        targets = list(not_slower_except(QOS0_TARGETS))
-    elif with_baseline:
-        targets = CLUSTER_TARGETS + [Target(load, "cpu_us", REGRESSION_RATIO_MAX, "baseline")
-                                     for load in BASIC]
-    else:
-        targets = CLUSTER_TARGETS + PEER_TARGETS
+    targets = COMMON_TARGETS + (ONE_NODE_TARGETS if nodes == 1 else CLUSTER_TARGETS)
+    if with_baseline:
+        targets += not_slower()
+    elif nodes > 1:
+        targets += PEER_TARGETS
     verdicts = [Verdict(target.describe(), target.value(results), target.sign, target.limit)
-                for target in sorted(targets + COMMON_TARGETS, key=lambda target: target.load)
+                for target in sorted(targets, key=lambda target: target.load)
                 if results.has(target.load, "quorate") and results.has(*target.divisor())]
     own = [key for key in results.runs if key[1] in OWN]
     faulty = sum(bool(results.findings(*key)) for key in own)

@@ -7,9 +7,11 @@
 Nodes are numbered from 0. A cluster that does not come up raises RuntimeError.
 """
 
+import argparse
 import contextlib
 import json
 import os
+import resource
 import shutil
 import signal
 import socket
@@ -38,9 +40,16 @@ def absolute_path(text: str) -> str:
     return os.path.abspath(text)
 
 
-def usage(program: str) -> str:
-    """Its help, which shows whether a build has an option."""
-    return subprocess.run([program, "--help"], capture_output=True, text=True, check=False).stdout
+def key_value(text: str) -> tuple[str, str]:
+    key, equals, value = text.partition("=")
+    if not equals:
+        raise argparse.ArgumentTypeError(f"expected KEY=VALUE, got {text!r}")
+    return key, value
+
+
+def raise_file_limit() -> None:
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
 
 def free_ports(count: int) -> list[int]:

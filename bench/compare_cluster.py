@@ -16,22 +16,19 @@ import dataclasses
 import json
 import os
 import signal
-import subprocess
 import sys
 import time
 
 import cluster_tables
 from cluster_loads import BASIC, LOADS, PUBLIC, TABLE, Figures, Load, Meter
-from cluster_targets import BASELINES, Results, Verdict, judge
-from clusters import BIN, Cluster, Nats, Quorate, RabbitMq, running
+from cluster_targets import Results, Verdict, judge
+from clusters import BIN, Cluster, Nats, Quorate, RabbitMq, absolute_path, key_value, running
 
 PEERS = {"nats": Nats, "rabbitmq": RabbitMq}
 BROKERS = ("quorate", "baseline", *PEERS, "quorate-alone")
 # The baseline's visits are not judged, and a cost that grows shows early.
 VISITS_SECONDS = {"quorate": 900.0, "baseline": 15.0}
 EARLY_FAILURE_SECONDS = 3
-# The default, for a baseline that has a lower one and would drop messages from 5,000 devices.
-SETTINGS = [("mqtt.max_queued_messages", "1000000")]
 
 
 class Comparison:
@@ -62,7 +59,7 @@ class Comparison:
         if broker == "quorate-alone":
             return name == "qos0"
         if broker not in PEERS:
-            return not (broker == "baseline" and name == "F7" and run > 0)  # shown, not judged
+            return True
         if name == "qos0" or load.nodes or load.once:
             return False
         if not load.peers:
@@ -70,7 +67,7 @@ class Comparison:
         return load.peers and run < self.chosen.peer_runs
 
     def make_cluster(self, broker: str, load: Load) -> Cluster:
-        nodes, settings = load.nodes or self.chosen.nodes, [*SETTINGS, *load.settings]
+        nodes, settings = load.nodes or self.chosen.nodes, list(load.settings)
         if broker in PEERS:
             return PEERS[broker](nodes)
         if broker == "baseline":
@@ -113,17 +110,6 @@ class Comparison:
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", file=sys.stderr)
 
 
-def absolute(path: str) -> str:
-    return os.path.abspath(path)
-
-
-def setting(text: str) -> tuple[str, str]:
-    key, equals, value = text.partition("=")
-    if not equals:
-        raise argparse.ArgumentTypeError(f"expected KEY=VALUE, got {text!r}")
-    return key, value
-
-
 def make_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
@@ -133,16 +119,14 @@ def make_parser() -> argparse.ArgumentParser:
         help="loads; speed: A to J, F7 and idle; all: also offline and visits; public: "
              "I and those of public benchmarks (default %(default)s)")
     add("--brokers", metavar="NAME,...", help=f"of {', '.join(BROKERS)} (default all that apply)")
-    add("--quorate", default=os.path.join(BIN, "quorate"), type=absolute, metavar="BIN",
+    add("--quorate", default=os.path.join(BIN, "quorate"), type=absolute_path, metavar="BIN",
         help="the build to judge")
-    add("--baseline", type=absolute, metavar="BIN", help="a build to compare with")
-    add("--baseline-commit", choices=BASELINES, default=BASELINES[-1],
-        help="which build that is; it chooses the targets (default %(default)s)")
-    add("--bench", default=os.path.join(BIN, "quorate-bench"), type=absolute,
+    add("--baseline", type=absolute_path, metavar="BIN", help="a build to compare with")
+    add("--bench", default=os.path.join(BIN, "quorate-bench"), type=absolute_path,
         metavar="BIN", help="the load generator")
     add("--nodes", type=int, default=3, help="nodes of each cluster (default 3)")
     for flag, build in (("--set", "the judged build"), ("--set-baseline", "the baseline")):
-        add(flag, type=setting, action="append", default=[], metavar="KEY=VALUE",
+        add(flag, type=key_value, action="append", default=[], metavar="KEY=VALUE",
             help=f"a further option for {build}; repeatable")
     add("--runs", type=int, default=3, help="runs of each load (default 3)")
     add("--peer-runs", type=int, metavar="RUNS", help="fewer runs for NATS and RabbitMQ")
@@ -191,8 +175,6 @@ def parse_arguments() -> argparse.Namespace:
                                  chosen.bench)):
         if not os.access(program, os.X_OK):
             parser.error(f"{program} is not an executable file")
-    if b"--marks" not in subprocess.run([chosen.bench, "--help"], capture_output=True).stdout:
-        parser.error(f"{chosen.bench} is too old; build quorate-bench from this source tree")
     return chosen
 
 
@@ -215,7 +197,7 @@ def main() -> int:
         comparison.say("interrupted; the results are incomplete")
         comparison.broken = True
     results = comparison.results
-    verdicts = judge(results, chosen.nodes, bool(chosen.baseline), chosen.baseline_commit)
+    verdicts = judge(results, chosen.nodes, bool(chosen.baseline))
     cluster_tables.print_figures(results, chosen.brokers)
     if chosen.by_thread:
         cluster_tables.print_threads(results, chosen.brokers)

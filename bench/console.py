@@ -11,7 +11,6 @@ import argparse
 import contextlib
 import http.client
 import os
-import resource
 import signal
 import socket
 import statistics
@@ -22,7 +21,7 @@ from collections.abc import Iterator, Sequence
 
 import console_pages
 import lib.mqtt_wire as wire
-from clusters import BIN, Quorate, free_ports, running, total
+from clusters import BIN, Quorate, free_ports, raise_file_limit, running, total
 from console_client import Call, Session
 from flow_clients import Connection, upload
 from node_usage import cpu_seconds
@@ -208,8 +207,7 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options()
-    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    raise_file_limit()
     try:
         with populated(options) as cluster:
             session = cluster.log_in(options.quoratectl)

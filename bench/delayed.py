@@ -18,8 +18,7 @@ from pathlib import Path
 from async_client import Client, Message
 from cluster_tables import cell, print_table, print_verdicts
 from cluster_targets import Verdict
-from clusters import BIN, Quorate, absolute_path, running
-from events import option
+from clusters import BIN, Quorate, absolute_path, key_value, running
 from node_usage import proc_fields
 from reconnect import SESSION_SECONDS, positive, together
 
@@ -101,7 +100,7 @@ def main() -> int:
     add("--nodes", type=positive, default=1)
     add("--messages", type=positive, default=1_000_000)
     add("--runs", type=positive, default=3)
-    add("--set", type=option, action="append", default=[], metavar="KEY=VALUE")
+    add("--set", type=key_value, action="append", default=[], metavar="KEY=VALUE")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # so that the brokers are stopped
     try:

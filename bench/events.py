@@ -13,7 +13,6 @@ import contextlib
 import gc
 import json
 import os
-import resource
 import signal
 import statistics
 import sys
@@ -24,7 +23,7 @@ from pathlib import Path
 from async_client import ANSWER_SECONDS, Client, Message
 from cluster_tables import cell, number, print_table, print_verdicts
 from cluster_targets import Verdict
-from clusters import BIN, Quorate, absolute_path, running, total
+from clusters import BIN, Quorate, absolute_path, key_value, raise_file_limit, running, total
 from node_usage import proc_fields
 from process_counters import Sample
 from reconnect import SESSION_SECONDS, positive, together, until_quiet
@@ -253,9 +252,8 @@ class Bench:
                     [[setting, number(each)] for setting, each in used.items()])
         if "baseline" not in used:
             return []
-        # 8 for events, and 64 for the traffic counters, which the same baseline lacks.
         return [Verdict("off: bytes a connection above the baseline",
-                        used["off"] - used["baseline"], "<=", 8 + 64)]
+                        used["off"] - used["baseline"], "<=", 64)]
 
     def latency(self) -> list[Verdict]:
         with running(self.cluster("online", 3)) as cluster:
@@ -279,28 +277,20 @@ def part_names(text: str) -> list[str]:
     return text.split(",")
 
 
-def option(text: str) -> tuple[str, str]:
-    key, equals, value = text.partition("=")
-    if not equals:
-        raise argparse.ArgumentTypeError(f"expected KEY=VALUE, got {text!r}")
-    return key, value
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--quorate", type=absolute_path, default=os.path.join(BIN, "quorate"), metavar="BINARY")
-    add("--baseline", type=absolute_path, metavar="BINARY", help="a build without events")
+    add("--baseline", type=absolute_path, metavar="BINARY", help="a build to compare with")
     add("--only", type=part_names, default=PARTS, metavar="PART,...", help=", ".join(PARTS))
     add("--runs", type=positive, default=3, help="of the part `cost`")
     add("--nodes", type=positive, default=3, help="of the part `cost`")
     add("--scale", type=float, default=1, help="multiplies all numbers of clients and messages")
-    add("--set", type=option, action="append", default=[], metavar="KEY=VALUE")
+    add("--set", type=key_value, action="append", default=[], metavar="KEY=VALUE")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # so that the brokers are stopped
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    raise_file_limit()
     gc.disable()  # a collection would pause the clients in the middle of a run
     try:
         verdicts = [each for part in chosen.only for each in getattr(Bench(chosen), part)()]

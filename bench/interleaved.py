@@ -15,8 +15,7 @@ from pathlib import Path
 
 from cluster_loads import Figures, Meter
 from cluster_tables import print_table
-from clusters import BIN, absolute_path
-from compare_cluster import setting
+from clusters import BIN, absolute_path, key_value
 from reconnect import positive
 
 Results = dict[tuple[str, str, int], list[Figures]]  # by load, build and nodes
@@ -69,7 +68,7 @@ def make_parser(description: str | None, loads: Mapping[str, str], seconds: floa
     add("--json", type=Path, metavar="FILE", help="store the figures of every run")
     add("--baseline", type=absolute_path, metavar="BINARY", help="a build to compare with")
     for flag in ("--set", "--set-baseline"):
-        add(flag, type=setting, action="append", default=[], metavar="KEY=VALUE")
+        add(flag, type=key_value, action="append", default=[], metavar="KEY=VALUE")
     for flag, program in (("--quorate", "quorate"), ("--bench", "quorate-bench")):
         add(flag, type=absolute_path, default=os.path.join(BIN, program), metavar="BINARY")
     return parser

@@ -12,7 +12,6 @@ import argparse
 import asyncio
 import gc
 import os
-import resource
 import signal
 import statistics
 import sys
@@ -23,12 +22,13 @@ from dataclasses import dataclass
 from async_client import Client, Message
 from cluster_tables import cell, number, print_table, print_verdicts
 from cluster_targets import Verdict
-from clusters import BIN, Cluster, Mosquitto, Quorate, absolute_path, running, total
+from clusters import (BIN, Cluster, Mosquitto, Quorate, absolute_path, raise_file_limit, running,
+                      total)
 from process_counters import Sample
 
 Figures = dict[str, float]
 
-CPU_RATIO_MAX = 0.6
+CPU_RATIO_MAX = 1.05
 RETAINED_SECONDS_MAX = 1.0
 # A node that uses less, for each node of a cluster of three or more, has finished its work.
 QUIET_CORES = 0.01
@@ -263,8 +263,7 @@ def main() -> int:
     add("--by-thread", action="store_true", help="also split the CPU time by thread")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # so that the brokers are stopped
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    raise_file_limit()
     gc.disable()  # a collection would pause the devices in the middle of a run
     try:
         return 0 if report(run_all(chosen), chosen.by_thread) else 1

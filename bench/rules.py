@@ -184,7 +184,7 @@ PARTS: dict[str, Part] = {"unused": unused, "rate": rate, "latency": latency, "l
 
 def main() -> int:
     parser = parser_of(__doc__, list(PARTS))
-    parser.add_argument("--baseline", type=absolute_path, help="a build without rules")
+    parser.add_argument("--baseline", type=absolute_path, help="a build to compare with")
     parser.add_argument("--messages", type=positive, default=1_000_000, help="of the part rate")
     return run_parts(PARTS, parser.parse_args())
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from cluster_loads import Figures, Meter, growth, kernel_figures, metric_figures, report_figures
-from clusters import Quorate, running, usage
+from clusters import Quorate, running
 from cpu_quota import PERIOD_US, CpuQuota
 from process_counters import Sample
 from speed_probe import SpeedProbe
@@ -125,8 +125,7 @@ class LoadMeter:
         arguments = load.words(meter, cluster.nodes,
                                QUOTA_LOAD_NODES if cluster.cores else cluster.nodes)
         # Client IDs and topics choose the shards, so chance would choose the busiest node.
-        if "--run-id" in usage(meter.bench):
-            arguments += ["--run-id", str(1 + list(LOADS).index(name))]
+        arguments += ["--run-id", str(1 + list(LOADS).index(name))]
         if not load.sink:
             return self.exchange(cluster, arguments, load.warmup(meter))
         with self.bridge(cluster) as far_side:

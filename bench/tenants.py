@@ -13,7 +13,6 @@ import base64
 import hashlib
 import json
 import os
-import resource
 import signal
 import statistics
 import subprocess
@@ -24,8 +23,8 @@ from pathlib import Path
 from async_client import Client, Message
 from cluster_tables import cell, number, print_table, print_verdicts
 from cluster_targets import Verdict
-from clusters import BIN, Quorate, absolute_path, running
-from events import in_lanes, option
+from clusters import BIN, Quorate, absolute_path, key_value, raise_file_limit, running
+from events import in_lanes
 from node_usage import proc_fields
 from reconnect import SESSION_SECONDS, positive, together
 
@@ -174,16 +173,15 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--quorate", type=absolute_path, default=os.path.join(BIN, "quorate"), metavar="BINARY")
-    add("--baseline", type=absolute_path, metavar="BINARY", help="a build without tenants")
+    add("--baseline", type=absolute_path, metavar="BINARY", help="a build to compare with")
     add("--only", choices=list(parts))
     add("--runs", type=positive, default=3, help="of the part `cost`")
     add("--nodes", type=positive, default=3, help="of the part `fleet`")
     add("--scale", type=float, default=1, help="multiplies the numbers of tenants and messages")
-    add("--set", type=option, action="append", default=[], metavar="KEY=VALUE")
+    add("--set", type=key_value, action="append", default=[], metavar="KEY=VALUE")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # so that the brokers are stopped
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    raise_file_limit()
     try:
         verdicts = [each for name, part in parts.items() if chosen.only in (None, name)
                     for each in part(chosen)]

@@ -45,9 +45,9 @@ def missed(results: Results) -> list[str]:
 
 class Judging(unittest.TestCase):
     def test_the_times_of_the_fleet_are_judged_only_against_a_baseline(self) -> None:
-        results = {("fleet", "quorate", 3): [{"grpc": 13, "syncs": 5.1, "cpu_us": 71, "p50_ms": 9}]}
+        results = {("fleet", "quorate", 3): [{"grpc": 13, "syncs": 5.1, "cpu_us": 11, "p50_ms": 9}]}
         self.assertEqual(missed(results), ["fleet: syncs"])
-        results["fleet", "baseline", 3] = [{"cpu_us": 100, "p50_ms": 9}]
+        results["fleet", "baseline", 3] = [{"cpu_us": 10, "p50_ms": 9}]
         self.assertEqual(missed(results), ["fleet: syncs", "fleet: cpu_us over baseline"])
 
     def test_four_workers_are_held_against_one_and_a_finding_is_a_miss(self) -> None:

@@ -100,16 +100,16 @@ class Runs(unittest.TestCase):
         self.assertIn("unknown load 'Z'", done.stderr)
 
 
-def missed(results: Results, nodes: int = 3, baseline: str = "cdd5ea1") -> list[str]:
-    return [verdict.what for verdict in judge(results, nodes, True, baseline) if not verdict.met]
+def missed(results: Results, nodes: int = 3) -> list[str]:
+    return [verdict.what for verdict in judge(results, nodes, True) if not verdict.met]
 
 
 class Judging(unittest.TestCase):
     def test_medians_are_compared(self) -> None:
-        for middle, expected in ((59, []), (61, ["F: cpu_us over baseline"])):
+        for middle, expected in ((105, []), (106, ["F: cpu_us over baseline"])):
             self.assertEqual(missed(Results({
-                ("F", "quorate"): [{"cpu_us": value} for value in (1, 900, middle)],
-                ("F", "baseline"): [{"cpu_us": 100}]})), expected)
+                ("F", "quorate"): [{"cpu_us": value, "rate": 1} for value in (1, 900, middle)],
+                ("F", "baseline"): [{"cpu_us": 100, "rate": 1}]})), expected)
 
     def test_one_node_may_be_five_percent_slower(self) -> None:
         for rate, expected in ((96, []), (94, ["F: rate over baseline"])):
@@ -117,32 +117,18 @@ class Judging(unittest.TestCase):
                 ("F", "quorate"): [{"cpu_us": 104, "rate": rate}],
                 ("F", "baseline"): [{"cpu_us": 100, "rate": 100}]}), nodes=1), expected)
 
-    def test_a_fleet_on_one_node_trades_latency_for_cpu_time(self) -> None:
-        for cpu, ack, expected in ((50, 3, []), (51, 3, ["C: cpu_us over baseline"]),
-                                   (50, 3.1, ["C: ack_p50_ms"])):
-            self.assertEqual(missed(Results({
-                ("C", "quorate"): [{"cpu_us": cpu, "ack_p50_ms": ack}],
-                ("C", "baseline"): [{"cpu_us": 100, "ack_p50_ms": 1}]}), nodes=1), expected)
+    def test_a_paced_load_may_be_five_percent_later(self) -> None:
+        for load, figure in ("B", "ack_p50_ms"), ("I", "e2e_p50_ms"):
+            for latency, expected in ((0.52, []), (0.53, [f"{load}: {figure} over baseline"])):
+                self.assertEqual(missed(Results({
+                    (load, "quorate"): [{"cpu_us": 100, figure: latency}],
+                    (load, "baseline"): [{"cpu_us": 100, figure: 0.5}]})), expected)
 
-    def test_against_46a31caa_qos_0_is_prompt_and_nothing_else_slower(self) -> None:
-        for latency, cpu, expected in ((1, 105, []), (1.1, 105, ["I: e2e_p50_ms"]),
-                                       (1, 106, ["F: cpu_us over baseline"])):
-            self.assertEqual(missed(Results({
-                ("I", "quorate"): [{"cpu_us": 120, "e2e_p50_ms": latency}],
-                ("I", "baseline"): [{"cpu_us": 100, "e2e_p50_ms": 2.3}],
-                ("F", "quorate"): [{"cpu_us": cpu, "rate": 100}],
-                ("F", "baseline"): [{"cpu_us": 100, "rate": 100}]}), baseline="46a31caa"), expected)
-
-    def test_against_4bb3b92d_public_loads_are_faster_and_nothing_else_slower(self) -> None:
-        for large, other, expected in ((70, 105, []),
-                                       (71, 105, ["p2p-100kB: cpu_us over baseline"]),
-                                       (70, 106, ["B: cpu_us over baseline"])):
-            self.assertEqual(missed(Results({
-                ("p2p-100kB", "quorate"): [{"cpu_us": large}],
-                ("p2p-100kB", "baseline"): [{"cpu_us": 100}],
-                ("B", "quorate"): [{"cpu_us": other, "ack_p50_ms": 1}],
-                ("B", "baseline"): [{"cpu_us": 100, "ack_p50_ms": 1}]}), baseline="4bb3b92d"),
-                expected)
+    def test_some_latencies_have_limits_of_their_own(self) -> None:
+        for load, figure, nodes, limit in ("C", "ack_p50_ms", 1, 3), ("I", "e2e_p50_ms", 3, 1):
+            for latency, expected in ((limit, []), (limit + 0.1, [f"{load}: {figure}"])):
+                self.assertEqual(missed(Results({(load, "quorate"): [{figure: latency}]}), nodes),
+                                 expected)
 
     def test_a_failed_peer_does_not_meet_a_target(self) -> None:
         results = Results({("I", "quorate"): [{"cpu_us": 1, "e2e_p50_ms": 1}]})

@@ -104,11 +104,10 @@ class Judging(unittest.TestCase):
             self.assertEqual(missed({("pairs", "quorate", 3): small,
                                      ("pairs", "quorate", 7): [{"rate": rate}]}), lines)
 
-    def test_the_group_must_gain_on_the_baseline_and_other_loads_must_not_lose(self) -> None:
-        for load, rate, count in (("group12", 301.0, 0), ("group12", 299.0, 1), ("sink", 96.0, 0),
-                                  ("sink", 94.0, 1)):
-            self.assertEqual(len(missed({(load, "quorate", 3): [{"rate": rate}],
-                                         (load, "baseline", 3): [{"rate": 100.0}]})), count)
+    def test_a_load_may_lose_a_twentieth_of_the_baselines_rate(self) -> None:
+        for rate, count in ((96.0, 0), (94.0, 1)):
+            self.assertEqual(len(missed({("sink", "quorate", 3): [{"rate": rate}],
+                                         ("sink", "baseline", 3): [{"rate": 100.0}]})), count)
 
     def test_a_finding_in_one_run_is_a_miss(self) -> None:
         runs = [{"rate": 1.0}, {"rate": 1.0, "found.lost": 1.0}, {"rate": 1.0}]
