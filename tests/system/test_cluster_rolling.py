@@ -4,8 +4,6 @@ shard: nothing acknowledged is lost or repeated, and the longest pause of each s
 A pause is a speed, so it is judged only where somebody says that the machine is quiet:
 
     QUORATE_GAP_SECONDS=1 /usr/bin/python3 tests/system/test_cluster_rolling.py
-
-With QUORATE_OLD_BIN, the server of the previous release, they begin as that and it is an upgrade.
 """
 
 import itertools
@@ -15,7 +13,6 @@ import sys
 import time
 import unittest
 
-from lib.broker import BINARY
 from lib.cluster_case import ClusterCase
 from lib.load import ROOM
 from lib.wait import let_pass, wait_until
@@ -41,7 +38,6 @@ def times_of(load):
 
 class RollingRestart(ClusterCase):
     own = True
-    binary = os.environ.get("QUORATE_OLD_BIN", BINARY)
     options = {**ROOM, "cluster.shards": SHARDS}
 
     def topics(self):
@@ -69,7 +65,7 @@ class RollingRestart(ClusterCase):
             self.all_go_on(load)
             load.site.nodes = self.nodes.others(node)
             witness = self.client(node)
-            for n in range(SHARDS):  # in an upgrade, copies of both versions have to read these
+            for n in range(SHARDS):  # the copies are compared at the end
                 self.assertEqual(witness.publish(f"kept/{n}", "x", 1, True).code & 0x80, 0)
             steps.append((time.monotonic(), f"n{node.number} was told to stop"))
             node.process.terminate()
@@ -78,7 +74,6 @@ class RollingRestart(ClusterCase):
             witness.close()
             self.assertEqual(node.process.wait(60), 0)
             node.join()
-            node.binary = BINARY
             steps.append((time.monotonic(), f"n{node.number} was started"))
             self.nodes.await_ready([node.launch()])
             let_pass(MIN_READY_SECONDS)

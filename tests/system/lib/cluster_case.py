@@ -4,7 +4,6 @@ import itertools
 import os
 import unittest
 
-from lib.broker import BINARY
 from lib.case import quorate_only
 from lib.nodes import MOVE_DEADLINE, Nodes
 from lib.wait import wait_until
@@ -14,12 +13,10 @@ _serial = itertools.count(1)
 
 @quorate_only
 class ClusterCase(unittest.TestCase):
-    """`self.nodes`: a cluster of three that serves. `own` gives each test one of its own, which
-    begins with `binary`."""
+    """`self.nodes`: a cluster of three that serves. `own` gives each test one of its own."""
 
     options = {}
     own = False
-    binary = BINARY
     maxDiff = None
     _shared = None
 
@@ -29,8 +26,6 @@ class ClusterCase(unittest.TestCase):
         if self.own:
             self.nodes = Nodes(3, self.options)
             self.addCleanup(self.nodes.stop)
-            for node in self.nodes:
-                node.binary = self.binary
             self.nodes.start()
             return
         if type(self)._shared is None:
