@@ -1,6 +1,5 @@
 """SIGKILL at chosen moments: nothing acknowledged is lost, nothing of QoS 2 is repeated."""
 
-import time
 import unittest
 
 from lib import mqtt_wire as wire
@@ -8,8 +7,6 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.transport import Timeout
 from lib.wait import let_pass, wait_until
-
-LONG = {"session_expiry": 3600}
 
 
 @quorate_only

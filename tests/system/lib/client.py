@@ -22,7 +22,6 @@ class Client:
         self.buffer, self.inbox = b"", []
         self.connack, self.client_id = None, None
         self.next_id = 1
-        self.open_qos2 = set()
 
     # bytes and packets
 

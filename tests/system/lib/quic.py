@@ -21,7 +21,6 @@ from lib.wait import DEADLINE
 
 STREAM = 0
 SEND_BUFFER = 1 << 20  # what send() accepts beyond the broker's flow-control limit
-CRYPTO_ERROR = 0x100  # plus the TLS alert
 
 logging.getLogger("quic").setLevel(logging.ERROR)
 
