@@ -1,6 +1,5 @@
 """JSON Web Tokens whose keys are behind a URL, and what tokens allow."""
 
-import http.server
 import json
 import subprocess
 import tempfile
@@ -15,6 +14,7 @@ from lib.case import quorate_only
 from lib.file_broker import FileBroker
 from lib.tokens import jwt, key_set, url64
 from lib.users import UsersCase
+from lib.webhook import Webhook, reply
 
 OLD, NEW = b"o" * 32, b"n" * 32
 
@@ -27,34 +27,21 @@ class Issuer:
         self.moved, self.bearers = {}, []  # path: location; each request's Authorization
         self.awake, self.asked = threading.Event(), threading.Event()
         self.awake.set()
-        issuer = self
+        self.server = Webhook(self.answer).start()
+        self.url = self.server.url + "/jwks.json"
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):  # pylint: disable=invalid-name
-                issuer.asked.set()
-                issuer.awake.wait()
-                body = (issuer.keys or "").encode()
-                issuer.bearers.append(self.headers["Authorization"])
-                if self.path in issuer.moved:
-                    self.send_response(302)
-                    self.send_header("Location", issuer.moved[self.path])
-                else:
-                    self.send_response(200 if issuer.keys else 503)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *arguments):
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}/jwks.json"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+    def answer(self, request):
+        self.asked.set()
+        self.awake.wait()
+        body = (self.keys or "").encode()
+        self.bearers.append(request.headers["Authorization"])
+        if request.path in self.moved:
+            return reply(302, body, Location=self.moved[request.path])
+        return reply(200 if self.keys else 503, body)
 
     def stop(self):
         self.awake.set()
-        self.server.shutdown()
-        self.server.server_close()
+        self.server.stop()
 
 
 @quorate_only

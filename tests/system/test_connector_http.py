@@ -13,7 +13,7 @@ from lib.connectors import manual_example
 from lib.http_cases import HttpBlameCase, HttpBlameRules
 from lib.sink_case import SinkCase, server_context, tls_files, user_properties, utf16_tls_files
 from lib.wait import wait_until
-from lib.webhook import Webhook, reply
+from lib.webhook import reply, webhook_for
 
 PAGE = "connectors/http.md"
 
@@ -21,15 +21,10 @@ PAGE = "connectors/http.md"
 class HttpCase(SinkCase):
     kind = "http"
 
-    def webhook(self, *arguments, **options):
-        server = Webhook(*arguments, **options).start()
-        self.addCleanup(server.stop)
-        return server
-
 
 class Formats(HttpCase):
     def test_the_webhook_of_the_manual(self):
-        server = self.webhook()
+        server = webhook_for(self)
         self.put(manual_example(PAGE).replace("https://hooks.example.com", server.url)
                  .replace("hook.token", self.file("hook.token", "s3cret\n")))
         began = time.time()
@@ -51,7 +46,7 @@ class Formats(HttpCase):
                          ("POST", "/alarms", "application/json", "Bearer s3cret"))
 
     def test_values_stay_values_in_the_url_and_headers(self):
-        server = self.webhook()
+        server = webhook_for(self)
         dead = self.subscriber("dead")
         self.define({"url": server.url + "/d/${topic[2]}?v=${payload}", "format": "raw",
                      "method": "PUT", "headers": {"X-Value": "v=${payload}"}})
@@ -67,7 +62,7 @@ class Formats(HttpCase):
 
     def test_a_retry_does_not_repeat_the_confirmed_requests_of_a_batch(self):
         statuses = itertools.chain([200, 503], itertools.repeat(200))
-        server = self.webhook(lambda request: next(statuses))
+        server = webhook_for(self, lambda request: next(statuses))
         self.define({"url": server.url + "/${topic[2]}", "fields": {"n": "${json:}"}},
                     batch={"messages": 3, "delay": "60s"})
         self.publish("in/a", b"1", b"2")
@@ -80,7 +75,7 @@ class Formats(HttpCase):
         def infer(request):
             body = b"x" * (2 << 20) if request.body == b"huge" else request.body.upper()
             return reply(200, body, Content_Type="text/plain")
-        server = self.webhook(infer)
+        server = webhook_for(self, infer)
         self.put(manual_example(PAGE, 1).replace("http://model.example.com:8000", server.url))
         results, dead = self.subscriber("result/#"), self.subscriber("dead/inspect")
         self.publish("camera/7/frame", b"huge", b"")
@@ -95,7 +90,7 @@ class Formats(HttpCase):
         self.assertIn("max_size", user_properties(dead.message())["quorate-error"])
 
     def test_the_response_to_a_batch_names_its_first_and_last_message(self):
-        server = self.webhook(lambda request: reply(200, b"[true, false]"))
+        server = webhook_for(self, lambda request: reply(200, b"[true, false]"))
         results = self.subscriber("result")
         self.define({"url": server.url, "response": {"topic": "result"}},
                     batch={"messages": 2, "delay": "60s"})
@@ -105,7 +100,7 @@ class Formats(HttpCase):
                          {"quorate-id": first["id"], "quorate-last-id": last["id"]})
 
     def test_the_object_and_the_body_of_the_manual(self):
-        server = self.webhook()
+        server = webhook_for(self)
         url = self.file("chat.url", server.url + "/chat\n")
         self.put(manual_example(PAGE, 5).replace("chat.url", url))
         self.put(manual_example(PAGE, 6).replace("https://tickets.example.com", server.url))
@@ -130,7 +125,7 @@ class Answers(HttpCase):
         def judge(request):
             numbers = [each["payload"] for each in json.loads(request.body)]
             return next((reply(each, b"not this") for each in numbers if each > 99), 200)
-        server = self.webhook(judge)
+        server = webhook_for(self, judge)
         dead = self.subscriber("dead")
         self.define({"url": server.url, "reject_statuses": [409]},
                     batch={"messages": 9, "delay": "300ms"})
@@ -141,13 +136,13 @@ class Answers(HttpCase):
                           for each in (400, 413, 422, 409)])
 
     def test_a_lone_message_is_retried_with_the_same_id_after_any_failure(self):
-        elsewhere = self.webhook()
+        elsewhere = webhook_for(self)
         endless_headers = itertools.chain([b"HTTP/1.1 200 OK\r\n"],
                                           itertools.repeat(b"A: " + b"b" * 999 + b"\r\n"))
         answers = [401, 404, 500, reply(307, Location=elsewhere.url), b"\0nonsense\r\n\r\n", None,
                    endless_headers, iter([b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nshort"])]
         script = itertools.chain(answers, itertools.repeat(200))
-        server = self.webhook(lambda request: next(script))
+        server = webhook_for(self, lambda request: next(script))
         self.define({"url": server.url, "timeout": "300ms"})
         self.publish("in/a", b"1")
         self.await_sent(1)
@@ -156,7 +151,7 @@ class Answers(HttpCase):
         self.assertEqual(elsewhere.requests, [])
 
     def test_an_endless_body_is_cut_off(self):
-        server = self.webhook(lambda request: itertools.chain(
+        server = webhook_for(self, lambda request: itertools.chain(
             [b"HTTP/1.1 200 OK\r\n\r\n"], itertools.repeat(b"x" * 4096)))
         self.define({"url": server.url})
         self.publish("in/a", b"1")
@@ -169,13 +164,13 @@ class Answers(HttpCase):
         def busy_once(_):
             times.append(time.monotonic())
             return reply(429, Retry_After=1) if len(times) == 1 else 200
-        self.define({"url": self.webhook(busy_once).url})
+        self.define({"url": webhook_for(self, busy_once).url})
         self.publish("in/a", b"1")
         self.await_sent(1)
         self.assertGreater(times[1] - times[0], 0.99)
 
     def test_a_silent_server_does_not_hold_up_a_new_definition(self):
-        silent, working = self.webhook(lambda request: None), self.webhook()
+        silent, working = webhook_for(self, lambda request: None), webhook_for(self)
         self.define({"url": silent.url, "timeout": "10m"})
         self.publish("in/a", b"1")
         wait_until(lambda: silent.requests, "the request arrives")
@@ -191,7 +186,7 @@ class Security(HttpCase):
             given = request.headers["Authorization"]
             quoted = f"refused {given} old-word {request.headers['X-Key']}"
             return 200 if given == right else reply(401, quoted.encode())
-        server = self.webhook(check)
+        server = webhook_for(self, check)
         self.define({"url": server.url, "username": "ann",
                      "password_file": self.file("password", "old-word\n"),
                      "header_files": {"X-Key": self.file("key", "key-word\n")}})
@@ -205,7 +200,7 @@ class Security(HttpCase):
         def check(request):
             quoted = f"Cannot POST {request.path}, {json.dumps(request.path.split('/'))}"
             return 200 if "new" in request.path else reply(404, quoted.encode())
-        server = self.webhook(check)
+        server = webhook_for(self, check)
         code, text = self.try_out({"url_file": self.file("url", "hooks/WORDOFPATH\n")})
         self.assertEqual(code, 1)
         self.assertIn("url must begin with", text)
@@ -219,7 +214,7 @@ class Security(HttpCase):
 
     def test_the_test_command_finds_a_missing_client_certificate(self):
         certificates = Certificates(self.folder)
-        server = self.webhook(tls=server_context(certificates))
+        server = webhook_for(self, tls=server_context(certificates))
         files = tls_files(certificates)
         self.assertEqual(self.try_out({"url": server.url, "tls": files})[0], 0)
         self.define({"url": server.url, "tls": {"ca": files["ca"]}})
@@ -231,7 +226,7 @@ class Security(HttpCase):
                    "/3": reply(400, b"incoming write was empty"),
                    "/org": reply(400, b'{"message": "Please provide either orgID or org"}'),
                    "/token": reply(401), "/page": reply(200, b"<html>", Content_Type="text/html")}
-        server = self.webhook(lambda request: answers[request.path])
+        server = webhook_for(self, lambda request: answers[request.path])
         codes = [self.try_out({"url": server.url + path, "format": "influx", "measurement": "m",
                                "fields": {"v": "1"}})[0] for path in answers]
         self.assertEqual(codes, [0, 0, 1, 1, 1])
@@ -239,7 +234,7 @@ class Security(HttpCase):
 
     def test_tls_checks_both_sides(self):
         certificates = Certificates(self.folder)
-        server = self.webhook(tls=server_context(certificates))
+        server = webhook_for(self, tls=server_context(certificates))
         files = tls_files(certificates)
         stranger = make_authority(self.folder, "stranger")[0]
         self.define({"url": server.url, "tls": {**files, "ca": stranger}})
@@ -251,7 +246,7 @@ class Security(HttpCase):
 
     def test_utf16_tls_files_work_and_bad_ones_are_named(self):
         certificates = Certificates(self.folder)
-        server = self.webhook(tls=server_context(certificates))
+        server = webhook_for(self, tls=server_context(certificates))
         files = utf16_tls_files(certificates)
         self.assert_bad_tls_files_are_named({"url": server.url}, files)
         self.define({"url": server.url, "tls": files})
@@ -259,7 +254,7 @@ class Security(HttpCase):
         self.assertEqual(server.await_records(1)[0]["payload"], 1)
 
     def test_the_test_command_sends_nothing(self):
-        server = self.webhook()
+        server = webhook_for(self)
         code, text = self.try_out({"url": server.url + "/hook"})
         self.assertEqual((code, server.requests), (0, []), text)
         self.assertIn(f"connected to {server.url}", text)

@@ -12,7 +12,7 @@ from lib.connectors import manual_example
 from lib.influxdb import Influx3
 from lib.sink_case import SinkCase, user_properties
 from lib.wait import wait_until
-from lib.webhook import Webhook, reply
+from lib.webhook import reply, webhook_for
 
 PAGE = "connectors/http.md"
 
@@ -23,11 +23,6 @@ def basic(text):
 
 class ServiceCase(SinkCase):
     kind = "http"
-
-    def serve(self, *arguments, **options):
-        server = Webhook(*arguments, **options).start()
-        self.addCleanup(server.stop)
-        return server
 
     def await_retries(self, count):
         wait_until(lambda: self.metric("retries_total", self.name) >= count,
@@ -47,14 +42,14 @@ class InfluxVersions(ServiceCase):
         self.assertEqual(self.ctl("resume", self.name)[0], 0)
 
     def define_influx(self, influx, path):
-        server = self.serve(influx.answer)
+        server = webhook_for(self, influx.answer)
         self.define({"url": server.url + path, "format": "influx", "measurement": "${topic[2]}",
                      "fields": {"t": "${json:/t}"}})
         return server
 
     def test_one_bad_point_in_a_hundred_costs_no_flush_of_version_3(self):
         influx, dead = Influx3(flush_seconds=1), self.subscriber("$dead-letter/influx3")
-        server = self.serve(influx.answer)
+        server = webhook_for(self, influx.answer)
         self.put(manual_example(PAGE, 4).replace("http://db.example.com:8181", server.url)
                  .replace("influx.token", self.file("token", "apiv3_x\n")))
         self.name = "influx3"
@@ -91,7 +86,7 @@ class InfluxVersions(ServiceCase):
         self.assertEqual(self.metric("dead_letters_total", self.name), 0)
 
     def test_version_2_of_the_manual(self):
-        server = self.serve(lambda request: 204)
+        server = webhook_for(self, lambda request: 204)
         self.put(manual_example(PAGE, 3).replace("http://db.example.com:8086", server.url)
                  .replace("influx.header", self.file("header", "Token x\n")))
         self.publish("plant/oven/state", b'{"t": "ON"}')
@@ -103,7 +98,7 @@ class InfluxVersions(ServiceCase):
 class RateLimits(ServiceCase):
     def test_a_limit_on_requests_does_not_make_the_batches_smaller(self):
         refusals = iter([429] * 6)
-        server = self.serve(lambda request: next(refusals, 200))
+        server = webhook_for(self, lambda request: next(refusals, 200))
         self.define({"url": server.url}, batch={"messages": 8, "delay": "10s"})
         self.publish("in/a", *[b"1"] * 8)
         self.assertEqual(len(json.loads(server.await_accepted(1)[0].body)), 8)
@@ -135,8 +130,9 @@ class Access(ServiceCase):
 
     def test_the_token_of_the_manual_is_kept_until_it_is_refused(self):
         valid = ["Bearer token-0"]
-        provider = self.serve(self.issue)
-        server = self.serve(lambda each: 200 if each.headers["Authorization"] in valid else 401)
+        provider = webhook_for(self, self.issue)
+        server = webhook_for(
+            self, lambda each: 200 if each.headers["Authorization"] in valid else 401)
         self.put(manual_example(PAGE, 7).replace("https://api.example.com", server.url)
                  .replace("https://login.example.com", provider.url)
                  .replace("ingest.secret", self.secret))
@@ -155,8 +151,8 @@ class Access(ServiceCase):
         self.lifetime = 4
         # Every second request fails, so a renewal that comes too late is not the last chance.
         fails = itertools.cycle([False, True])
-        provider = self.serve(lambda each: 503 if next(fails) else self.issue(each))
-        server = self.serve()
+        provider = webhook_for(self, lambda each: 503 if next(fails) else self.issue(each))
+        server = webhook_for(self)
         self.define({"url": server.url, "oauth": self.oauth(
             provider, client_auth="body", scope=["a", "b"], parameters={"resource": "r&s"})})
 
@@ -172,8 +168,8 @@ class Access(ServiceCase):
 
     def test_refusals_name_their_cause_and_host_but_no_secret(self):
         self.refusal = {"error": "invalid_client", "error_description": "not s3cret +word"}
-        provider = self.serve(self.issue)
-        server = self.serve(lambda each: reply(401, each.headers["Authorization"].encode()))
+        provider = webhook_for(self, self.issue)
+        server = webhook_for(self, lambda each: reply(401, each.headers["Authorization"].encode()))
         code, text = self.try_out({"url": server.url + "/${topic[2]}",
                                    "oauth": self.oauth(provider)})
         self.assertEqual(code, 1)
@@ -185,7 +181,7 @@ class Access(ServiceCase):
                             r"s3cret|token-\d")
 
     def test_a_silent_provider_does_not_hold_up_a_new_definition(self):
-        silent, server = self.serve(lambda request: None), self.serve()
+        silent, server = webhook_for(self, lambda request: None), webhook_for(self)
         self.define({"url": server.url, "oauth": self.oauth(silent, timeout="60s")})
         self.publish("in/a", b"1")
         wait_until(lambda: silent.requests, "the request for a token")
@@ -194,9 +190,9 @@ class Access(ServiceCase):
 
     def test_the_proxy_of_the_manual_tunnels_and_its_refusal_blames_no_message(self):
         context, ca = self.tls_context()
-        proxy = self.serve(lambda each: 200 if each.headers["Proxy-Authorization"]
-                           == basic("plant-7:right") else 407)
-        server = self.serve(tls=context)
+        proxy = webhook_for(self, lambda each: 200 if each.headers["Proxy-Authorization"]
+                            == basic("plant-7:right") else 407)
+        server = webhook_for(self, tls=context)
         self.put(manual_example(PAGE, 8).replace("https://hooks.example.com", server.url)
                  .replace("http://proxy.example.com:3128", proxy.url)
                  .replace("proxy.password", self.file("password", "wrong\n"))
@@ -219,8 +215,8 @@ class Access(ServiceCase):
 
     def test_the_token_and_plain_requests_go_through_a_proxy_with_tls(self):
         context, ca = self.tls_context()
-        provider, server = self.serve(self.issue, tls=context), self.serve()
-        proxy = self.serve(tls=context)
+        provider, server = webhook_for(self, self.issue, tls=context), webhook_for(self)
+        proxy = webhook_for(self, tls=context)
         code, text = self.try_out({"url": server.url + "/in", "proxy": {"url": proxy.url, "ca": ca},
                                    "oauth": self.oauth(provider, tls={"ca": ca})})
         self.assertEqual(code, 0, text)

@@ -13,7 +13,7 @@ from lib.manual import example, examples
 from lib.postgres_cases import PostgresCase
 from lib.sink_case import user_properties
 from lib.wait import wait_until
-from lib.webhook import Webhook
+from lib.webhook import webhook_for
 
 ELEMENTS = "SELECT value AS v FROM message, json_each(data)"
 
@@ -43,11 +43,6 @@ class Sql(PostgresCase):
     def sink(self, sql, kind, section, **common):
         return {"s": {"from": "in/#", "queue": {"bytes": "16MiB"}, "dead_letter": "dead",
                       "sql": sql, kind: section, **common}}
-
-    def webhook(self):
-        server = Webhook().start()
-        self.addCleanup(server.stop)
-        return server
 
     def trial(self, definitions, payload):
         path = self.file("try.yaml", json.dumps({"connectors": definitions}))
@@ -106,7 +101,7 @@ class Sql(PostgresCase):
         self.assertEqual(self.status()["dead_letters_kept"], 1)
 
     def test_http_gets_the_rows_around_a_poison_message_for_each_limit(self):
-        server, dead = self.webhook(), self.watch_dead_letters()
+        server, dead = webhook_for(self), self.watch_dead_letters()
         self.put(self.sink(
             "SELECT r.value AS v, client_id AS who, "
             "length(replace(data->>'pad', 'a', data->>'pad')) AS n, "
@@ -130,7 +125,7 @@ class Sql(PostgresCase):
                          [{"v": v, "who": "publisher"} for v in range(2 * len(poisons))])
 
     def test_a_raw_request_has_the_bytes_of_one_row(self):
-        server, dead = self.webhook(), self.watch_dead_letters()
+        server, dead = webhook_for(self), self.watch_dead_letters()
         self.put(self.sink("SELECT from_hex(value) AS payload FROM message, json_each(data)",
                            "http", {"url": server.url, "format": "raw"}))
         self.publish('["ff00"]', '["01","02"]', '[""]')
@@ -149,7 +144,7 @@ class Sql(PostgresCase):
                          [b'{"v":1}', b'{"v":4}'])
 
     def test_put_refuses_a_wrong_statement_and_try_shows_the_records(self):
-        http = {"url": self.webhook().url + "/${json:/v}"}
+        http = {"url": webhook_for(self).url + "/${json:/v}"}
         code, out, err = self.try_put(self.sink("SELECT nope FROM message", "http", http))
         self.assertEqual(code, 2)
         self.assertIn("sql: no such column: nope", out + err)

@@ -12,7 +12,7 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.fixture_state import OPTIONS, PartWriter, ask, login
 from lib.nodes import CTL
-from lib.webhook import Webhook
+from lib.webhook import webhook_for
 
 PART = "logged"
 
@@ -35,11 +35,6 @@ class Storage(unittest.TestCase):
         PartWriter(CTL, [node], PART).write_users()
         return node
 
-    def webhook(self):
-        webhook = Webhook().start()
-        self.addCleanup(webhook.stop)
-        return webhook
-
     def test_a_kill_keeps_queue_and_cluster_id_and_a_restore_keeps_only_the_queue(self):
         first, second = self.node_with_user(), self.node()
         stored.write(CTL, first, PART)
@@ -60,7 +55,7 @@ class Storage(unittest.TestCase):
         self.assertFalse({each["id"] for each in kept} & {each["id"] for each in restored})
 
     def test_a_will_has_its_origin_and_the_time_when_it_was_published(self):
-        node, webhook = self.node_with_user(), self.webhook()
+        node, webhook = self.node_with_user(), webhook_for(self)
         stored.put(CTL, node, PART, webhook.url)
         will = {"topic": f"{PART}/connector/will", "payload": b"gone", "qos": 1}
         device = login(node, PART, "device", will=will)

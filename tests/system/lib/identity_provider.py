@@ -1,10 +1,11 @@
 """A mock identity provider on loopback."""
 
-import http.server
 import json
 import ssl
 import threading
 import time
+
+from lib.webhook import Webhook, reply
 
 
 class IdentityProvider:
@@ -15,40 +16,23 @@ class IdentityProvider:
         self.pages, self.requests = {}, []  # requests: (path, when)
         self.awake = threading.Event()
         self.awake.set()
-        provider = self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):  # pylint: disable=invalid-name
-                path = self.path.partition("?")[0]
-                status, text = provider.pages.get(path, (404, "<html>not found</html>"))
-                provider.requests.append((path, time.monotonic()))
-                provider.awake.wait()
-                self.send_response(status)
-                if status // 100 == 3:
-                    self.send_header("Location", text)
-                self.send_header("Content-Length", str(len(text.encode())))
-                self.end_headers()
-                self.wfile.write(text.encode())
-
-            def log_message(self, *arguments):
-                pass
-
-        class Server(http.server.ThreadingHTTPServer):
-            def handle_error(self, request, client_address):
-                pass  # brokers hang up on what they refuse
-
-        self.server = Server(("127.0.0.1", 0), Handler)
+        context = None
         if server_pair:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(*server_pair)
-            self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
-        self.url = f"{'https' if server_pair else 'http'}://127.0.0.1:{self.server.server_port}"
-        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
+        self.server = Webhook(self.answer, context).start()
+        self.url = self.server.url
+
+    def answer(self, request):
+        path = request.path.partition("?")[0]
+        status, text = self.pages.get(path, (404, "<html>not found</html>"))
+        self.requests.append((path, time.monotonic()))
+        self.awake.wait()
+        return reply(status, text.encode(), **({"Location": text} if status // 100 == 3 else {}))
 
     def publish(self, *keys, **more):
         self.pages["/keys"] = (200, json.dumps({"keys": list(keys), **more}))
 
     def stop(self):
         self.awake.set()
-        self.server.shutdown()
-        self.server.server_close()
+        self.server.stop()

@@ -122,3 +122,10 @@ class Webhook:
     def await_accepted(self, count):
         wait_until(lambda: len(self.accepted) >= count, lambda: f"{count}: {self.requests}")
         return list(self.accepted)
+
+
+def webhook_for(case, *arguments, **options):
+    """A Webhook that runs until the test `case` ends."""
+    server = Webhook(*arguments, **options).start()
+    case.addCleanup(server.stop)
+    return server
