@@ -193,10 +193,6 @@ class Reload(AccessCase):
 class DueWills(UsersCase):
     """Who left a will has gone, and his rights may go before it is due."""
 
-    def write(self, broker, name, text):
-        with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-            out.write(text)
-
     def leave(self, broker, user, delay):
         will = {"topic": "wills/" + user, "payload": b"gone", "qos": 1,
                 "props": {"will_delay": delay}}
@@ -209,9 +205,9 @@ class DueWills(UsersCase):
         broker = FileBroker({"auth.password_file": "users", "auth.acl": "acl",
                              "auth.ban_file": "bans"})
         self.addCleanup(broker.stop)
-        self.write(broker, "users", "".join(users.values()))
-        self.write(broker, "acl", "rules: [{allow: all}]\n")
-        self.write(broker, "bans", "")
+        broker.write_file("users", "".join(users.values()))
+        broker.write_file("acl", "rules: [{allow: all}]\n")
+        broker.write_file("bans", "")
         broker.start()
         durable = {"clean": False, "props": {"session_expiry": 600}}
         reader = self.attempt(broker, "r", "r", **durable)
@@ -222,9 +218,9 @@ class DueWills(UsersCase):
         # No time passes for the delays while it is down.
         broker.kill()
         del users["deleted"]
-        self.write(broker, "users", "".join(users.values()))
-        self.write(broker, "acl", "rules: [{deny: publish, user: ruled}, {allow: all}]\n")
-        self.write(broker, "bans", "user banned\n")
+        broker.write_file("users", "".join(users.values()))
+        broker.write_file("acl", "rules: [{deny: publish, user: ruled}, {allow: all}]\n")
+        broker.write_file("bans", "user banned\n")
         broker.start()
         reader = self.attempt(broker, "r", "r", **durable)
         self.assertEqual(reader.message().topic, "wills/kept")

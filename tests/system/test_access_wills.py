@@ -34,8 +34,7 @@ class Authors(UsersCase):
 
     def write(self, **files):
         for name, text in files.items():
-            with open(os.path.join(self.broker.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            self.broker.write_file(name, text)
 
     def leave(self, user=None, password=None):
         client = self.attempt(self.broker, user, password, will=delayed("w"),

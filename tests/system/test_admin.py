@@ -101,8 +101,7 @@ class Administrators(unittest.TestCase):
 
     @staticmethod
     def write(broker, tokens):
-        with open(os.path.join(broker.home, "tokens"), "w", encoding="utf-8") as out:
-            out.write(tokens)
+        broker.write_file("tokens", tokens)
 
     def test_a_token_may_do_what_its_role_says_until_it_is_taken_back(self):
         role_of = {role: secrets.token_hex(32) for role in ("read", "operate", "admin")}

@@ -2,7 +2,6 @@
 """Test messages, the topic search and users given as fields, on one node."""
 
 import json
-import os
 import select
 import subprocess
 import unittest
@@ -31,8 +30,7 @@ class OneNode(MessageCases, unittest.TestCase):
                              "mqtt.max_packet_size": "130KiB", "log.level": "debug"})
         cls.addClassCleanup(broker.stop)
         for name, text in FILES.items():
-            with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            broker.write_file(name, text)
         cls.broker = broker.start()
         cls.nodes = [broker]
 

@@ -66,8 +66,7 @@ class AuditLog(UsersCase):
     def test_a_denial_is_told_once_and_what_follows_is_counted(self):
         broker = FileBroker({"auth.acl": "acl.yaml", "audit.client_rate": "10/s"})
         self.addCleanup(broker.stop)
-        with open(os.path.join(broker.home, "acl.yaml"), "w", encoding="utf-8") as out:
-            out.write(RULES)
+        broker.write_file("acl.yaml", RULES)
         broker.start()
         client = self.attempt(broker, client_id="c")
         for _ in range(20):

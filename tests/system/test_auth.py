@@ -78,8 +78,7 @@ class Ownership(UsersCase):
         broker = FileBroker({"auth.password_file": "users", "auth.jwt.keys": "keys"})
         self.addCleanup(broker.stop)
         self.write_users(broker, hashed("alice", "a"))
-        with open(os.path.join(broker.home, "keys"), "w", encoding="utf-8") as out:
-            out.write(key_set(secret))
+        broker.write_file("keys", key_set(secret))
         broker.start()
         self.attempt(broker, "alice", "a", **self.durable).disconnect()
         broker.restart_after_kill()
@@ -191,8 +190,7 @@ class Start(unittest.TestCase):
 @quorate_only
 class Bans(UsersCase):
     def write_bans(self, broker, *lines):
-        with open(os.path.join(broker.home, "bans"), "w", encoding="utf-8") as out:
-            out.write("".join(line + "\n" for line in lines))
+        broker.write_file("bans", "".join(line + "\n" for line in lines))
 
     def test_who_is_banned_is_refused_and_disconnected_until_the_ban_ends(self):
         broker = FileBroker({"auth.password_file": "users", "auth.ban_file": "bans"})

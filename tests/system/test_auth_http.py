@@ -39,8 +39,7 @@ class HttpCase(UsersCase):
         broker = FileBroker({"log.level": "debug", **named})
         self.addCleanup(broker.stop)
         for name, text in (files or {}).items():
-            with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            broker.write_file(name, text)
         return broker.start()
 
 
@@ -65,8 +64,7 @@ class OwnFormat(HttpCase):
         self.assertEqual(fields_of(first), {
             "client_id": "c-bob", "username": "bob", "password": PASSWORD, "address": "127.0.0.1",
             "listener": f"tcp://127.0.0.1:{broker.ports['tcp']}"})
-        with open(os.path.join(broker.home, "headers"), "w", encoding="ascii") as out:
-            out.write("X-Key: two\n")
+        broker.write_file("headers", "X-Key: two\n")
         broker.hang_up()
         self.assertEqual(self.code(broker, "bob", PASSWORD), 0)
         self.assertEqual(endpoint.requests[2].headers["X-Key"], "two")

@@ -1,7 +1,6 @@
 """Who is it? Certificates, JSON Web Tokens, SCRAM, and listeners that ask for different things."""
 
 import itertools
-import os
 import pathlib
 import ssl
 import time
@@ -121,8 +120,7 @@ class Tokens(UsersCase):
 
     @staticmethod
     def write_keys(broker, keys):
-        with open(os.path.join(broker.home, "keys"), "w", encoding="utf-8") as out:
-            out.write(keys)
+        broker.write_file("keys", keys)
 
     def test_a_token_is_taken_as_a_password_beside_those_of_users(self):
         broker = self.start_with()

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """What messages have to be: refused, dropped, sent elsewhere, on every way in."""
 
-import os
 import subprocess
 import unittest
 
@@ -23,14 +22,9 @@ class ContentRules(UsersCase):
     def start_with_rules(self):
         broker = FileBroker({"mqtt.content_rules": "rules.yaml"})
         self.addCleanup(broker.stop)
-        self.write(broker, "rules.yaml", RULES)
-        self.write(broker, "schema.json", SCHEMA)
+        broker.write_file("rules.yaml", RULES)
+        broker.write_file("schema.json", SCHEMA)
         return broker.start()
-
-    @staticmethod
-    def write(broker, name, text):
-        with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-            out.write(text)
 
     def client(self, broker, client_id, version=5, **options):
         client = self.attempt(broker, version=version, client_id=client_id, **options)
@@ -68,10 +62,10 @@ class ContentRules(UsersCase):
     def test_a_protobuf_string_that_is_no_text_is_refused_without_a_line_of_the_library(self):
         broker = FileBroker({"mqtt.content_rules": "rules.yaml"})
         self.addCleanup(broker.stop)
-        self.write(broker, "m.proto", 'syntax = "proto3"; message M { string name = 1; }')
+        broker.write_file("m.proto", 'syntax = "proto3"; message M { string name = 1; }')
         subprocess.run(["protoc", "-om.pb", "m.proto"], cwd=broker.home, check=True)
-        self.write(broker, "rules.yaml",
-                   "rules: [{topic: m, protobuf: {descriptors: m.pb, message: M}}]")
+        broker.write_file("rules.yaml",
+                          "rules: [{topic: m, protobuf: {descriptors: m.pb, message: M}}]")
         writer = self.attempt(broker.start())
         self.assertLess(writer.publish("m", b"\x0a\x01a", qos=1).code, 0x80)
         self.assertEqual(writer.publish("m", b"\x0a\x01\xff", qos=1).code, 0x83)
@@ -93,13 +87,13 @@ class ContentRules(UsersCase):
     def test_a_broken_file_keeps_the_old_rules_and_raises_an_alarm(self):
         broker = self.start_with_rules()
         client = self.client(broker, "c")
-        self.write(broker, "schema.json", '{"requierd": []}')
+        broker.write_file("schema.json", '{"requierd": []}')
         lines = "\n".join(broker.hang_up("failed"))
         self.assertRegex(lines, r"rules\.yaml:2: json_schema: .*a draft 7 keyword.*requierd")
         stale = "quorate_security_file_stale"
         self.assertEqual(broker.metric(stale, file="content_rules"), 1)
         self.assertEqual(client.publish("state/1", b"off", qos=1).code, 0x83)
-        self.write(broker, "schema.json", "true")
+        broker.write_file("schema.json", "true")
         broker.hang_up()
         self.assertEqual(broker.metric(stale, file="content_rules"), 0)
         self.assertIn(client.publish("state/1", b"1", qos=1).code, (0, 0x10))

@@ -158,8 +158,7 @@ class Conf(unittest.TestCase):
             {lines}
             listener {broker.ports['tcp']} 127.0.0.1\n"""
         for name, text in (("mosquitto.conf", conf), ("pw", pbkdf2("ann", "local")), ("acl", acl)):
-            with open(os.path.join(broker.home, name), "w", encoding="ascii") as out:
-                out.write(text)
+            broker.write_file(name, text)
         return broker.start()
 
     def test_any_back_end_may_allow(self):
@@ -208,8 +207,7 @@ class Conf(unittest.TestCase):
         for name, text in (("mosquitto.conf", conf), ("pw", pbkdf2("ann", "local")),
                            ("acl", "topic subscribe a\n"),
                            ("own", "topic open\nuser ann\ntopic mine\n")):
-            with open(os.path.join(broker.home, name), "w", encoding="ascii") as out:
-                out.write(text)
+            broker.write_file(name, text)
         ann = log_in(self, broker.start(), "a", "ann", "local")
         self.assertEqual(ann.publish("open", b"x", qos=1).code, 0x87)
         self.assertLess(ann.publish("mine", b"x", qos=1).code, 0x80)

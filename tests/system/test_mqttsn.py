@@ -12,7 +12,7 @@ from lib.file_broker import FileBroker
 from lib.mqttsn import (ACCEPTED, CONGESTION, NOT_SUPPORTED, Predefined, Short, encode,
                         publish_packet, sn)
 from lib.mqttsn_cases import (LISTENERS, OPTIONS, PREDEFINED, ProtocolCases, SharedCases, SnCase,
-                              prepare, write_file)
+                              prepare)
 from lib.transport import Timeout
 from lib.wait import let_pass, wait_until
 
@@ -37,7 +37,7 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         super().setUpClass()
         broker = prepare(FileBroker(OPTIONS), {**LISTENERS, **MORE_LISTENERS})
         cls.addClassCleanup(broker.stop)
-        write_file(broker, "sn.acl", ACL)
+        broker.write_file("sn.acl", ACL)
         cls.nodes = [broker.start()]
 
     def test_a_sleeper_outlasts_a_crash_of_the_broker(self):

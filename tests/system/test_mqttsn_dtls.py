@@ -11,7 +11,7 @@ from lib.datagrams import UdpLink, decode_with_tshark
 from lib.dtls import DtlsLink
 from lib.file_broker import FileBroker
 from lib.mqttsn import ACCEPTED, NOT_SUPPORTED, Predefined, Short, encode, publish_packet, sn
-from lib.mqttsn_cases import OPTIONS, PSK, SnCase, prepare, write_file
+from lib.mqttsn_cases import OPTIONS, PSK, SnCase, prepare
 from lib.wait import DEADLINE, let_pass
 
 OTHER_PSK = ("valve", b"fedcba9876543210")
@@ -51,8 +51,8 @@ class Dtls(SnCase):
                              "ca": files.authority[0], "verify_client": "require",
                              "crl": certs.revoke(files.folder, files.authority)},
                      "auth": {"acl": "sn.acl", "certificate_name": "common_name"}}})
-        write_file(broker, "devices.psk", KEYS)
-        write_file(broker, "sn.acl", ACL)
+        broker.write_file("devices.psk", KEYS)
+        broker.write_file("sn.acl", ACL)
         cls.nodes = [broker.start()]
 
     def secured(self, psk=PSK):
@@ -139,8 +139,8 @@ class Dtls(SnCase):
         sleeper, bystander = (self.device(link=self.secured(each)) for each in (OTHER_PSK, PSK))
         sleeper.go_to_sleep(600)
         self.addCleanup(self.node().hang_up)
-        self.addCleanup(write_file, self.node(), "devices.psk", KEYS)
-        write_file(self.node(), "devices.psk", KEYS.splitlines()[0])
+        self.addCleanup(self.node().write_file, "devices.psk", KEYS)
+        self.node().write_file("devices.psk", KEYS.splitlines()[0])
         denied = self.grows("quorate_acl_total", action="will", result="denied")
         self.node().hang_up()
         self.assert_ends(active)

@@ -12,7 +12,7 @@ from lib.dtls_cases import CCM_8, SERVER_HELLO_DONE, LibraryCase, LibraryCases, 
 from lib.dtls_libraries import GnuTlsLink
 from lib.file_broker import FileBroker
 from lib.mqttsn import sn
-from lib.mqttsn_cases import OPTIONS, prepare, write_file
+from lib.mqttsn_cases import OPTIONS, prepare
 
 
 @quorate_only
@@ -34,7 +34,7 @@ class OneNode(LibraryCases, LibraryCase):
         leaf = certs.make_leaf(files.folder, "meter", plant)
 
         def join(name, *parts):
-            write_file(broker, name, "".join(pathlib.Path(each).read_text() for each in parts))
+            broker.write_file(name, "".join(pathlib.Path(each).read_text() for each in parts))
         join("ca.pem", files.authority[0], plant[0])
         join("crl.pem", certs.revoke(files.folder, plant))
         prepare(broker, {"cert": {"tls": {"cert": files.server[0], "key": files.server[1],

@@ -5,7 +5,7 @@ import unittest
 from lib.case import quorate_only
 from lib.file_broker import FileBroker
 from lib.mqttsn import Short
-from lib.mqttsn_cases import OPTIONS, SnCase, prepare, write_file
+from lib.mqttsn_cases import OPTIONS, SnCase, prepare
 
 ACL = """rules:
   - {deny: publish, address: 127.0.0.2/32, topic: "#"}
@@ -22,8 +22,8 @@ class QosMinusOne(SnCase):
         options = {**OPTIONS, "node.loops": 1, "auth.ban_file": "bans"}
         broker = prepare(FileBroker(options), LISTENERS)
         self.addCleanup(broker.stop)
-        write_file(broker, "sn.acl", ACL)
-        write_file(broker, "bans", "address 127.0.0.3/32\n")
+        broker.write_file("sn.acl", ACL)
+        broker.write_file("bans", "address 127.0.0.3/32\n")
         self.nodes = [broker.start()]
         self.reader = self.mqtt("up")
 
@@ -41,12 +41,12 @@ class QosMinusOne(SnCase):
     def test_a_ban_of_the_user_applies_until_it_is_lifted(self):
         self.send(b"before")
         self.assertEqual(self.reader.message().payload, b"before")
-        write_file(self.node(), "bans", "user sensors\n")
+        self.node().write_file("bans", "user sensors\n")
         self.node().hang_up()
         refused = self.drops("refused")
         self.send(b"banned")
         refused()
-        write_file(self.node(), "bans", "")
+        self.node().write_file("bans", "")
         self.node().hang_up()
         self.send(b"end")
         self.assertEqual(self.reader.until("end"), [])

@@ -204,8 +204,7 @@ class Secrets(unittest.TestCase):
         self.addCleanup(broker.stop)
         for name, line in (("users", hashed("alice", CANARY)),
                            ("tokens", token_line("ops", "operate", token))):
-            with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-                out.write(line)
+            broker.write_file(name, line)
         broker.start()
         for password in (CANARY, f"{CANARY}x"):
             with broker.client() as client:

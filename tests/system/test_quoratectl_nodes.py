@@ -150,8 +150,7 @@ class Single(unittest.TestCase):
         broker = FileBroker(options, **more)
         self.addCleanup(broker.stop)
         for name, text in (files or {}).items():
-            with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            broker.write_file(name, text)
         return broker.start()
 
     def test_a_reload_says_what_has_changed_and_what_stays(self):

@@ -50,13 +50,8 @@ class Canaries(UsersCase):
             "keys": key_set(SIGNING), "tokens": line, "key-password": PLANTED + "-key\n",
             "shared": f"pump-7:{SHARED}\n"}
         for name, text in self.files.items():
-            self.write(broker, name, text)
+            broker.write_file(name, text)
         return broker
-
-    @staticmethod
-    def write(broker, name, text):
-        with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-            out.write(text)
 
     def provoke(self, broker):
         """Everything that is refused, and what is not; returns what was answered."""
@@ -70,11 +65,11 @@ class Canaries(UsersCase):
                                  (("user", "put"), f"carol:{PLANTED}\n"), (("user", "list"), "")):
                 told += ctl(broker, *words, given=given, token=token)[1:]
         for name, text in self.files.items():
-            self.write(broker, name, BROKEN)
+            broker.write_file(name, BROKEN)
             told += broker.hang_up("failed")
             told.append(command_line("--config", broker.path, "--check-config",
                                      cwd=broker.home).stdout)
-            self.write(broker, name, text)
+            broker.write_file(name, text)
         broker.hang_up()
         return told
 
@@ -134,7 +129,7 @@ class Canaries(UsersCase):
     def test_a_broken_file_of_tokens_raises_an_alarm_until_it_is_mended(self):
         broker = self.prepare().start()
         for text, result, stale in ((BROKEN, "failed", 1), (self.files["tokens"], "ok", 0)):
-            self.write(broker, "tokens", text)
+            broker.write_file("tokens", text)
             broker.hang_up(result)
             self.assertEqual(broker.metric("quorate_security_file_stale", file="admin_tokens"),
                              stale)

@@ -38,8 +38,7 @@ class Threads(unittest.TestCase):
         self.addCleanup(self.broker.stop)
         for name, text in (("users", hashed("alice", "a", "--hash-as", "scram-sha-256")),
                            ("acl", "rules: [{allow: all}]\n")):
-            with open(os.path.join(self.broker.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            self.broker.write_file(name, text)
         self.broker.start()
         self.stopping, self.failures, self.threads = threading.Event(), [], []
         self.steps = {}  # name -> how often it was done

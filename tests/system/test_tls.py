@@ -151,8 +151,7 @@ class TlsFiles(unittest.TestCase):
         for name, text in (("keys", f"pump-7:{KEY}\n"),
                            ("acl", "rules: [{allow: publish, topic: 'of/${username}'}, "
                                    "{allow: subscribe, anonymous: true}]\n")):
-            with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            broker.write_file(name, text)
         broker.start()
         reader = broker.client()
         self.addCleanup(reader.close)

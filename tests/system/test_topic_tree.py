@@ -19,18 +19,14 @@ from lib.users import ctl
 from lib.wait import wait_until
 
 
-def write(broker, name, text):
-    with open(os.path.join(broker.home, name), "w", encoding="utf-8") as out:
-        out.write(text)
-
-
 @quorate_only
 class OneNode(TreeCases, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         broker = FileBroker({**OPTIONS, "auth.acl": "acl"})
         cls.addClassCleanup(broker.stop)
-        write(broker, "acl", "topic readwrite #\ntopic readwrite $own/#\ntopic deny plain/denied\n")
+        broker.write_file("acl",
+                          "topic readwrite #\ntopic readwrite $own/#\ntopic deny plain/denied\n")
         cls.nodes = [broker.start()]
 
     def test_previews_are_bounded_and_hostile_text_stays_text(self):
@@ -71,7 +67,7 @@ class Roles(unittest.TestCase):
         tokens = {role: secrets.token_hex(32) for role in ("read", "operate", "admin")}
         broker = FileBroker({"admin.tokens_file": "tokens"})
         self.addCleanup(broker.stop)
-        write(broker, "tokens", "".join(
+        broker.write_file("tokens", "".join(
             subprocess.run([BINARY, "--hash-token", role, "--role", role], input=token, text=True,
                            capture_output=True, check=True).stdout
             for role, token in tokens.items()))

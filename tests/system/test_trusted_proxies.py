@@ -4,7 +4,6 @@
 import contextlib
 import http.client
 import json
-import os
 import socket
 import unittest
 
@@ -41,8 +40,7 @@ class XForwardedFor(unittest.TestCase):
             "auth.acl": "acl.yaml", "console.listen": f"127.0.0.1:{cls.direct['console']}",
             **{f"console.{key}": value for key, value in trust.items()}})
         cls.addClassCleanup(cls.broker.stop)
-        with open(os.path.join(cls.broker.home, "acl.yaml"), "w", encoding="ascii") as out:
-            out.write(ACL)
+        cls.broker.write_file("acl.yaml", ACL)
         cls.broker.start()
         servers = "".join(f"""
             upstream {name} {{ server 127.0.0.1:{cls.direct[name]}; keepalive 1; }}

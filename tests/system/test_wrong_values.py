@@ -3,7 +3,6 @@
 tests/unit/config/wrong_values_test.cpp goes through every option and key.
 """
 
-import os
 import unittest
 
 from lib.broker import command_line
@@ -75,8 +74,7 @@ class WrongValues(unittest.TestCase):
         broker = self.broker({"mqtt.queue_rules": "queues.yaml"})
 
         def write(text):
-            with open(os.path.join(broker.home, "queues.yaml"), "w", encoding="utf-8") as out:
-                out.write(text)
+            broker.write_file("queues.yaml", text)
         broker.write()
         self.assert_refused_at_start(broker, "mqtt.queue_rules: cannot read")
         write(RULES)

@@ -129,6 +129,11 @@ class Broker:
             command += ["--set", f"{key}={as_option(value)}"]
         return command
 
+    def write_file(self, name, text):
+        """In its working directory."""
+        with open(os.path.join(self.home, name), "w", encoding="utf-8") as out:
+            out.write(text)
+
     def all_options(self):
         return {"node.data_dir": self.data_dir, "listeners": self.listeners(),
                 "metrics.listen": f"127.0.0.1:{self.metrics_port}",

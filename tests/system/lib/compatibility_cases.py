@@ -1,6 +1,5 @@
 """Ordinary clients that bend the standard or have small buffers, on one node and on three."""
 
-import os
 import ssl
 import time
 
@@ -16,8 +15,7 @@ SYNCS = "quorate_raft_fsync_seconds_count"
 
 
 def prepare(node):
-    with open(os.path.join(node.home, "acl"), "w", encoding="ascii") as out:
-        out.write("topic readwrite #\ntopic deny denied/#\n")
+    node.write_file("acl", "topic readwrite #\ntopic deny denied/#\n")
 
 
 class RecordStream(transport.Stream):

@@ -329,8 +329,7 @@ class Mechanism:
         for token, error in ("wrong", "hook.token"), ("right", "401"):
             wait_until(lambda error=error: error in self.status()["last_error"], self.status)
             for node in self.nodes:
-                with open(os.path.join(node.home, "hook.token"), "w", encoding="ascii") as out:
-                    out.write(token + "\n")
+                node.write_file("hook.token", token + "\n")
         self.await_arrived([0])
         self.assertRegex(self.show(self.name), r"source +configuration file of node n\d")
         code, _, err = self.try_put({self.name: self.sink()})

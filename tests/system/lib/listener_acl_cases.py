@@ -1,6 +1,5 @@
 """An ACL file per listener: the same cases for one node and for three."""
 
-import os
 import signal
 
 from lib.users import ctl
@@ -16,8 +15,7 @@ DURABLE = {"clean": False, "props": {"session_expiry": 600}}
 
 def write_files(node, files):
     for name, text in files.items():
-        with open(os.path.join(node.home, name), "w", encoding="utf-8") as out:
-            out.write(text)
+        node.write_file(name, text)
 
 
 def listener_url(node, transport):

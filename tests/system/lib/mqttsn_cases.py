@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import os
 import time
 import unittest
 
@@ -25,13 +24,8 @@ LISTENERS = {
 _serial = itertools.count(1)
 
 
-def write_file(node, name, text):
-    with open(os.path.join(node.home, name), "w", encoding="utf-8") as out:
-        out.write(text)
-
-
 def prepare(node, listeners=None):
-    write_file(node, "devices.psk", f"{PSK[0]}:{PSK[1].hex()}\n")
+    node.write_file("devices.psk", f"{PSK[0]}:{PSK[1].hex()}\n")
     return add_listeners(node, listeners or LISTENERS)
 
 

@@ -3,7 +3,6 @@
 import base64
 import itertools
 import json
-import os
 import time
 import urllib.request
 
@@ -63,8 +62,7 @@ class TenantCase(TenantClients, ConnectorCase):
                  {"topic": "tenants/+/spBv1.0/#", "sparkplug": True}]
         for name, text in (("keys.json", key_set(SECRET)),
                            ("content.yaml", json.dumps({"rules": rules}))):
-            with open(os.path.join(node.home, name), "w", encoding="utf-8") as out:
-                out.write(text)
+            node.write_file(name, text)
 
     def setUp(self):
         super().setUp()

@@ -37,8 +37,7 @@ OPTIONS = {"cluster.shards": 4, "auth.ban_file": "bans", "auth.acl": "acl",
 def prepare(node: Broker) -> None:
     """Gives a node that has not started its files, and a listener for pre-shared keys."""
     for name, text in FILES.items():
-        with open(os.path.join(node.home, name), "w", encoding="ascii") as out:
-            out.write(text)
+        node.write_file(name, text)
     listeners = node.listeners()
     listeners[TRANSPORTS.index("unix")]["socket_mode"] = "0660"
     listeners[TRANSPORTS.index("ws")]["url"] += "/*"

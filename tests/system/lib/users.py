@@ -38,8 +38,7 @@ class UsersCase(unittest.TestCase):
 
     @staticmethod
     def write_users(broker, users):
-        with open(os.path.join(broker.home, "users"), "w", encoding="utf-8") as out:
-            out.write(users)
+        broker.write_file("users", users)
 
     def attempt(self, broker, user=None, password=None, version=5, **options):
         """The client, with its CONNACK."""
