@@ -53,8 +53,10 @@ LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy, S
 void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
         // Only members of QoS 0 leave messages waiting among other nodes; see stores().
-        while (take_waiting(*group))
-            drop(DropReason::SessionEnded, name);
+        while (const auto message = take_waiting(*group)) {
+            if (!services_.mode().pass_to_leader({shard_, name}, message->message))
+                drop(DropReason::SessionEnded, name);
+        }
     }
     flights_.clear();
     asked_.clear();
