@@ -302,6 +302,7 @@ void LinkCore::round_trip(const OutgoingStream& stream, std::chrono::nanoseconds
 
 void LinkCore::refused(LinkRefusal reason) {
     metrics_.add<Metric::LinkRefused>(reason);
+    if (reason == LinkRefusal::Version) met_other_version_.store(true);
 }
 void LinkCore::log_refusal(LogMessage message, const std::string& from, const Hello& hello,
                            const Verdict& verdict) {
@@ -321,6 +322,7 @@ void LinkCore::log_refusal(LogMessage message, const std::string& from, const He
 
 void LinkCore::refused_by_peer(LinkRefusal reason) {
     metrics_.add<Metric::LinkRefusedByPeer>(reason);
+    if (reason == LinkRefusal::Version) met_other_version_.store(true);
 }
 
 void LinkCore::refresh_metrics() {

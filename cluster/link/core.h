@@ -107,6 +107,9 @@ class LinkCore {
     void log_refusal(LogMessage message, const std::string& from, const Hello& hello,
                      const Verdict& verdict);
     void refused_by_peer(LinkRefusal reason);
+    [[nodiscard]] bool met_other_version() const {
+        return met_other_version_.load();
+    }  // any thread
     // This start of the node was refused for good, by whom it had dialed.
     void told_to_end(NodeId by, const Proof& proof, const Fencing& fencing);
 
@@ -237,7 +240,8 @@ class LinkCore {
     std::chrono::nanoseconds busy_time_{0};  // as last added to the metrics
     TimePoint member_starts_until_{};  // one has just been named, or has begun a new incarnation
 
-    std::atomic<bool> gathered_{false};      // for any line
+    std::atomic<bool> gathered_{false};  // for any line
+    std::atomic<bool> met_other_version_{false};
     std::atomic<bool> peers_wanted_{false};  // own_peers() waits
     mutable std::shared_mutex peers_mutex_;  // other threads share it; changes of the map own it
     std::map<NodeId, std::unique_ptr<Peer>> peers_;

@@ -111,6 +111,10 @@ void LinkHost::count_refusal(LinkRefusal reason) {
     (void)impl_->loop.door().post([core = &impl_->core, reason] { core->refused(reason); });
 }
 
+bool LinkHost::met_other_version() const {
+    return impl_->core.met_other_version();
+}
+
 Offer LinkHost::offer(const Target& target, ByteView first, ByteView second) {
     return impl_->core.gather(target, first, second, LinkCore::Leaves::Now);
 }

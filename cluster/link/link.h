@@ -235,6 +235,8 @@ class LinkHost {
 
     // Counts among the refusals of the links what a layer above has found in an answer.
     void count_refusal(LinkRefusal reason);
+    // Whether either side has refused a greeting for its version since the start.
+    [[nodiscard]] bool met_other_version() const;
 
     // The links as they are; asks the link thread and waits for it.
     // Requires: not called on the link thread.

@@ -25,6 +25,7 @@ void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view n
     cluster.id = cluster_id;
     cluster.replication_factor = 1;
     cluster.restarting = {};
+    cluster.raised = false;
     put(batch, StateKey(Family::Meta), cluster);
 
     MetaNode self;

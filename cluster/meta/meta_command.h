@@ -65,8 +65,8 @@ struct SetZone {
     NodeId node;
     std::string_view zone;  // not empty
 };
-// Raises an older cluster to kFeatureFloor without waiting for its missing members, once most of
-// the others have started at that level. Releases before 0.7.0 cannot read it: see LevelGate.
+// Raises an older cluster to kFeatureFloor without waiting for its missing members, once half of
+// all have started at that level. Releases before 0.7.0 cannot read it: see LevelGate.
 struct RaiseLevel {};
 // `note`, of these three: who asked, when and why, for whoever looks at the node later.
 // Leads nothing and serves nobody; keeps its replicas. One node has to go on serving.

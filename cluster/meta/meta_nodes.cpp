@@ -281,22 +281,24 @@ void MetaState::raise_feature_level() {
     changed_.cluster = true;
 }
 
-// A majority of the voters of `meta` may be a few of many nodes, or one of two. Those could still
-// go back to their release, so they are not enough.
-bool MetaState::may_raise_level() const {
+int MetaState::lead_at_floor() const {
     int lead = 0;
     for (const auto& [id, node] : nodes_) {
-        if (node.stays() && node.has_started()) lead += node.is_below_floor() ? -1 : 1;
+        if (node.stays() && node.next_incarnation > 1)
+            lead += node.feature_level >= kFeatureFloor ? 1 : -1;
     }
-    return cluster_.feature_level < kFeatureFloor && lead > 0;
+    return lead;
 }
 
+// A majority of the voters of `meta` may be a few of many nodes. Those could still go back to their
+// release, so they are not enough.
 void MetaState::on(const RaiseLevel& /*body*/, MetaAnswer& answer) {
-    if (!may_raise_level()) {
+    if (cluster_.feature_level >= kFeatureFloor || lead_at_floor() < 0) {
         answer.code = MetaCode::Stale;
         return;
     }
     cluster_.feature_level = kFeatureFloor;
+    cluster_.raised = true;
     changed_.cluster = true;
 }
 

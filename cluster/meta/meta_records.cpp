@@ -14,6 +14,7 @@ constexpr uint8_t kVersion = 3;
 constexpr uint8_t kVersionWithoutLevels = 2;  // in backups
 constexpr uint8_t kVersionWithZone = 4;       // of a node that has one; others keep their bytes
 constexpr uint8_t kVersionWithRepair = 4;     // of the cluster or a group, likewise
+constexpr uint8_t kVersionRaised = 5;         // of the cluster; otherwise as version 4
 
 bool known(uint8_t version) {
     return version == kVersion || version == kVersionWithoutLevels;
@@ -94,15 +95,16 @@ bool MetaGroup::repairs_on(NodeId node) const {
 }
 
 void write_record(RecordWriter& out, const MetaCluster& cluster) {
-    const bool repairs = cluster.restarting != Incarnation();
-    out.u8(repairs ? kVersionWithRepair : kVersion);
+    uint8_t version = cluster.restarting != Incarnation() ? kVersionWithRepair : kVersion;
+    if (cluster.raised) version = kVersionRaised;
+    out.u8(version);
     out.u64(cluster.id);
     out.u32(cluster.layout.shards);
     out.u32(cluster.layout.topic_hash_levels);
     out.u32(cluster.replication_factor);
     out.id(cluster.next_node);
     out.u32(cluster.feature_level);
-    if (repairs) out.id(cluster.restarting);
+    if (version != kVersion) out.id(cluster.restarting);
 }
 
 bool read_record(RecordReader& in, MetaCluster& cluster) {
@@ -113,8 +115,9 @@ bool read_record(RecordReader& in, MetaCluster& cluster) {
     cluster.replication_factor = in.u32();
     cluster.next_node = in.id<NodeId>();
     if (version >= kVersion) cluster.feature_level = in.u32();
-    if (version == kVersionWithRepair) cluster.restarting = in.id<Incarnation>();
-    const bool readable = known(version) || cluster.restarting != Incarnation();
+    cluster.raised = version == kVersionRaised;
+    if (version == kVersionWithRepair || cluster.raised) cluster.restarting = in.id<Incarnation>();
+    const bool readable = known(version) || cluster.raised || cluster.restarting != Incarnation();
     return readable && in.finished() && cluster.id != 0;
 }
 

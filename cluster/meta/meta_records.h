@@ -28,6 +28,7 @@ struct MetaCluster {
     NodeId next_node{1};
     uint32_t feature_level = kFirstFeatureLevel;
     Incarnation restarting{};  // the last start of a node that was allowed to end for a repair
+    bool raised = false;       // by RaiseLevel, so no release before 0.7.0 can follow the log
 };
 
 // 16 hex digits: the form that links, certificates and messages use.
@@ -59,10 +60,6 @@ struct MetaNode {
     std::string zone;                             // empty: none was reported
 
     [[nodiscard]] bool up() const { return running.value() != 0; }
-    [[nodiscard]] bool has_started() const { return next_incarnation > 1; }
-    [[nodiscard]] bool is_below_floor() const {
-        return has_started() && feature_level < kFeatureFloor;
-    }
     // It may be given replicas, and keeps those it has.
     [[nodiscard]] bool stays() const {
         return state == NodeState::Active || state == NodeState::Draining;

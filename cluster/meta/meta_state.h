@@ -77,8 +77,8 @@ class MetaState {
     [[nodiscard]] bool holds(NodeId id) const;
     // How many replicas the replication factor asks of a shard with the members that stay.
     [[nodiscard]] std::size_t shard_replicas() const;
-    // Whether RaiseLevel would raise the level.
-    [[nodiscard]] bool may_raise_level() const;
+    // How many more of the members that stay last started at kFeatureFloor than below it.
+    [[nodiscard]] int lead_at_floor() const;
     [[nodiscard]] uint64_t digest() const;
     // Fails with the first way in which the state contradicts itself. It walks the whole state, so
     // it is for tests.

@@ -266,8 +266,10 @@ void MetaRunner::work() {
     end_incarnations(now);
 }
 
-void MetaRunner::raise_level() {
-    if (!leading_ || group_ == nullptr || !state_.may_raise_level()) return;
+void MetaRunner::raise_level(bool older_nodes_run) {
+    if (!leading_ || group_ == nullptr || state_.cluster().feature_level >= kFeatureFloor) return;
+    // Half of the members suffice if the others are missing, as one of two may be.
+    if (state_.lead_at_floor() < (older_nodes_run ? 1 : 0)) return;
     const Time now = worker_->clock().now();
     if (now < raise_at_) return;
     raise_at_ = now + kAgain;

@@ -81,8 +81,8 @@ class MetaRunner final : public StateMachine {
     void end();
     // An encoded command. As Group::propose.
     [[nodiscard]] Status propose(std::string_view command);
-    // Proposes RaiseLevel if this node leads and it would have an effect. On the worker.
-    void raise_level();
+    // Proposes RaiseLevel if this node leads and enough members have started. On the worker.
+    void raise_level(bool older_nodes_run);
     // Null: it does not run here.
     [[nodiscard]] Group* group() const { return group_; }
     // The clients of this node are treated as these say, which a view had. Before the first call

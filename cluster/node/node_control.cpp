@@ -18,6 +18,12 @@ constexpr std::chrono::seconds kStartFor{2};
 // When all nodes start together, the level rises with the last start and needs no RaiseLevel.
 constexpr std::chrono::seconds kRaiseLevelAfter{3};
 constexpr std::chrono::seconds kSilenceMax{2};  // two election timeouts
+constexpr const char* kAmongOlderNodes =
+    "a majority of the nodes to run this release. Older ones are running, and this node has not "
+    "seen the cluster at feature level 17, which a rolling upgrade needs. Either stop all nodes "
+    "and "
+    "start them with this release, or start this node with the release of the others and upgrade "
+    "through 0.6.0; see docs/upgrading.md";
 
 std::vector<link::Member> members_of(const Arrival& arrival) {
     std::vector<link::Member> out;
@@ -32,11 +38,6 @@ std::vector<link::Member> members_of(const Arrival& arrival) {
         if (!member.address.empty()) out.push_back({member.node, member.name, {member.address}});
     }
     return out;
-}
-
-LevelGate::Origin origin_of(const Arrival& arrival) {
-    if (arrival.record.founded) return LevelGate::Origin::Member;
-    return arrival.founding ? LevelGate::Origin::Founder : LevelGate::Origin::Newcomer;
 }
 
 // The first start of the package's service fixes the layout before anybody has configured it.
@@ -123,7 +124,7 @@ Result<Identity> NodeControl::enter() {
     // Early, or others would be refused while the groups are opened.
     {
         const std::lock_guard lock(mutex_);
-        gate_ = LevelGate(file_.level(), origin_of(arrival_));
+        gate_ = LevelGate(file_.level(), !arrival_.record.founded && !arrival_.founding);
         introduce_self();
     }
     set_members(members_of(arrival_));
@@ -317,9 +318,11 @@ Status NodeControl::await_floor() {
             return Error{ErrorCode::Unavailable, "the node was stopped while waiting for others"};
         const bool cut_off_from_old_nodes = gate_.link_version_min() == link::kVersionMax;
         lock.unlock();
-        wait_on("the cluster's metadata, and the start of its other nodes");
+        wait_on("the cluster's metadata, and a majority of its nodes to start");
         if (cut_off_from_old_nodes && clock_.now() >= raise_at)
-            host_.worker_of(kMetaGroup).post_reserved([this] { meta_.raise_level(); });
+            host_.worker_of(kMetaGroup).post_reserved([this] {
+                meta_.raise_level(links_.met_other_version());
+            });
     }
 }
 
@@ -390,11 +393,11 @@ void NodeControl::poke() {
     changed_.notify_all();
 }
 
-void NodeControl::wait_on(std::string what) {
+void NodeControl::wait_on(const char* what) {
     const std::lock_guard lock(mutex_);
-    if (std::string advice = gate_.advice(); !advice.empty()) what = std::move(advice);
+    if (!gate_.may_serve() && links_.met_other_version()) what = kAmongOlderNodes;
     if (waits_for_ == what) return;
-    waits_for_ = std::move(what);
+    waits_for_ = what;
     log_.info({"startup_waiting", "startup is waiting"}, {{"for", waits_for_}});
 }
 

@@ -171,8 +171,8 @@ class NodeControl {
 
     void admit(const link::QuestionView& question, link::AnswerDoor door);
     void admitted(uint64_t token, const Result<MetaAnswer>& answer);
-    // Says `what`, unless the LevelGate knows a better reason.
-    void wait_on(std::string what);
+    // Says `what`, unless nodes that are too old are the reason.
+    void wait_on(const char* what);
 
     const NodeControlOptions options_;
     GroupHost& host_;

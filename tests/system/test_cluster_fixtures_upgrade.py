@@ -16,7 +16,7 @@ class OneReturnsLate:
     @classmethod
     def before_start(cls, nodes):
         alone = nodes[0].launch()
-        wait_until(lambda: "upgrade through 0.6.0" in alone.readiness()[1], alone.output,
+        wait_until(lambda: "a leader of the meta group" in alone.readiness()[1], alone.output,
                    FORM_DEADLINE)
         cls.cluster.await_ready([alone, nodes[1].launch()])
         assert level_of_cluster(CTL, alone) == FLOOR_LEVEL

@@ -18,8 +18,8 @@ DURABLE = {"props": {"session_expiry": 3600}}
 class TooOld(unittest.TestCase):
     old = ""
 
-    def setUp(self):
-        self.nodes = Nodes(3)
+    def found(self, count):
+        self.nodes = Nodes(count)
         self.addCleanup(self.nodes.stop)
         for node in self.nodes:
             node.binary = self.old
@@ -58,6 +58,7 @@ class TooOld(unittest.TestCase):
             self.assertEqual([each.payload for each in receive_until(reader, b"end")], self.sent)
 
     def test_a_new_node_stays_unready_and_can_go_back(self):
+        self.found(3)
         first, second, third = self.nodes
         self.await_advice(self.restart(first, BINARY))
         self.nodes.await_ready([second, third])
@@ -70,6 +71,7 @@ class TooOld(unittest.TestCase):
         self.assert_nothing_lost(first)
 
     def test_a_new_node_that_joins_stays_unready_and_can_join_with_the_old_release(self):
+        self.found(3)
         newcomer = self.nodes.add()
         self.await_advice(newcomer)
         self.publish(self.nodes[0])
@@ -77,6 +79,7 @@ class TooOld(unittest.TestCase):
         self.assert_nothing_lost(newcomer)
 
     def test_rolling_on_regardless_loses_nothing_and_shuts_the_last_old_node_out(self):
+        self.found(3)
         first, second, third = self.nodes
         self.await_advice(self.restart(first, BINARY))
         self.nodes.await_ready([second, third])
@@ -91,6 +94,19 @@ class TooOld(unittest.TestCase):
         self.nodes.await_ready()
         self.await_level(CURRENT_LEVEL)
         self.assert_nothing_lost(third)
+
+    def test_one_of_two_waits_beside_an_old_node_and_opens_without_it(self):
+        self.found(2)
+        first, second = self.nodes
+        self.await_advice(self.restart(first, BINARY))
+        first.lines_since(first.mark, "startup_still_waiting")  # later than a raise would be
+        self.assertNotIn("feature_level_raised_early", first.output())
+        second.kill()
+        self.restart(first, BINARY).lines_since(first.mark, "feature_level_raised_early")
+        second.binary = BINARY
+        second.launch()
+        self.nodes.await_ready()
+        self.assert_nothing_lost(second)
 
 
 if __name__ == "__main__":

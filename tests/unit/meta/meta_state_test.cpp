@@ -444,7 +444,7 @@ TEST_CASE("The feature level is that of the oldest member, and starts no node be
     CHECK(start(1, 6) == MetaCode::TooOld);
 }
 
-TEST_CASE("A majority of the members raises the level to 17, and only all of them beyond") {
+TEST_CASE("Half of the members raise the level to 17, and only all of them beyond") {
     Meta meta;
     REQUIRE(meta.code(form_of({"a", "b", "c", "d"}, 3, 1)) == MetaCode::Applied);
     const auto start = [&](uint32_t node, uint32_t level) {
@@ -453,14 +453,15 @@ TEST_CASE("A majority of the members raises the level to 17, and only all of the
     for (uint32_t node = 1; node <= 4; ++node)
         start(node, 12);
     start(1, 18);
-    start(2, 18);
     CHECK(meta.code(RaiseLevel{}) == MetaCode::Stale);
-    start(3, 18);
+    start(2, 18);
     CHECK(meta.state.cluster().feature_level == 12);
     CHECK(meta.code(RaiseLevel{}) == MetaCode::Applied);
     REQUIRE(meta.state.load(meta.store).ok());
     CHECK(meta.state.cluster().feature_level == 17);
+    CHECK(meta.state.cluster().raised);
     CHECK(meta.code(RaiseLevel{}) == MetaCode::Stale);
+    start(3, 18);
     CHECK(start(4, 12) == MetaCode::TooOld);
     start(4, 17);
     CHECK(meta.state.cluster().feature_level == 17);

@@ -5,8 +5,6 @@
 
 namespace quorate::cluster::test::level_gate_test {
 
-using Origin = LevelGate::Origin;
-
 // Three members, of which those with a level above 0 have started.
 struct StartedAt : Meta {
     StartedAt(std::initializer_list<uint32_t> levels) {
@@ -23,46 +21,43 @@ struct StartedAt : Meta {
 };
 
 TEST_CASE("a member of a cluster of 0.6.0 serves, and links with that release", "[node]") {
-    LevelGate gate(0, Origin::Member);
+    LevelGate gate(0, false);
     CHECK(gate.link_version_min() == 3);
     gate.learn(StartedAt{17, 17, 17}.state, NodeId(1));
     CHECK(gate.may_serve());
     CHECK(gate.link_version_min() == 2);
-    CHECK(gate.advice().empty());
 
     // The next start knows it before its replica of meta has caught up.
-    LevelGate again(gate.level_to_keep(), Origin::Member);
+    LevelGate again(gate.level_to_keep(), false);
     again.learn(StartedAt{17, 0, 0}.state, NodeId(1));
     CHECK(again.may_serve());
     CHECK(again.link_version_min() == 2);
 }
 
-TEST_CASE("a member of an older cluster links with no older node until all have returned",
+TEST_CASE("a member of an older cluster never links with an older release after a raise",
           "[node]") {
     StartedAt meta{16, 16, 16};
-    LevelGate gate(0, Origin::Member);
+    LevelGate gate(0, false);
     gate.learn(meta.state, NodeId(1));
     CHECK_FALSE(gate.may_serve());
     CHECK(gate.link_version_min() == 3);
-    CHECK(gate.advice().find("at feature level 16") != std::string::npos);
 
     meta.start(1, kFeatureLevel);
     meta.start(2, kFeatureLevel);
     REQUIRE(meta.code(RaiseLevel{}) == MetaCode::Applied);
     gate.learn(meta.state, NodeId(1));
     CHECK(gate.may_serve());
+
+    meta.start(3, kFeatureFloor);
+    gate.learn(meta.state, NodeId(1));
     CHECK(gate.link_version_min() == 3);
     CHECK(gate.level_to_keep() == 0);
-
-    meta.start(3, kFeatureLevel);
-    gate.learn(meta.state, NodeId(1));
-    CHECK(gate.level_to_keep() == kFeatureLevel);
 }
 
 TEST_CASE("a newcomer listens to any release until meta holds its own record", "[node]") {
     const uint32_t level = GENERATE(16U, 17U);
     StartedAt meta{level, level, level};
-    LevelGate gate(0, Origin::Newcomer);
+    LevelGate gate(0, true);
     gate.learn(meta.state, NodeId(4));
     CHECK(gate.link_version_min() == 2);
     CHECK_FALSE(gate.may_serve());
@@ -70,15 +65,6 @@ TEST_CASE("a newcomer listens to any release until meta holds its own record", "
     gate.learn(meta.state, NodeId(4));
     CHECK(gate.may_serve() == (level == 17));
     CHECK(gate.link_version_min() == (level == 17 ? 2 : 3));
-    CHECK(gate.advice().empty() == (level == 17));
-}
-
-TEST_CASE("a founder that waits for the others is not told to upgrade", "[node]") {
-    LevelGate gate(0, Origin::Founder);
-    gate.learn(StartedAt{kFeatureLevel, 0, 0}.state, NodeId(1));
-    CHECK_FALSE(gate.may_serve());
-    CHECK(gate.link_version_min() == 3);
-    CHECK(gate.advice().empty());
 }
 
 }  // namespace quorate::cluster::test::level_gate_test

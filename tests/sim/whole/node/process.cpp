@@ -256,7 +256,7 @@ void Process::await_floor(Incarnation incarnation, Micros since) {
     if (meta_.view().state->cluster().feature_level >= cluster::kFeatureFloor)
         return started(incarnation);
     if (world_.stage.now() >= since + kRaiseAfter_us)
-        worker_of(kMetaGroup).post_reserved([this] { meta_.raise_level(); });
+        worker_of(kMetaGroup).post_reserved([this] { meta_.raise_level(false); });
     world_.stage.after(kLookEvery_us, world_.node,
                        [this, incarnation, since] { await_floor(incarnation, since); });
 }
