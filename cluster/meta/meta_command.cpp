@@ -412,8 +412,8 @@ const char* to_string(MetaCode code) {
             return "the requested change is invalid";
         case MetaCode::LimitExceeded:
             return "a count or size limit of the cluster metadata is exceeded: 1,024 nodes, "
-                   "2,000,000 users, 64 ACL lists of 256 KiB, 1,024 bytes for a name, a note or a "
-                   "user";
+                   "2,000,000 users, 10,000 bans and tokens, 64 ACL lists of 256 KiB, 1,024 bytes "
+                   "for a name, a note or a user";
         case MetaCode::TooFew:
             return "too few nodes would remain to hold all replicas";
         case MetaCode::TooOld:

@@ -120,7 +120,13 @@ void NodeInWorld::start(std::vector<std::string> seeds, uint32_t expect) {
     hooks.groups.here = [this](GroupId id, Group* group) {
         if (group != nullptr) lead(id);
     };
-    hooks.ask_grants = [](const std::set<GroupId>&) {};
+    hooks.ask_grants = [this](const std::set<GroupId>& lost) {
+        for (const GroupId group : lost) {
+            const uint64_t version = meta_->view().state->group(group)->version;
+            control_->asker().ask(GrantRepair{identity_->node, {{group, version}}},
+                                  std::chrono::seconds(2), [](const Result<MetaAnswer>&) {});
+        }
+    };
     hooks.fenced = [this](const link::Fencing& fencing) {
         const std::lock_guard lock(mutex_);
         fenced_ = (fencing.superseded ? "superseded: " : "ended: ") + fencing.why;
