@@ -40,7 +40,7 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
 
     void follow(GroupId group) override;
     void give(const Unconfirmed& what) final;
-    // Returns the sum of CopyDesk::refused and of the refusals after pass_to_leader().
+    // See CopyDesk::refused.
     [[nodiscard]] virtual uint64_t refused() const { return 0; }
     [[nodiscard]] Owner& owner() { return owner_; }
     [[nodiscard]] RetainedReplayer& replayer() { return replayer_; }

@@ -188,11 +188,6 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
     if (found == groups_.end()) return true;
     TakenBatch::Taken of_owner = taken;
     of_owner.ticket = found->second.ticket;
-    if (of_owner.ticket == 0) {
-        if (taken.receivers == 0) ++not_passed_;
-        groups_.erase(found);
-        return true;
-    }
     GroupSend sent = std::move(found->second);
     groups_.erase(found);
     GroupRoute& to = sent.publish.group;
@@ -352,33 +347,15 @@ std::optional<ShardId> WorkerNodes::send_to_group(GroupPublish publish, uint32_t
         relay_.to_group(publish);
         return std::nullopt;
     }
-    const GroupPublish& sent = keep(publish, refusals);
+    // It is kept until it is answered, under a ticket of this worker.
+    const uint64_t ticket = kGroupTicketBit | next_ticket_++;
+    GroupSend& kept = groups_[ticket] = {publish.ticket, publish, refusals};
+    kept.publish.ticket = ticket;
     Unanswered& sum = of_groups_[publish.group.shard];
     ++sum.publishes;
     sum.bytes += publish.message.size();
-    outbound_.leader(group_of(publish.group.shard)).groups.push_back(sent);
+    outbound_.leader(group_of(publish.group.shard)).groups.push_back(kept.publish);
     return publish.group.shard;
-}
-
-// Until it is answered, under a ticket of this worker.
-const GroupPublish& WorkerNodes::keep(const GroupPublish& publish, uint32_t refusals) {
-    const uint64_t ticket = kGroupTicketBit | next_ticket_++;
-    GroupSend& kept = groups_[ticket];
-    kept.ticket = publish.ticket;
-    kept.refusals = refusals;
-    kept.publish = publish;
-    kept.publish.ticket = ticket;
-    return kept.publish;
-}
-
-bool WorkerNodes::pass_to_leader(const GroupRoute& group, const SharedBytes& message) {
-    const GroupPublish& sent =
-        keep({local_port(outbound_.self()), group, 0, message, std::nullopt});
-    // A leader that was not looked at yet is sent it by follow_leaders(), as is one to come.
-    const GroupId leads = group_of(group.shard);
-    if (others_.leaders.at(leads) == places_[leads.value()])
-        outbound_.leader(leads).groups.push_back(sent);
-    return true;
 }
 
 bool WorkerNodes::may_enqueue(ShardId shard) {

@@ -43,7 +43,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     static constexpr std::chrono::seconds kAnnounceEvery{1};
 
     struct GroupSend {
-        Ticket ticket = 0;  // the owner's; 0: of pass_to_leader
+        Ticket ticket = 0;  // the owner's
         GroupPublish publish;
         uint32_t refusals = 0;  // by parts
     };
@@ -66,7 +66,6 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     void answer_confirmed(ShardId shard, const Unconfirmed& what) override {
         rounds_.answer_confirmed(shard, what);
     }
-    bool pass_to_leader(const GroupRoute& group, const SharedBytes& message) override;
     void pass_to_home(const GroupPublish& publish) override { relay_.to_group(publish); }
 
     // WorkerMode
@@ -79,7 +78,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     void look() override;
     bool end_turn() override;
     bool after_flush() override;
-    uint64_t refused() const override { return copies_.refused() + not_passed_; }
+    uint64_t refused() const override { return copies_.refused(); }
     std::optional<SourceFence> owner_fence(ShardId of) const override {
         return SourceFence{of, term_of(of)};
     }
@@ -159,7 +158,6 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     // Before the rest of the parcel, whose publishes and answers they confirm.
     void read_witnesses(const WorkerParcel& parcel);
     [[nodiscard]] bool table_holds() const;
-    const GroupPublish& keep(const GroupPublish& publish, uint32_t refusals = 0);
     // To the group's home, or to one of its parts.
     // Returns the shard that will answer, if any.
     std::optional<ShardId> send_to_group(GroupPublish publish, uint32_t refusals);
@@ -190,7 +188,6 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     std::unordered_map<uint64_t, GroupSend> groups_;  // unanswered, by this worker's ticket
     std::map<ShardId, Unanswered> of_groups_;         // the same in sum, by the groups' shard
     uint64_t next_ticket_ = 1;
-    uint64_t not_passed_ = 0;
     std::chrono::nanoseconds next_announcement_{0};
     Destinations destinations_;
 };

@@ -52,11 +52,9 @@ LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy, S
 
 void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
-        // Only members of QoS 0 leave messages waiting among other nodes; see stores().
-        while (const auto message = take_waiting(*group)) {
-            if (!services_.mode().pass_to_leader({shard_, name}, message->message))
-                drop(DropReason::SessionEnded, name);
-        }
+        // Among other nodes none wait: they are committed, or a member of QoS 0 takes them at once.
+        while (take_waiting(*group))
+            drop(DropReason::SessionEnded, name);
     }
     flights_.clear();
     asked_.clear();

@@ -51,13 +51,6 @@ class LeaderMode {
     virtual void answer_confirmed(ShardId /*shard*/, const Unconfirmed& what) { give(what); }
     // Sends such an answer at once, without a confirmation.
     virtual void give(const Unconfirmed& what) = 0;
-    // Passes a message to the new leader of a shared group that this node no longer leads, and
-    // resends it until it is answered. If it finds no room or no member there, it is counted as
-    // refused. Returns false if there can be no other leader.
-    [[nodiscard]] virtual bool pass_to_leader(const GroupRoute& /*group*/,
-                                              const SharedBytes& /*message*/) {
-        return false;
-    }
     // Sends the group's home a QoS 0 message for which a part has no connected member.
     virtual void pass_to_home(const GroupPublish& /*publish*/) {}
 

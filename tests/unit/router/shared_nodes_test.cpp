@@ -1,11 +1,8 @@
 // The leader of a shared group among other nodes: when one of them ends, when another one leads,
 // and when a message is handed over again.
-#include <map>
 #include <string>
 #include <vector>
 
-#include "cluster/exchange/parcel_address.h"
-#include "cluster/exchange/parcel_codec.h"
 #include "tests/unit/router/shared_rig.h"
 
 namespace quorate::cluster::testing {
@@ -43,71 +40,6 @@ TEST_CASE("Among other nodes a group of connections commits QoS 1, and holds non
     CHECK(setup.proposed == Texts{command_name(EnqueueGroup{})});
     setup.leader.end();
     CHECK(setup.leader.drops().counts.total() == 0);
-}
-
-// What the worker sends the group's leader on the other node in this turn.
-std::vector<GroupPublish> publishes(Others& others, Node& node) {
-    others.sent.clear();
-    node.turn();
-    std::vector<GroupPublish> out;
-    for (const auto& [to, item] : others.sent) {
-        RecordReader in(item);
-        if (!read_address(in)) continue;
-        const auto parcel = decode_worker_parcel(in.rest());
-        REQUIRE(parcel.ok());
-        out.insert(out.end(), (*parcel)->groups.begin(), (*parcel)->groups.end());
-    }
-    return out;
-}
-
-// The tickets, by payload.
-std::map<std::string, Ticket> passed(Others& others, Node& node) {
-    std::map<std::string, Ticket> out;
-    for (const GroupPublish& publish : publishes(others, node)) {
-        const auto message = mqtt::decode_message(publish.message.text());
-        REQUIRE(message.has_value());
-        CHECK(publish.group == GroupRoute{ShardId(0), SharedRig::kGroup});
-        out.emplace(message->payload, publish.ticket);
-    }
-    return out;
-}
-
-TEST_CASE("What waits for members of QoS 0 goes to the next leader, again until that has answered",
-          "[remote][R-1]") {
-    SharedLeaderOptions options;
-    options.member_window = 1;
-    Others others;
-    others.peers.learn(kOther, kThere, kThere);
-    SharedRig setup(options, &others.nodes);
-    setup.node.member(SharedRig::kFilter, Destination::to_connection(Node::connection(1)), 1, false,
-                      mqtt::QoS::AtMostOnce);
-    setup.leader.touch(SharedRig::kGroup);
-    setup.work();
-    setup.publish(1, "given");
-    setup.publish(2, "taken");
-    setup.publish(3, "expired", mqtt::QoS::AtLeastOnce, 5);
-    setup.publish(4, "no room", mqtt::QoS::AtLeastOnce, 100);
-    CHECK(setup.sent() == Texts{"1:given"});
-    setup.node.shard.now = ClusterTime(setup.node.shard.now.value() + 60'000);
-    setup.leader.end();
-    CHECK(setup.leader.groups() == 0);
-    CHECK(setup.leader.drops().counts[DropReason::Expired] == 1);
-    CHECK(passed(others, setup.node).empty());  // nobody is known to lead
-
-    others.leaders.learn(group_of(ShardId(0)), Term(2), kOther);
-    const auto first = passed(others, setup.node);
-    CHECK(first.size() == 2);
-    CHECK(passed(others, setup.node).empty());
-    others.leaders.again(kOther);
-    CHECK(passed(others, setup.node) == first);
-    WorkerParcel answers;
-    answers.from = {kThere, PortId(1)};
-    answers.taken.taken = {{first.at("taken"), 1, mqtt::ReasonCode::Success},
-                           {first.at("no room"), 0, mqtt::ReasonCode::QuotaExceeded}};
-    setup.node.router.receive(answers);
-    others.leaders.again(kOther);
-    CHECK(passed(others, setup.node).empty());
-    CHECK(setup.node.router.strategy().refused() == 1);
 }
 
 TEST_CASE("QoS 2 that is handed over again reaches a group once, whichever kind it has become",
