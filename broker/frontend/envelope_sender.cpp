@@ -25,6 +25,11 @@ bool is_command(const InboundPublish& publish) {
     return publish.envelope->kind == mqtt::Envelope::Kind::Command;
 }
 
+// A durable session's resent QoS 2 message may already be accepted, which only its shard knows.
+bool may_be_accepted(const Client& client, const InboundPublish& publish) {
+    return publish.dup && publish.message.qos == mqtt::QoS::ExactlyOnce && client.session.durable;
+}
+
 std::optional<uint32_t> delay_from_now(const mqtt::Envelope& envelope) {
     const auto now = static_cast<uint64_t>(SystemClock().wall() / std::chrono::seconds(1));
     return mqtt::delay_of(envelope.seconds, now);
@@ -140,9 +145,8 @@ std::optional<PublishVerdict> EnvelopeSender::authorize_command(Client& client,
 PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publish) {
     const bool command = is_command(publish);
     const TenantAccount* const tenant = client.tenant_account();
-    // A resent QoS 2 message may already have been accepted, which only its shard knows. So a
-    // message with DUP is not refused here.
-    if (!command && tenant != nullptr && !tenant->takes_delayed() && !publish.dup)
+    if (!command && tenant != nullptr && !tenant->takes_delayed() &&
+        !may_be_accepted(client, publish))
         return refuse(client, publish, {Fate::Full, "the tenant is at its quota of queued bytes"});
     const uint64_t token = front_end_.sessions().take_token();
     if (!(command ? send_command(client, publish, token) : send_delayed(client, publish, token)))
@@ -175,7 +179,8 @@ bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish,
     cluster::Delay body{flat, delay_from_now(*publish.envelope).value_or(0)};
     if (const TenantAccount* const tenant = client.tenant_account()) {
         body.holder.tenant = client.tenant()->tenant();
-        body.bytes_max = tenant->queued_bytes_max();
+        // No message fits into one byte, so at the quota the shard only recognizes a repeat.
+        body.bytes_max = tenant->takes_delayed() ? tenant->queued_bytes_max() : 1;
     } else if (const Principal who = client.principal(); !who.anonymous()) {
         body.holder.user = hash64(who.username);
     }

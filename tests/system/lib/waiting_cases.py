@@ -609,6 +609,30 @@ class DelayedCases:
         self.assertEqual(codes, [0, 0, OVER_QUOTA])
         self.assertEqual((len(self.delayed("--tenant", self.name)), self.delayed()), (2, []))
 
+    def test_dup_passes_no_quota_and_a_stored_message_is_still_recognized(self):
+        def delay(client, qos, dup, size=1):
+            return client.publish(f"$delayed/3600/{self.name}/a", "x" * size, qos, dup=dup).code
+
+        def writer_in(shard):
+            name = named_for(shard, 4, f"$tenant/{self.name}/w{{}}").rsplit("/", 1)[1]
+            return self.durable(self.name, name)
+
+        def stored():
+            return len(self.delayed("--tenant", self.name))
+        create_tenant(self.nodes, self.name, "--max-queued-bytes", "10KiB")
+        writers = [writer_in(shard) for shard in range(4)]
+        first = wire.publish(f"$delayed/3600/{self.name}/a", "x" * 7000, qos=2, packet_id=60000)
+        writers[0].send(first)
+        self.assertEqual(writers[0].expect(wire.PUBREC).code, 0)
+        self.assertEqual(delay(writers[1], 1, False, 7000), 0)
+        wait_until(lambda: delay(writers[2], 1, False) == OVER_QUOTA, "the tenant is counted")
+        self.assertEqual([delay(writers[3], qos, False) for qos in (1, 2)], [OVER_QUOTA] * 2)
+        before = stored()
+        self.assertEqual([delay(writers[3], qos, True) for qos in (1, 2)], [OVER_QUOTA] * 2)
+        writers[0].send(bytes([first[0] | 0x08]) + first[1:])
+        self.assertEqual(writers[0].expect(wire.PUBREC).code, 0)
+        self.assertEqual(stored(), before)
+
     def test_they_are_listed_in_pages_and_cancelled(self):
         rest, reader = self.rest(), self.listener(f"{self.name}/#")
         counted = self.expect_growth(DROPPED, reason="purged")
