@@ -420,12 +420,12 @@ struct HookConfig {
 };
 
 // What follows for a client whose PUBLISH access rules deny.
-enum class DenyAction : uint8_t { Ignore, Disconnect };
+enum class DenyAction : uint8_t { Refuse, Ignore, Disconnect };
 
 struct AuthConfig {
     AllowAnonymous allow_anonymous = AllowAnonymous::Auto;
     std::string acl;
-    DenyAction deny_action = DenyAction::Ignore;
+    DenyAction deny_action = DenyAction::Refuse;
     std::vector<AuthMethodOption> chain;
     CertificateNameOption certificate_name = CertificateNameOption::None;
     bool cluster_users = false;

@@ -21,7 +21,7 @@ constexpr std::array<std::string_view, 5> kStrategyNames = {
 constexpr std::array<std::string_view, 2> kRateExceededNames = {"wait", "disconnect"};
 constexpr std::array<std::string_view, 3> kHandoverNames = {"session_end", "disconnect", "delayed"};
 constexpr std::array<std::string_view, 3> kAnonymousNames = {"auto", "false", "true"};
-constexpr std::array<std::string_view, 2> kDenyNames = {"ignore", "disconnect"};
+constexpr std::array<std::string_view, 3> kDenyNames = {"refuse", "ignore", "disconnect"};
 constexpr std::array<std::string_view, 5> kMethodNames = {"certificate", "jwt", "cluster_users",
                                                           "password_file", "hook"};
 constexpr std::array<std::string_view, 6> kCertificateNames = {"none", "common_name", "dns",
@@ -642,9 +642,11 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "(docs/access-control.md). If set, anything that no rule allows is denied. Empty: "
            "everything is allowed. Reloaded on SIGHUP."),
     CHOICE(auth.deny_action, kDenyNames, Live,
-           "Action when the ACL denies a PUBLISH. `ignore`: drop the message; MQTT 5 clients "
-           "receive 0x87 (Not authorized), and MQTT 3 clients, which have no such code, a normal "
-           "acknowledgement. `disconnect`: close the connection."),
+           "Action when the ACL denies a PUBLISH. `refuse`: MQTT 5 clients receive 0x87 (Not "
+           "authorized); MQTT 3 has no such code, so at QoS 1 and 2 the connection is closed. "
+           "`ignore`: like `refuse`, but an MQTT 3 message is acknowledged and dropped, also if a "
+           "content rule rejects it. `disconnect`: close the connection, in every version and at "
+           "every QoS."),
 
     OPTION(limits.connect_timeout, 100, 10 * kMinute, Live,
            "Maximum time from accepting a socket to receiving a complete CONNECT, including the "

@@ -34,8 +34,6 @@ listeners:
 # Manage them with `quoratectl user` and `quoratectl acl`.
 auth:
   cluster_users: true
-  # Otherwise an MQTT 3 message that the ACL denies is acknowledged and dropped.
-  deny_action: disconnect
 
 # With tokens_file set, every administrator needs a certificate or a token, also on loopback.
 admin:

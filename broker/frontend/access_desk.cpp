@@ -286,14 +286,17 @@ PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
     return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
 }
 
-// A version 3 client cannot be told: it is acknowledged and goes on with what it may do, where
-// closing it would only have it come back and try the same again.
+// MQTT 3 has no reason codes, so the channel closes the connection for a failure. A bridge's report
+// of its own state is dropped instead: it comes first on each connection, and would keep every
+// other message of that bridge out.
 PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
                                   mqtt::ReasonCode reason) {
     ++refusals_;
-    if (client.channel().version() != mqtt::ProtocolVersion::V5) {
+    const mqtt::MessageView& message = publish.message;
+    if (client.channel().version() != mqtt::ProtocolVersion::V5 &&
+        (loop_.options.acknowledges_denied ||
+         is_connector_state(loop_.own_topic(message.topic), message.payload)))
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
-    }
     // For the publish API and for connectors, 0x83 means that the outcome is unknown.
     if (client.policy().relays && reason == mqtt::ReasonCode::ImplementationSpecificError)
         reason = mqtt::ReasonCode::PayloadFormatInvalid;
@@ -324,7 +327,9 @@ std::string AccessDesk::denial(const Client& client, const SubscribeEntry& entry
 }
 
 // The client uses it for another message then, also if an earlier connection had this one accepted.
+// An MQTT 3 client never learns of the refusal and sends the same message again, so its ID stays.
 void AccessDesk::free_identifier(Client& client, const InboundPublish& publish) {
+    if (client.channel().version() != mqtt::ProtocolVersion::V5) return;
     const bool outbox = client.session.durable && publish.message.qos == mqtt::QoS::ExactlyOnce;
     if (outbox && publish.dup) sessions_.forget(client, publish.packet_id);
 }

@@ -44,8 +44,6 @@ class AccessDesk {
     [[nodiscard]] uint64_t rules_version() const {
         return rules_version_.load(std::memory_order_acquire);
     }
-    // Access rules have changed, and not all subscriptions were looked at since.
-    [[nodiscard]] bool looks_again() const { return looks_again_; }
 
     // Whether the topic is below $sparkplug/, and that is reserved for the broker.
     [[nodiscard]] bool guards_certificates(std::string_view topic) const;

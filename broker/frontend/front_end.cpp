@@ -60,8 +60,8 @@ ChannelLimits internal_limits(const ChannelLimits& of_clients) {
 
 PublishVerdict refuse_reserved(AccessDesk& access, Client& client, const InboundPublish& publish,
                                std::string_view own_topic) {
-    // A bridge that is disconnected for it would come back and send it again, for ever. So would a
-    // back end that serves all tenants.
+    // A bridge, or a back end that serves all tenants, passes on the topics of others. For those
+    // clients `auth.deny_action: ignore` covers reserved topics too.
     const bool of_tenant = client.tenant() == nullptr && own_topic != publish.message.topic;
     if (client.channel().bridge() || own_topic.starts_with(kBridgeStatePrefix) || of_tenant)
         return access.refuse(client, publish, mqtt::ReasonCode::NotAuthorized);

@@ -142,6 +142,7 @@ struct FrontEndOptions {
     bool sparkplug_decoded = false;     // some connector decodes Sparkplug
     bool sparkplug_death_time = false;  // the timestamp of an NDEATH will is replaced
     bool denied_ends = false;           // a denied publish ends its client's connection
+    bool acknowledges_denied = false;   // MQTT 3 gets an acknowledgement for a refused publish
     bool ignores_denied_will = false;
     bool replaces_anonymous = false;  // see auth.replace_anonymous_sessions
     // If true, an unreachable client is ended by its keep-alive instead of by write_stall_timeout.

@@ -248,6 +248,7 @@ FrontEndOptions front_end_options(const Config& config, const MemoryPlan& plan) 
     ASSERT(client_ids.ok(), "the configuration was checked");
     options.client_ids = std::move(client_ids).value();
     options.denied_ends = config.auth.deny_action == DenyAction::Disconnect;
+    options.acknowledges_denied = config.auth.deny_action == DenyAction::Ignore;
     options.ignores_denied_will = config.auth.ignore_denied_will;
     options.replaces_anonymous = config.auth.replace_anonymous_sessions;
     options.log_connections = config.log.connections;

@@ -4,8 +4,10 @@ import os
 import shutil
 import unittest
 
+from lib import mqtt_wire as wire
 from lib.broker import MOSQUITTO, command_line
 from lib.case import quorate_only
+from lib.client import Closed
 from lib.file_broker import FileBroker
 from lib.mosquitto import Mosquitto
 from lib.users import UsersCase, ctl, hashed
@@ -64,10 +66,44 @@ class Paths(AccessCase):
                 self.assertEqual(answer.code, code, (topic, qos))
         old = self.client(broker, "d3", version=4)
         self.assertEqual(old.subscribe("#", "open/b").codes, [0x80, 0])
-        old.publish("open/secret/x", b"x", qos=1)
-        old.publish("open/secret/x", b"x", qos=2)
-        old.ping()
         self.assertGreater(broker.metric("quorate_acl_total", action="publish", result="denied"), 0)
+
+    def test_a_denied_publish_of_mqtt_3_is_never_acknowledged(self):
+        broker = self.start()
+        for version, qos in (3, 1), (4, 1), (4, 2):
+            old = self.client(broker, "old", version=version)
+            old.publish("open/secret/x", b"x")
+            old.publish("$SYS/broker/connection/old/state", b"1", qos=1)
+            old.send(wire.publish("open/secret/x", b"x", qos=qos, packet_id=9, version=version))
+            self.assertRaises(Closed, old.receive)
+
+    def test_it_is_acknowledged_if_the_configuration_asks_for_that(self):
+        old = self.client(self.start(options={"auth.deny_action": "ignore"}), "old", version=4)
+        for qos in (1, 2):
+            self.assertEqual(old.publish("open/secret/x", b"x", qos=qos).code, 0)
+        old.ping()
+
+    def test_mqtt_3_repeats_no_qos_2_message_that_was_denied_after_its_acceptance(self):
+        def reload(rules):
+            broker.write_rules(rules)
+            broker.hang_up()
+
+        def send(dup):
+            old = self.client(broker, "old", version=4, clean=False)
+            old.send(wire.publish("open/b", b"once", qos=2, packet_id=9, dup=dup, version=4))
+            return old
+        broker = self.start()
+        reader = self.durable(broker, "reader")
+        reader.subscribe("open/b", qos=2)
+        send(False).expect(wire.PUBREC)
+        reload("rules:\n  - {allow: subscribe}\n")
+        self.assertRaises(Closed, send(True).receive)
+        reload(RULES)
+        old = send(True)
+        old.expect(wire.PUBREC)
+        old.release(9)
+        old.publish("open/b", b"end", qos=2)
+        self.assertEqual([each.payload for each in reader.until(b"end")], [b"once"])
 
     def test_a_will_needs_the_right_to_publish_it(self):
         broker = self.start()

@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from lib.case import quorate_only
+from lib.client import Closed
 from lib.file_broker import FileBroker
 from lib.users import UsersCase
 
@@ -47,8 +48,9 @@ class ContentRules(UsersCase):
                 self.assertEqual(publisher.publish("small/1", b"large", qos=qos).code, 0)
             self.assertEqual(publisher.publish("odd/1", b"x", qos=1, retain=True).code, 0)
         old = self.client(broker, "old", 4)
-        old.publish("state/1", b"off", qos=1)
-        old.publish("end", b"end", qos=1)
+        old.publish("small/1", b"large", qos=1)
+        self.assertRaises(Closed, old.publish, "state/1", b"off", qos=1)
+        publisher.publish("end", b"end", qos=1)
         got = [(each.topic, each.payload) for each in reader.until("end")]
         good = ("state/1", b'{"on":1}')
         self.assertEqual(got, [good, good, ("aside/odd/1", b"x")] * 2)

@@ -463,6 +463,7 @@ class ListenerWriter {
     void write_global_auth(const std::vector<const Section*>& listeners) {
         out_.section("auth");
         out_.put("ignore_denied_will", "true");
+        out_.put("deny_action", "ignore");
         if (conf_.per_listener()) return;
         const Setting* const anonymous = conf_.global.find("allow_anonymous");
         const bool open = allows(anonymous) && GoAuth::plugin_of(conf_.global) == nullptr;

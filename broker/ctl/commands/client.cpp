@@ -135,7 +135,7 @@ Answer<ExitCode> show_client(AdminClient& client, const Request& request) {
     v1::ClientShowReply reply;
     std::optional<Refusal> refusal = client.call({"Admin.ClientShow"}, asked, reply);
     if (refusal && refusal->code != ExitCode::NotFound) return *refusal;
-    // With deny_action: disconnect, the connection that was denied is gone.
+    // A denial may have closed the connection.
     std::string earlier;
     if (v1::ClientHistoryReply history; request.output.for_people() &&
                                         !reply.client().has_refusals() &&

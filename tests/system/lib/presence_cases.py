@@ -10,7 +10,7 @@ from typing import Any
 
 from lib import mqtt_wire as wire
 from lib.certs import Certificates
-from lib.client import Client
+from lib.client import Client, Closed
 from lib.connectors import ConnectorCase, metrics_with_a_connector
 from lib.datagrams import UdpLink
 from lib.mqttsn import SnClient, add_listeners
@@ -241,8 +241,7 @@ class Presence:
             self.assertEqual(self.attempt("heir", will={"topic": topic}).connack.code,
                              NOT_AUTHORIZED)
             bridge = self.attempt("bridge", version=4, level=0x84, will={"topic": topic})
-            bridge.publish(topic, b"x", qos=1)
-            bridge.abort()
+            self.assertRaises(Closed, bridge.publish, topic, b"x", qos=1)
             self.assertEqual(self.post(topic), 403)
             will = {"topic": topic, "payload": b"x"}
             self.assertNotEqual(self.sensor().connect("sn-heir", will=will), 0)

@@ -53,7 +53,7 @@ cluster::AckKind only_ack(const FakePort::Sent& sent) {
 
 }  // namespace
 
-TEST_CASE("A denied PUBLISH reaches nobody; version 5 is told 0x87, version 3 is acknowledged",
+TEST_CASE("A denied PUBLISH reaches nobody; version 5 gets 0x87, and version 3 is disconnected",
           "[G9][MQTT311-3.3.5-2]") {
     FrontEndRig rig;
     const auto reader = rig.memory_client("r");
@@ -69,7 +69,8 @@ TEST_CASE("A denied PUBLISH reaches nobody; version 5 is told 0x87, version 3 is
     writer->send("PUBLISH closed x qos=2 id=6");
     CHECK(writer->receive(1) == Lines{"PUBREC 6 0x87"});
     old->send("PUBLISH closed x qos=1 id=5");
-    CHECK(old->receive(1) == Lines{"PUBACK 5 0x00"});
+    CHECK(rig.until([&] { return old->ended(); }));
+    CHECK(old->receive_nothing_more().empty());
     writer->send("PUBLISH closed x");
     CHECK(reader->receive_nothing_more().empty());
     writer->send("PUBLISH open x qos=1 id=7");

@@ -15,6 +15,7 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     broker::FrontEndOptions options;
     options.anonymous_at = {true};
     options.limits.delayed_publish = true;
+    options.acknowledges_denied = true;  // or a denied guest of MQTT 3 would resend for ever
     options.queue_rules = flow_rules(place_.stage.plan);
     const Plan& plan = place_.stage.plan;
     options.limits.max_inflight_out = plan.limits.max_inflight;
