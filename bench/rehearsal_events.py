@@ -220,7 +220,7 @@ def backup_and_restore(scene: Scene) -> None:
         await_condition(lambda: not load.fleet.online, "all devices have read to the end")
         load.fleet.powered = False
         plant.history.restored = time.monotonic()
-        plant.run("backup", "restore", "--config", str(first.config), backup)
+        plant.run("backup", "restore", "--config", str(first.config), "--resume-connectors", backup)
         first.start()
         plant.await_cluster("healthy")
         for host in others:

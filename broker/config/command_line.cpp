@@ -75,6 +75,9 @@ void add_tasks(CLI::App& app, StartBroker& start) {
                    "Restore a backup into an empty data directory and exit; see quoratectl backup")
         ->option_text("FILE")
         ->check(CLI::ExistingFile);
+    app.add_flag("--resume-connectors", start.resume_connectors,
+                 "With --restore, do not pause the connectors that reach a remote system")
+        ->needs("--restore");
     app.add_option("--import-mosquitto", start.mosquitto_db,
                    "Import the retained messages, sessions and queues of a mosquitto.db into an "
                    "empty data directory and exit")

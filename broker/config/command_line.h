@@ -40,6 +40,8 @@ struct StartBroker {
     bool salvage = false;
     std::vector<std::string> salvage_also{};
     FileWatch watch{};
+    // Of --resume-connectors: a restore pauses no connector.
+    bool resume_connectors = false;
 
     [[nodiscard]] bool serves() const {
         return access_question.empty() && backup.empty() && mosquitto_db.empty() && !salvage;

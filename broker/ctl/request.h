@@ -218,6 +218,7 @@ struct Request {
     bool raw = false;         // of a message: its payload alone; of a connector: its definition
     bool follow = false;      // a log
     bool of_clients = false;  // of the audit logs: theirs
+    bool resume_connectors = false;  // of a restore
     bool quiet = false;
     bool headers = true;
     bool differing = false;  // of options: not the same on all nodes

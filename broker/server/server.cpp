@@ -21,6 +21,7 @@
 #include "broker/admin/admin_access.h"
 #include "broker/auth/password_prompt.h"
 #include "broker/config/command_line.h"
+#include "broker/connector/runtime/restorer.h"
 #include "broker/import/import_mosquitto.h"
 #include "broker/security/access_question.h"
 #include "broker/server/broker.h"
@@ -187,11 +188,15 @@ int run(StartBroker& start, const char* revision, const ServerSeams& seams) {
 }
 
 // What went wrong with the backup is 1, with the configuration 2, with the data directory 3.
-int restore(const Config& config, const std::string& file) {
+int restore(const StartBroker& start) {
     ::umask(077);
-    const auto restored = cluster::restore_backup(cluster_options(config), file);
+    connector::Restorer connectors(start.resume_connectors);
+    const auto restored =
+        cluster::restore_backup(cluster_options(start.config), start.backup,
+                                std::bind_front(&connector::Restorer::restore, &connectors));
     if (restored.ok()) {
-        fmt::print("restored backup {} to data directory {}\n", file, config.node.data_dir);
+        fmt::print("restored backup {} to data directory {}\n{}", start.backup,
+                   start.config.node.data_dir, connectors.advice());
         return 0;
     }
     fmt::print(stderr, "quorate: {}\n", restored.error().message);
@@ -234,7 +239,7 @@ int run_server(int argc, char** argv, const char* revision, const ServerSeams& s
     }
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->backup.empty()) {
-        return restore(start->config, start->backup);
+        return restore(*start);
     }
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->mosquitto_db.empty()) {

@@ -14,7 +14,6 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/group/snapshot_stream.h"
-#include "cluster/meta/meta_anew.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/names.h"
@@ -182,7 +181,7 @@ Status Restorer::settle_meta() {
     if (Status loaded = state.load(store); !loaded.ok()) return loaded;
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
-    write_anew(state, options_.cluster_id, options_.node_name, batch);
+    write_anew(state, options_.cluster_id, options_.node_name, batch, options_.restore_connector);
     return store.write(batch);
 }
 

@@ -17,6 +17,7 @@
 #include <string>
 
 #include "cluster/meta/features.h"
+#include "cluster/meta/meta_anew.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/result.h"
@@ -32,6 +33,7 @@ struct RestoreOptions {
     std::string node_name;                   // of its only node
     uint64_t wall_ms = 0;                    // now, for the events of the connections that it ends
     uint32_t feature_level = kFeatureLevel;  // the most that the node offers
+    RestoreConnector restore_connector{};    // empty: their records stay as they are
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

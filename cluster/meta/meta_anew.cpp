@@ -17,7 +17,7 @@ constexpr NodeId kSelf{1};
 }  // namespace
 
 void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
-                storage::StateBatch& batch) {
+                storage::StateBatch& batch, const RestoreConnector& restore_connector) {
     for (const auto& [id, node] : before.nodes())
         batch.remove(node_key(id).view());
 
@@ -42,6 +42,12 @@ void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view n
     group.configured = group.target();
     for (const auto& [id, placed] : before.groups())
         put(batch, group_key(id), group);
+
+    if (!restore_connector) return;
+    for (const auto& [connector, record] : *before.connectors()) {
+        batch.put(text_key(kConnectorKind, connector).view(),
+                  restore_connector(connector, record, before.cluster_id()));
+    }
 }
 
 }  // namespace quorate::cluster

@@ -8,6 +8,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <string>
 #include <string_view>
 
 namespace quorate::storage {
@@ -18,9 +20,13 @@ namespace quorate::cluster {
 
 class MetaState;
 
+// Returns the record that a restored cluster stores for a connector of the cluster `old_cluster`.
+using RestoreConnector = std::function<std::string(
+    const std::string& name, const std::string& record, uint64_t old_cluster)>;
+
 // In the place of all records of `before`, which are in the store of the batch. `name`: of the
 // node.
 void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
-                storage::StateBatch& batch);
+                storage::StateBatch& batch, const RestoreConnector& restore_connector = {});
 
 }  // namespace quorate::cluster

@@ -548,11 +548,12 @@ Status Cluster::backup(const std::string& version,
         sink);
 }
 
-Status restore_backup(const ClusterOptions& options, const std::string& file) {
+Status restore_backup(const ClusterOptions& options, const std::string& file,
+                      const RestoreConnector& restore_connector) {
     const auto wall_ms = static_cast<uint64_t>(SystemClock().wall() / std::chrono::milliseconds(1));
     return restore(
         {options.host.storage, options.layout, options.shard, std::max<uint64_t>(options.seed, 1),
-         options.node.name, wall_ms, options.node.feature_level},
+         options.node.name, wall_ms, options.node.feature_level, restore_connector},
         file);
 }
 

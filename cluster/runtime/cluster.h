@@ -25,6 +25,7 @@
 #include "cluster/backup/salvage_report.h"
 #include "cluster/group/group_host.h"
 #include "cluster/link/link.h"
+#include "cluster/meta/meta_anew.h"
 #include "cluster/meta/staging.h"
 #include "cluster/node/node_summary.h"
 #include "cluster/port/loop_port.h"
@@ -128,7 +129,8 @@ struct ClusterOptions {
 
 // Begins the data directory of `options`, which must be empty, with a backup: see
 // cluster/backup/restore.h. Thread: main, in place of a Cluster.
-[[nodiscard]] Status restore_backup(const ClusterOptions& options, const std::string& file);
+[[nodiscard]] Status restore_backup(const ClusterOptions& options, const std::string& file,
+                                    const RestoreConnector& restore_connector);
 // The same with what another broker has stored: see cluster/backup/import.h.
 [[nodiscard]] Status import_state(const ClusterOptions& options, const ImportData& data,
                                   const ImportProgress& progress);

@@ -247,8 +247,8 @@ def restore(site, node, _dice):
             each.kill()
         for each in site.nodes:
             shutil.rmtree(each.data_dir)
-        subprocess.run([*node.command(), "--restore", backup], cwd=node.home, check=True,
-                       stdout=subprocess.DEVNULL, timeout=FORM_DEADLINE)
+        subprocess.run([*node.command(), "--restore", backup, "--resume-connectors"],
+                       cwd=node.home, check=True, stdout=subprocess.DEVNULL, timeout=FORM_DEADLINE)
         wait_until(lambda: all(stays[-1].ended != NEVER for stays in history.connections.values()),
                    "every client has read the last answers of the old nodes")
         history.restored = history.counters_died = time.monotonic()

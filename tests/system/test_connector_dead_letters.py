@@ -40,8 +40,8 @@ class OwnNode(LetterCase):
         backup = os.path.join(self.folder, "backup")
         self.assertEqual(self.nodes[0].ctl("backup", "create", backup)[0], 0)
         restored = self.node({})
-        subprocess.run([*restored.command(), "--restore", backup], cwd=restored.home, timeout=120,
-                       check=True, capture_output=True)
+        subprocess.run([*restored.command(), "--restore", backup, "--resume-connectors"],
+                       cwd=restored.home, timeout=120, check=True, capture_output=True)
         self.nodes = [restored.start()]
         self.assertEqual(self.letters(), letters)
         self.define(self.lenient())

@@ -50,8 +50,8 @@ class Backup(fixture_case.FixtureCase):
         cls.configure(node)
         cls.addClassCleanup(node.stop)
         ask(CTL, node, "backup", "verify", backup)
-        subprocess.run([*node.command(), "--restore", backup], cwd=node.home, timeout=120,
-                       check=True)
+        subprocess.run([*node.command(), "--restore", backup, "--resume-connectors"],
+                       cwd=node.home, timeout=120, check=True)
         cls.nodes = [node.start()]
 
 

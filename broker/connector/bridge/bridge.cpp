@@ -8,6 +8,7 @@
 #include "broker/connector/bridge/checker.h"
 #include "broker/connector/bridge/core/mapping.h"
 #include "broker/connector/bridge/runner.h"
+#include "broker/connector/definition/definition.h"
 #include "proto/base/environment.h"
 
 namespace quorate::broker::connector {
@@ -63,7 +64,7 @@ class BridgeDriver final : public Driver {
         options.seed = system_seed();
         if (options.client_id.empty()) {
             options.client_id =
-                fmt::format("quorate-{}-{}", context.session.info().cluster, context.settings.name);
+                default_client_id(context.session.info().cluster, context.settings.name);
         }
         if (context.partition == 0) {
             options.retired_filters = context.retired_filters;

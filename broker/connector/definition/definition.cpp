@@ -21,6 +21,11 @@ namespace {
 
 constexpr mqtt::TopicLimits kDefaultTopicLimits;
 
+// Requires: the connector is a bridge.
+std::vector<Element>& bridge_keys(Element& connector) {
+    return std::ranges::find(connector.children, "mqtt", &Element::key)->children;
+}
+
 bool has_key(const Element& connector, std::string_view key) {
     return std::ranges::count(connector.children, key, &Element::key) > 0;
 }
@@ -214,6 +219,11 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     check_subscriptions(connector, element, out);
     out.newest_key = newest_key(element, kNewerKeys);
     out.names_partitions = has_key(element, "partitions");
+    if (out.is_bridge()) {
+        const std::vector<Element>& keys = bridge_keys(element);
+        const auto named = std::ranges::find(keys, "client_id", &Element::key);
+        if (named != keys.end()) out.client_id = named->text;
+    }
     out.text = canonical_text(element);
     if (out.text.size() > kDefinitionBytesMax) {
         connector.fail("", fmt::format("the definition is larger than the limit of {} KiB: as it "
@@ -284,6 +294,33 @@ Result<Definition> with_partitions(const Definition& definition, uint32_t partit
     Result<std::vector<Definition>> read = read_definitions({text, origin, false, no_lines}, kinds);
     if (!read.ok()) return read.error();
     return std::move(read->front());
+}
+
+std::string default_client_id(std::string_view cluster, std::string_view connector) {
+    return fmt::format("quorate-{}-{}", cluster, connector);
+}
+
+bool names_default_client_id(const Definition& bridge) {
+    constexpr std::size_t kClusterDigits = 16;
+    const std::string_view named = bridge.client_id;
+    const std::string_view cluster = named.substr(named.find('-') + 1, kClusterDigits);
+    return named == default_client_id(cluster, bridge.settings.name);
+}
+
+Result<Definition> with_client_id(const Definition& bridge, const std::string& client_id,
+                                  std::span<const Kind> kinds) {
+    const std::array<std::string, 1> no_lines{};
+    const std::string origin = fmt::format("with the stored `client_id: {}`", client_id);
+    const DefinitionSource source{bridge.text, origin, false, no_lines};
+    Result<std::vector<Element>> elements = read_elements(source);
+    if (!elements.ok()) return elements.error();
+    std::vector<Element>& keys = bridge_keys(elements->front());
+    std::erase_if(keys, [](const Element& each) { return each.key == "client_id"; });
+    Element& named = keys.emplace_back();
+    named.type = Element::Type::Scalar;
+    named.key = "client_id";
+    named.text = client_id;
+    return read_definition(source, elements->front(), kinds);
 }
 
 TlsFiles read_tls_files(Section& tls) {

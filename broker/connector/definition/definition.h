@@ -40,10 +40,12 @@ struct Definition {
     std::string redacted_text{};  // without what may be a key; empty: it has none
     NewerKey newest_key;
     bool names_partitions = false;  // or has the default
+    std::string client_id{};        // that a bridge names; empty: default_client_id()
     std::shared_ptr<const Driver> driver;
     std::vector<std::string> warnings;  // each as "connector NAME: cause"
 
     [[nodiscard]] bool is_rule() const { return kind == "republish"; }
+    [[nodiscard]] bool is_bridge() const { return kind == "mqtt"; }
     [[nodiscard]] bool is_history() const { return settings.queue.history_age_s > 0; }
     [[nodiscard]] Flow flow() const;
 };
@@ -65,6 +67,16 @@ struct DefinitionSource {
 // The definition as if it had this `partitions`. Requires: it does not name a number itself.
 [[nodiscard]] Result<Definition> with_partitions(const Definition& definition, uint32_t partitions,
                                                  std::span<const Kind> kinds);
+
+// Returns the client ID of a bridge that names none. `cluster` is a cluster ID in 16 hex digits.
+[[nodiscard]] std::string default_client_id(std::string_view cluster, std::string_view connector);
+// Whether the bridge names the ID that it would have by default in some cluster, as after a
+// restore.
+[[nodiscard]] bool names_default_client_id(const Definition& bridge);
+// Returns the definition as if it named this client ID. Requires: it is a bridge.
+[[nodiscard]] Result<Definition> with_client_id(const Definition& bridge,
+                                                const std::string& client_id,
+                                                std::span<const Kind> kinds);
 
 // Reads ca, cert and key, and checks that the last two come together.
 [[nodiscard]] TlsFiles read_tls_files(Section& tls);

@@ -73,6 +73,14 @@ Status redefine(std::optional<Record>& record, const Definition& wanted,
         const Result<Definition> kept = with_partitions(wanted, record->partitions, all_kinds());
         return kept.ok() ? redefine(record, *kept, source) : kept.error();
     }
+    // A restore has written the ID into the definition, and the user's file does not know of that.
+    if (record && wanted.is_bridge() && wanted.client_id.empty() && record->text != wanted.text) {
+        const Result<Definition> before = definition_of(*record);
+        if (before.ok() && names_default_client_id(*before)) {
+            const Result<Definition> kept = with_client_id(wanted, before->client_id, all_kinds());
+            return kept.ok() ? redefine(record, *kept, source) : kept.error();
+        }
+    }
     if (!record) {
         record.emplace().partitions = wanted.settings.partitions;
     } else if (record->state == Record::State::Removing) {

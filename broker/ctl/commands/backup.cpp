@@ -173,6 +173,8 @@ Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request)
     BackupReader backup;
     if (auto refusal = read_backup(request, path, backup)) return *refusal;
     std::vector<std::string> arguments{request.dry_run ? "--check-config" : "--restore=" + path};
+    if (request.resume_connectors && !request.dry_run)
+        arguments.emplace_back("--resume-connectors");
     add_configuration(request, arguments);
     Progress progress(request, "restoring " + human_bytes(backup.bytes()));
     const Answer<int> ended = run_beside("quorate", std::move(arguments), &progress);
@@ -284,6 +286,8 @@ void add_backup_commands(CommandTable& table) {
         Flag{"--config", &to.config_file, "FILE",
              "The configuration that the node will start with"},
         Flag{"--set", &to.words, "KEY=VALUE", "Override an option, as with `quorate --set`"},
+        Flag{"--resume-connectors", &to.resume_connectors, "",
+             "Do not pause the connectors that reach a remote system"},
         Flag{"--dry-run", &to.dry_run, "",
              "Check the backup and the configuration separately, and write nothing"});
     table.add_lasting(

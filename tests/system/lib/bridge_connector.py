@@ -1,12 +1,15 @@
 """The MQTT bridge connector: helpers, and its recovery against mosquitto for one node and three."""
 
+import json
 import pathlib
 import signal
 
 from lib import mqtt_wire as wire
-from lib.connectors import ConnectorCase
+from lib.connectors import ConnectorCase, Standalone
+from lib.history import history
 from lib.mosquitto import Mosquitto
 from lib.nodes import MOVE_DEADLINE
+from lib.recovery import offline_ctl
 from lib.wait import wait_until
 
 RETAIN_AS_PUBLISHED = 0x08
@@ -89,6 +92,48 @@ class Recovery:
 
     def persistent_mosquitto(self):
         return self.mosquitto(f"persistence true\npersistence_location {self.folder}/\n")
+
+    def test_a_restored_bridge_is_paused_and_then_gets_what_waited_for_it(self):
+        def send(count):
+            with self.client_of(other) as writer:
+                for number in range(count):
+                    writer.publish("down/a", b"%d" % number, qos=1)
+            return [b"%d" % number for number in range(count)]
+
+        def state(name):
+            shown = restored.ctl("-o", "json", "connector", "show", name)[1]
+            return json.loads(shown)["connector"]["state"]
+        other = self.mosquitto()
+        there, here = self.client_of(other, "up/#"), self.reader("down/#")
+        there.publish("subscribed", b"yes", qos=1, retain=True)
+        self.put({"site": bridge(url_of(other), "up/#", [{"topic": "down/#"}, {"topic": "+"}]),
+                  "log": history("down/#"),
+                  "rule": {"from": "down/#", "queue": {"bytes": "1MiB"},
+                           "republish": {"topic": "ruled/a"}}})
+        self.await_state("site")
+        self.reader("subscribed").until("yes")
+        backup = f"{self.folder}/backup"
+        self.assertEqual(self.nodes[0].ctl("backup", "create", backup)[0], 0)
+        restored = Standalone(1, {})
+        self.addCleanup(restored.stop)
+        code, _, said = offline_ctl(restored, "backup", "restore", backup)
+        self.assertEqual((code, said.count("quoratectl connector resume")), (0, 1), said)
+        self.assertIn("quoratectl connector resume site\n", said)
+        restored.start()
+        wait_until(lambda: state("site") == "paused" and state("rule") == "running", "they are up")
+        self.client_of(restored).publish("up/a", b"queued", qos=1)
+        sent = send(20)
+        self.assertEqual(distinct_payloads(here, 20), sent)
+
+        self.assertEqual(self.ctl("pause", "site")[0], 0)
+        self.await_state("site", "paused")
+        reader, sent = self.client_of(restored, "down/#"), send(200)
+        out = restored.ctl("-o", "json", "connector", "put", f"{self.folder}/connectors.yaml")[1]
+        self.assertEqual([each["change"] for each in json.loads(out)["connectors"]],
+                         ["unchanged"] * 3)
+        self.assertEqual(restored.ctl("connector", "resume", "site")[0], 0)
+        self.assertCountEqual(distinct_payloads(reader, 200), sent)
+        self.assertEqual(there.message().payload, b"queued")
 
     def test_messages_wait_for_an_acl_and_only_a_forbidden_topic_is_rejected(self):
         other = self.mosquitto(f"acl_file {self.file('acl', 'topic read #')}\n")
