@@ -50,4 +50,10 @@ void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view n
     }
 }
 
+bool has_only_run_alone(const MetaState& meta) {
+    const MetaNode* const first = meta.node(kSelf);
+    return first != nullptr && meta.cluster().next_node == kSelf.next() &&
+           first->next_incarnation < kStartsSkipped;
+}
+
 }  // namespace quorate::cluster

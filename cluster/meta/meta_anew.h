@@ -29,4 +29,7 @@ using RestoreConnector = std::function<std::string(
 void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
                 storage::StateBatch& batch, const RestoreConnector& restore_connector = {});
 
+// Whether the cluster has never had a second node, and did not begin with a restore or an import.
+[[nodiscard]] bool has_only_run_alone(const MetaState& meta);
+
 }  // namespace quorate::cluster

@@ -11,6 +11,9 @@
 
 #include <pthread.h>
 
+#include <fmt/format.h>
+
+#include "cluster/meta/meta_anew.h"
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/replacing.h"
 #include "cluster/runtime/repair_grants.h"
@@ -28,6 +31,7 @@ constexpr std::chrono::seconds kFormingFor{60};
 // After that time the others have noticed the closed links anyway.
 constexpr std::chrono::milliseconds kFarewellFor{1500};
 constexpr std::chrono::milliseconds kLeavePoll{20};
+constexpr std::chrono::milliseconds kPeerPoll{50};
 constexpr std::chrono::seconds kOrderFor{5};
 constexpr std::chrono::seconds kAnswerFor{5};
 constexpr std::chrono::seconds kLeadsAnswerFor{1};
@@ -331,11 +335,24 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
         // The next start decides, when no client can add data any more.
         seed_watch_->start([this](const SeedWatch::Rival& rival) {
             if (!leaving_.load()) options_.node.fenced({rival.what});
+            wait_ended_.store(true);
         });
     }
     ingress_ = std::make_unique<Ingress>(exchange, options_.layout, *incarnation);
     office_.open(*ingress_);
+    // The other nodes may be in the same position behind a blocked link. What each of them
+    // acknowledged could not be merged.
+    while (awaits_first_peer()) {
+        if (wait_ended_.load())
+            return Error{ErrorCode::Unavailable, "the node was stopped while waiting for a peer"};
+        std::this_thread::sleep_for(kPeerPoll);
+    }
     return *incarnation;
+}
+
+bool ClusterNodes::awaits_first_peer() const {
+    return options_.node.expect > 1 && incarnation_.load() != Incarnation() &&
+           has_only_run_alone(*meta_.view().state);
 }
 
 void ClusterNodes::judge_disk(const NodeCondition& condition) {
@@ -502,6 +519,7 @@ TableView ClusterNodes::view_of(const TableLease* lease) const {
 }
 
 void ClusterNodes::stop_waiting() {
+    wait_ended_.store(true);
     if (NodeControl* control = answers_.load(std::memory_order_acquire)) control->stop_waiting();
 }
 
@@ -592,6 +610,13 @@ bool ClusterNodes::all_shards_led(const ShardLayout& layout) const {
 }
 
 std::string ClusterNodes::waits_for() const {
+    if (awaits_first_peer()) {
+        return fmt::format(
+            "a second node to join, because this node has only run alone and "
+            "cluster.bootstrap_expect is {}; check that the nodes reach each other's link port, or "
+            "set that option to 1 to serve alone",
+            options_.node.expect);
+    }
     const NodeControl* control = answers_.load(std::memory_order_acquire);
     return control == nullptr ? "" : control->waits_for();
 }

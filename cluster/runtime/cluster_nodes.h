@@ -95,6 +95,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     void stop_waiting();
     [[nodiscard]] NodeStanding standing() const { return control_->standing(); }
     [[nodiscard]] std::string waits_for() const;
+    // The node expects peers and has never had one, so its start must not end yet. Thread: any.
+    [[nodiscard]] bool awaits_first_peer() const;
     // waits_for(), which is logged at growing intervals. Thread: one at a time.
     std::string note_waiting();
     [[nodiscard]] std::string unreachable_members() const;
@@ -171,6 +173,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<bool> damaged_{false};
     std::atomic<bool> leases_open_{false};
     std::atomic<bool> handing_over_{false};
+    std::atomic<bool> wait_ended_{false};  // by a stop, or because this node must yield
     std::atomic<bool> leaving_{false};
     std::atomic<bool> left_{false};  // the cluster, for good
     // Of the group `meta`, as its worker last saw it; 0: unknown.

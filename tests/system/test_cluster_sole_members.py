@@ -2,6 +2,7 @@
 
 import json
 import signal
+import socket
 import unittest
 
 from lib.case import quorate_only
@@ -32,9 +33,10 @@ class SoleMembers(unittest.TestCase):
         for node in self.nodes:
             node.start()
 
-    def configure_seeds(self):
+    def configure_seeds(self, expect=3):
         for node in self.nodes:
             self.assertEqual(node.terminate(), 0)
+            node.options["cluster.bootstrap_expect"] = expect
             node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
 
     def assert_one_cluster(self):
@@ -57,6 +59,36 @@ class SoleMembers(unittest.TestCase):
         node.join()
         self.assertIn(f"To join that cluster, move {node.data_dir} away", node.output())
 
+    def assert_waits(self, node):
+        wait_until(lambda: "a second node to join" in node.readiness()[1], node.output,
+                   FORM_DEADLINE)
+        self.assertRaises(ConnectionRefusedError, socket.create_connection,
+                          ("127.0.0.1", node.ports["tcp"]))
+
+    def test_a_node_that_expects_peers_takes_no_client_until_one_has_joined(self):
+        first, second, third = self.nodes
+        keep_session(first)
+        keep_session(second)
+        self.configure_seeds()
+        self.assert_waits(first.launch())
+        self.assertEqual(first.terminate(), 0)
+        self.assert_waits(first.launch())
+        self.assert_stops(second.launch())
+        self.assert_waits(first)
+        self.nodes.await_ready([first, third.launch()])
+        self.assertTrue(keep_session(third))
+
+    def test_nodes_that_cannot_reach_each_other_all_wait_and_then_become_one_cluster(self):
+        keep_session(self.nodes[1])
+        self.configure_seeds()
+        for node in self.nodes:
+            self.assert_waits(node.launch())
+            node.freeze()
+        for node in self.nodes:
+            node.process.send_signal(signal.SIGCONT)
+        self.assert_one_cluster()
+        self.assertTrue(keep_session(self.nodes[0]))
+
     def test_unused_nodes_that_start_together_become_one_cluster(self):
         self.configure_seeds()
         for node in self.nodes:
@@ -75,7 +107,7 @@ class SoleMembers(unittest.TestCase):
 
     def test_an_unused_node_that_serves_joins_a_later_one_with_data(self):
         keep_session(self.nodes[1])
-        self.configure_seeds()
+        self.configure_seeds(expect=1)
         for node in self.nodes:
             node.start()
         self.assert_one_cluster()
@@ -88,7 +120,7 @@ class SoleMembers(unittest.TestCase):
         third.options["auth.cluster_users"] = True
         third.restart_after_kill()
         self.assertEqual(ctl(third, "user", "put", given=hashed("alice", "secret"))[0], 0)
-        self.configure_seeds()
+        self.configure_seeds(expect=1)
         first.start()
         for node in second, third:
             self.assert_stops(node.launch())
@@ -101,7 +133,7 @@ class SoleMembers(unittest.TestCase):
         first, second, _ = self.nodes
         keep_session(first)
         keep_session(second)
-        self.configure_seeds()
+        self.configure_seeds(expect=1)
         first.start().freeze()
         second.start()
         first.process.send_signal(signal.SIGCONT)
@@ -115,7 +147,7 @@ class SoleMembers(unittest.TestCase):
     def test_a_node_yields_to_a_seed_that_does_not_know_of_it(self):
         first, second, _ = self.nodes
         keep_session(second)
-        self.configure_seeds()
+        self.configure_seeds(expect=1)
         first.seeds.remove(f"127.0.0.1:{second.link_port}")
         first.start()
         self.assert_stops(second.start())
