@@ -293,9 +293,11 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
                                   mqtt::ReasonCode reason) {
     ++refusals_;
     const mqtt::MessageView& message = publish.message;
+    const bool reports_state = client.has_extras() &&
+                               message.topic == client.extras().state_topic &&
+                               (message.payload == "0" || message.payload == "1");
     if (client.channel().version() != mqtt::ProtocolVersion::V5 &&
-        (loop_.options.acknowledges_denied ||
-         is_connector_state(loop_.own_topic(message.topic), message.payload)))
+        (loop_.options.acknowledges_denied || reports_state))
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
     // For the publish API and for connectors, 0x83 means that the outcome is unknown.
     if (client.policy().relays && reason == mqtt::ReasonCode::ImplementationSpecificError)

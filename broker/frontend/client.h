@@ -166,6 +166,7 @@ class Client : public ChannelHost {
         uint64_t largest = 0;    // of these deliveries
         std::string will_topic;  // as the client gave it; access rules can take the right away
         AccessKinds will_kind = 0;
+        std::string state_topic;  // of a bridge that connected without its will
         PayloadTurn payload_turn = PayloadTurn::None;
         std::unique_ptr<Denials> denials;
         std::unique_ptr<HookedFilters> hooked_filters;

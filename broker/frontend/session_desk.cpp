@@ -119,6 +119,7 @@ bool connects_without_will(LoopContext& loop, const AccessRules* acl, Client& cl
     const bool bridge = client.channel().bridge() || topic.starts_with(kBridgeStatePrefix);
     if (!bridge && !loop.options.ignores_denied_will && (acl == nullptr || !acl->of_mosquitto()))
         return false;
+    if (bridge) client.extras().state_topic = will.topic;
     const bool reserved = topic.starts_with("$SYS/") &&
                           !is_own_state(topic, will.payload, client.channel().own_client_id());
     const bool event = loop.options.events.reserved && topic.starts_with(mqtt::kEventPrefix);

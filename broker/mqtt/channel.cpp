@@ -341,7 +341,8 @@ void Channel::shrink() {
     if (flow_unused) flow_.reset();
     if (received_ && received_->size() == 0) received_.reset();
     if (pending_ && pending_->empty()) pending_.reset();
-    if (operations_ && operations_->waiting.empty() && operations_->releases == 0) {
+    if (operations_ && operations_->waiting.empty() && operations_->releases == 0 &&
+        !operations_->refusing) {
         operations_.reset();
     }
 }

@@ -137,6 +137,9 @@ class AnswerQueue {
     void release_all();
     [[nodiscard]] bool next_is_held() const { return size_ != 0 && ring_[head_].held; }
     [[nodiscard]] bool next_is_success() const;
+    [[nodiscard]] bool next_is_failure() const {
+        return size_ != 0 && ring_[head_].ready && !next_is_success();
+    }
     // The oldest, when it is ready and not held.
     [[nodiscard]] std::optional<Answer> take_ready();
     // Repeats of `packet_id` that wait get the same refusal.

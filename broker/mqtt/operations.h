@@ -32,6 +32,7 @@ struct Channel::Operations {
     };
     std::vector<Operation> waiting;
     uint32_t releases = 0;  // PUBREL of a durable session
+    bool refusing = false;  // MQTT 3: a refusal ends the connection after the earlier answers
 };
 
 }  // namespace quorate::broker

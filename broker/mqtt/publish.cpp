@@ -127,6 +127,8 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
     const QoS qos = publish.message.qos;
     const uint16_t kib = counted_kib(publish.message.payload.size());
     if (qos != QoS::AtMostOnce) {
+        if (operations_ && operations_->refusing) [[unlikely]]
+            return wait();
         const bool repeat =
             qos == QoS::ExactlyOnce && received_ && received_->contains(publish.packet_id);
         if (const std::optional<Step> step = check_quota(repeat)) return *step;
@@ -157,14 +159,17 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
         received_->insert(publish.packet_id);
     }
     AnswerQueue& queue = answers(qos);
-    if (verdict.kind == PublishVerdict::Kind::Done && queue.empty() && !verdict.held) {
+    const bool done = verdict.kind == PublishVerdict::Kind::Done;
+    if (done && mqtt::is_failure(verdict.reason) && version_ != ProtocolVersion::V5 &&
+        unanswered_publishes() != 0) [[unlikely]] {
+        operations().refusing = true;
+    } else if (done && queue.empty() && !verdict.held) {
         answer_publish(qos, publish.packet_id, verdict.reason);
         return Step::Done;
     }
     const uint32_t ticket = queue.push(publish.packet_id, false, kib);
     unanswered_kib_ += kib;
-    if (verdict.kind == PublishVerdict::Kind::Done)
-        queue.answer(ticket, verdict.reason, verdict.held);
+    if (done) queue.answer(ticket, verdict.reason, verdict.held);
     return Step::Done;
 }
 
@@ -262,11 +267,25 @@ std::optional<AnswerQueue::Answer> Channel::take_answer(QoS qos) {
     return answer;
 }
 
-// [MQTT-4.6.0-2] [MQTT-4.6.0-3]
+// [MQTT-4.6.0-2] [MQTT-4.6.0-3]. In MQTT 3 a refusal closes the connection, so it waits for the
+// answers of the other QoS. The client would otherwise resend those stored messages together with
+// the refused one, on every connection.
 void Channel::answer_ready(QoS qos) {
-    while (const std::optional<AnswerQueue::Answer> answer = take_answer(qos)) {
+    const QoS other_qos = qos == QoS::AtLeastOnce ? QoS::ExactlyOnce : QoS::AtLeastOnce;
+    const AnswerQueue& own = answers(qos);
+    const AnswerQueue& other = answers(other_qos);
+    for (;;) {
+        if (version_ != ProtocolVersion::V5 && state_ == State::Connected && !other.empty() &&
+            own.next_is_failure() && !other.next_is_failure()) [[unlikely]] {
+            operations().refusing = true;
+            return;
+        }
+        const std::optional<AnswerQueue::Answer> answer = take_answer(qos);
+        if (!answer) break;
         if (state_ == State::Connected) answer_publish(qos, answer->packet_id, answer->reason);
     }
+    if (own.empty() && other.next_is_failure()) [[unlikely]]
+        answer_ready(other_qos);
 }
 
 void Channel::answer_publish(QoS qos, PacketId id, ReasonCode reason) {

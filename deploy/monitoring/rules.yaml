@@ -536,7 +536,7 @@ groups:
       severity: warning
     annotations:
       summary: Access rules deny {{ $value | humanize }} publishes and subscriptions a second
-      description: The messages are not delivered, and MQTT 3 clients may not notice.
+      description: The messages are not delivered, and MQTT 3 publishers may be reconnecting in a loop.
   - alert: QuorateLimitReached
     expr: sum by (namespace, job, cluster, limit) (increase(quorate_throttled_total{limit=~"max_sessions|retained_max"}[5m]))
       > 0

@@ -73,9 +73,22 @@ class Paths(AccessCase):
         for version, qos in (3, 1), (4, 1), (4, 2):
             old = self.client(broker, "old", version=version)
             old.publish("open/secret/x", b"x")
-            old.publish("$SYS/broker/connection/old/state", b"1", qos=1)
             old.send(wire.publish("open/secret/x", b"x", qos=qos, packet_id=9, version=version))
             self.assertRaises(Closed, old.receive)
+
+    def test_what_mqtt_3_sent_before_a_denied_publish_is_acknowledged_first(self):
+        broker = self.start()
+        reader = self.durable(broker, "reader")
+        reader.subscribe("open/b", qos=2)
+        for allowed, denied, answer in (1, 2, wire.PUBACK), (2, 1, wire.PUBREC):
+            old = self.client(broker, "old", version=4)
+            old.send(wire.publish("open/b", b"before", qos=allowed, packet_id=1, version=4) +
+                     wire.publish("open/secret/x", b"x", qos=denied, packet_id=2, version=4) +
+                     wire.publish("open/b", b"after", qos=allowed, packet_id=3, version=4))
+            old.expect_for(answer, 1)
+            self.assertRaises(Closed, old.receive)
+            self.client(broker, "marker").publish("open/b", b"end", qos=allowed)
+            self.assertEqual([each.payload for each in reader.until(b"end")], [b"before"])
 
     def test_it_is_acknowledged_if_the_configuration_asks_for_that(self):
         old = self.client(self.start(options={"auth.deny_action": "ignore"}), "old", version=4)

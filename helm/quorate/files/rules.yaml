@@ -511,7 +511,7 @@
       labels: {severity: warning}
       annotations:
         summary: "Access rules deny {{ $value | humanize }} publishes and subscriptions a second"
-        description: "The messages are not delivered, and MQTT 3 clients may not notice."
+        description: "The messages are not delivered, and MQTT 3 publishers may be reconnecting in a loop."
     - alert: QuorateLimitReached
       expr: >-
         sum by (CLUSTER, limit)
