@@ -123,7 +123,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
         cluster.seeds, 0, 64, Restart,
         "Link addresses of any nodes of the cluster, as host names or IP addresses with a port. A "
         "node with an empty data directory uses them to join the cluster or to form a new one."),
-    OPTION(cluster.bootstrap_expect, 1, 64, Bootstrap,
+    OPTION(cluster.bootstrap_expect, 1, 64, Restart,
            "Number of nodes with empty data directories that must reach each other to form a new "
            "cluster. With 1, a node forms a cluster if its seeds are empty or name only itself. "
            "Above 1, a node that has only run alone serves nothing until a second node has joined "

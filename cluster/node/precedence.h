@@ -25,17 +25,18 @@ struct Precedence {
     Stake stake = Stake::Settled;
     bool serving = true;
     uint64_t cluster_id = 0;
+    bool waiting = false;  // it does not serve, only because it waits for its first peer
 
     [[nodiscard]] bool below(const Precedence& other) const {
-        return std::tie(stake, serving, cluster_id) <
-               std::tie(other.stake, other.serving, other.cluster_id);
+        return std::tie(stake, serving, waiting, cluster_id) <
+               std::tie(other.stake, other.serving, other.waiting, other.cluster_id);
     }
 
     [[nodiscard]] std::string encode() const {
         std::string bytes;
         RecordWriter out(bytes);
         out.u8(static_cast<uint8_t>(stake));
-        out.u8(serving ? 1 : 0);
+        out.u8(waiting ? 2 : static_cast<uint8_t>(serving));
         return bytes;
     }
     [[nodiscard]] static std::optional<Precedence> decode(std::string_view bytes,
@@ -43,9 +44,9 @@ struct Precedence {
         RecordReader in(bytes);
         const uint8_t stake = in.u8();
         const uint8_t serving = in.u8();
-        if (!in.finished() || stake > static_cast<uint8_t>(Stake::Settled) || serving > 1)
+        if (!in.finished() || stake > static_cast<uint8_t>(Stake::Settled) || serving > 2)
             return std::nullopt;
-        return Precedence{static_cast<Stake>(stake), serving == 1, cluster_id};
+        return Precedence{static_cast<Stake>(stake), serving == 1, cluster_id, serving == 2};
     }
 };
 

@@ -12,6 +12,7 @@
 #include <pthread.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cluster/meta/meta_anew.h"
 #include "cluster/meta/replica_id.h"
@@ -237,6 +238,7 @@ Precedence ClusterNodes::precedence() const {
     const Incarnation self = incarnation_.load();
     if (self == Incarnation() || stake_at_start_ == Stake::Settled)
         return {stake_at_start_, self != Incarnation()};
+    if (awaits_first_peer()) return {.stake = stake_at_start_, .serving = false, .waiting = true};
     const Stake shards = shards_hold_data_() ? Stake::Data : stake_at_start_;
     return {std::max(shards, stake_of(options_.node, *meta_.view().state, node_of(self))), true};
 }
@@ -613,9 +615,9 @@ std::string ClusterNodes::waits_for() const {
     if (awaits_first_peer()) {
         return fmt::format(
             "a second node to join, because this node has only run alone and "
-            "cluster.bootstrap_expect is {}; check that the nodes reach each other's link port, or "
-            "set that option to 1 to serve alone",
-            options_.node.expect);
+            "cluster.bootstrap_expect is {}; check that the nodes reach each other's link port "
+            "(seeds: {}). To serve alone, set that option to 1, or with Helm set replicas=1",
+            options_.node.expect, fmt::join(options_.node.seeds, ", "));
     }
     const NodeControl* control = answers_.load(std::memory_order_acquire);
     return control == nullptr ? "" : control->waits_for();
@@ -631,6 +633,10 @@ std::string ClusterNodes::note_waiting() {
         return what;
     }
     remind_after_ += std::min<std::chrono::nanoseconds>(remind_after_, kRemindEveryMax);
+    if (awaits_first_peer()) {
+        log_.warn({"startup_awaits_peer", "startup is waiting for another node"}, {{"for", what}});
+        return what;
+    }
     log_.warn({"startup_still_waiting",
                "startup is still waiting for other nodes; if a majority of the disks is lost, see "
                "docs/disaster-recovery.md"},

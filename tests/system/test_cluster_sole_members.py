@@ -89,6 +89,19 @@ class SoleMembers(unittest.TestCase):
         self.assert_one_cluster()
         self.assertTrue(keep_session(self.nodes[0]))
 
+    def test_a_node_that_waits_yields_to_one_that_serves(self):
+        first, second, _ = self.nodes
+        keep_session(first)
+        keep_session(second)
+        self.configure_seeds()
+        second.options["cluster.bootstrap_expect"] = 1
+        self.assert_waits(first.launch())
+        first.freeze()
+        second.start()
+        first.process.send_signal(signal.SIGCONT)
+        self.assert_stops(first)
+        self.assertTrue(keep_session(second))
+
     def test_unused_nodes_that_start_together_become_one_cluster(self):
         self.configure_seeds()
         for node in self.nodes:
