@@ -26,10 +26,8 @@ std::string Restorer::restore(const std::string& name, const std::string& bytes,
     }
     // A kind that this build lacks has a remote system, which another node may reach.
     const bool local = definition != nullptr && (definition->is_rule() || definition->is_history());
-    if (!resume_ && !local && record->state == Record::State::Active) {
-        record->state = Record::State::Paused;
-        if (!record->withdrawn) paused_.push_back(name);
-    }
+    if (!resume_ && !local) record->state = Record::State::Paused;
+    if (record->state == Record::State::Paused && !record->withdrawn) paused_.push_back(name);
     if (*record != before) ++record->revision;
     return encode_record(*record);
 }
@@ -37,8 +35,8 @@ std::string Restorer::restore(const std::string& name, const std::string& bytes,
 std::string Restorer::advice() const {
     if (paused_.empty()) return {};
     std::string text =
-        "Connectors that reach a remote system are paused, and go on queueing. When this node runs "
-        "and the old cluster has stopped, resume them:\n";
+        "These connectors are paused, and go on queueing. When this node runs and the old cluster "
+        "has stopped, resume those that should run:\n";
     for (const std::string& name : paused_)
         text += fmt::format("    quoratectl connector resume {}\n", name);
     return text;

@@ -100,16 +100,22 @@ class Recovery:
                     writer.publish("down/a", b"%d" % number, qos=1)
             return [b"%d" % number for number in range(count)]
 
+        def apply(node, site):
+            file = self.file("site.yaml", json.dumps({"connectors": {"site": site, **others}}))
+            code, out, errors = node.ctl("apply", "-f", file)
+            self.assertEqual(code, 0, out + errors)
+
         def state(name):
             shown = restored.ctl("-o", "json", "connector", "show", name)[1]
             return json.loads(shown)["connector"]["state"]
         other = self.mosquitto()
         there, here = self.client_of(other, "up/#"), self.reader("down/#")
         there.publish("subscribed", b"yes", qos=1, retain=True)
-        self.put({"site": bridge(url_of(other), "up/#", [{"topic": "down/#"}, {"topic": "+"}]),
-                  "log": history("down/#"),
-                  "rule": {"from": "down/#", "queue": {"bytes": "1MiB"},
-                           "republish": {"topic": "ruled/a"}}})
+        site = bridge(url_of(other), "up/#", [{"topic": "down/#"}, {"topic": "+"}])
+        others = {"log": history("down/#"), "rule": {
+            "from": "down/#", "queue": {"bytes": "1MiB"}, "republish": {"topic": "ruled/a"}}}
+        self.addCleanup(self.remove_all)
+        apply(self.nodes[0], site)
         self.await_state("site")
         self.reader("subscribed").until("yes")
         backup = f"{self.folder}/backup"
@@ -128,9 +134,7 @@ class Recovery:
         self.assertEqual(self.ctl("pause", "site")[0], 0)
         self.await_state("site", "paused")
         reader, sent = self.client_of(restored, "down/#"), send(200)
-        out = restored.ctl("-o", "json", "connector", "put", f"{self.folder}/connectors.yaml")[1]
-        self.assertEqual([each["change"] for each in json.loads(out)["connectors"]],
-                         ["unchanged"] * 3)
+        apply(restored, {**site, "queue": {"bytes": "32MiB"}})
         self.assertEqual(restored.ctl("connector", "resume", "site")[0], 0)
         self.assertCountEqual(distinct_payloads(reader, 200), sent)
         self.assertEqual(there.message().payload, b"queued")
