@@ -34,7 +34,8 @@ class Cases(OverviewCase):
         stray = self.await_reply(asked, "overview", lambda reply: reply["denied_clients"])
         self.assertNotIn("clients_denied", codes(stray))
 
-        self.publish_many(pump, "secret/key", 30)
+        pump.send(wire.publish("secret/key", "x", version=4) * 30)
+        pump.ping()
         self.assertRegex(self.told(asked, "client", "show", "pump-7"),
                          r"groups +acme, pumps\nlogin method +cluster_users\n"
                          r"denied +30 publishes, 1 subscriptions\nlast denied +secret/key at .*\n"

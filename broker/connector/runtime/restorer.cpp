@@ -7,7 +7,7 @@
 #include "broker/connector/definition/definition.h"
 #include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/record.h"
-#include "cluster/meta/meta_records.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker::connector {
 

@@ -253,7 +253,7 @@ class Presence:
                 code, out, errors = self.nodes[-1].ctl(*arguments)
                 self.assertNotEqual(code, 0)
                 self.assertIn("reserved", out + errors)
-            self.assert_ended("bridge", "connection_lost")
+            self.assert_ended("bridge", "not_authorized")
             self.assertLess(client.publish("$eventsful/x", b"x", qos=1).code, 0x80)
             client.publish("end", b"end", qos=1)
             self.assertEqual(reader.until("end"), [])

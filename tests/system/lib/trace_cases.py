@@ -8,6 +8,7 @@ import tempfile
 import threading
 
 from lib import mqtt_wire as wire
+from lib.client import Closed
 from lib.json_log import log_entries
 from lib.nodes import CTL, MOVE_DEADLINE
 from lib.users import ctl, hashed
@@ -119,7 +120,11 @@ class TraceCases(TraceSteps):
             writer = self.join(name, **options)
             for qos in range(3):
                 for topic in ("open/a/1", "open/nobody", "closed/1", "other"):
-                    writer.publish(topic, b"m", qos)
+                    if qos and "version" in options and not topic.startswith("open/"):
+                        self.assertRaises(Closed, writer.publish, topic, b"m", qos)
+                        writer = self.join(name, **options)
+                    else:
+                        writer.publish(topic, b"m", qos)
         for name in kinds:
             for qos in range(3):
                 with self.subTest(client=name, qos=qos):
@@ -147,8 +152,7 @@ class TraceCases(TraceSteps):
         self.assert_outcome(self.line("publish", topic="open/nobody", **of), "no_subscriber")
         denied = self.line("publish", topic="closed/1", **of)
         self.assert_outcome(denied, "denied", r"auth\.acl\.yaml:2: .*closed/#")
-        self.assertEqual((denied["reason_code"], "acknowledged" in denied["why"]),
-                         (0x87, of["qos"] > 0 and of["client_id"].startswith("w3")))
+        self.assertEqual((denied["reason_code"], "acknowledged" in denied["why"]), (0x87, False))
         self.assert_outcome(self.line("publish", topic="other", **of), "denied", "no rule allows")
 
     def test_what_is_refused_after_it_was_taken_never_shows_success(self):
