@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(quorate LANGUAGES CXX)
 # The version of the programs and the package. A test keeps helm/quorate/Chart.yaml equal to it.
 set(QUORATE_VERSION 0.7.0-dev)

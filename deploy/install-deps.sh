@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the packages Quorate needs, on Debian 12 or 13 or a system derived from them, such as
 # Ubuntu 24.04. A library of one feature that cannot be installed is skipped with a message.
+# GCC 16 and CMake 4.4, and for --tests Node.js 26, must be on PATH: see install-toolchain.sh.
 #
 #   deploy/install-deps.sh                  what a build and a first try need
 #   deploy/install-deps.sh --quick-tests    also what tests/run.sh needs without arguments
@@ -33,10 +34,9 @@ if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
 fi
 
 # One requirement a word: a package, or alternatives "a|b" of which the first that exists is
-# installed, or "cmd:NAME=PACKAGE" for a command that may come from elsewhere. In
-# "llvm:PACKAGE", @ stands for the LLVM version that llvm_version chooses.
+# installed, or "cmd:NAME=PACKAGE" for a command that may come from elsewhere.
 build_requirements=(
-    cmd:g++=g++ cmd:cmake=cmake cmd:ninja=ninja-build 'pkg-config|pkgconf' ccache
+    libc6-dev cmd:ninja=ninja-build 'pkg-config|pkgconf' ccache
     libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc
     librocksdb-dev libuv1-dev libssl-dev libspdlog-dev libfmt-dev libyaml-cpp-dev
     nlohmann-json3-dev libcli11-dev libxxhash-dev libwslay-dev libboost-dev
@@ -55,18 +55,18 @@ quick_requirements=(
     catch2 mold cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
     python3-grpcio python3-protobuf
     postgresql influxdb kcat python3-pymodbus python3-serial-asyncio
-    iproute2 nftables python3-yaml python3-scapy tshark llvm:clang-format-@
+    iproute2 nftables python3-yaml python3-scapy tshark 'clang-format-16|clang-format-19'
 )
 # The only feature that the tests can do without.
 on_debian_12 || features[libopen62541-1.4-dev]='the OPC UA connector'
 test_requirements=(
-    llvm:clang-@ llvm:libclang-rt-@-dev 'clang-tidy-22|clang-tidy-19'
+    clang-22 libclang-rt-22-dev clang-tidy-22
     python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
 # What a test is skipped without: a proxy, a large browser, a bare root, a client library.
 quick_optional_requirements=(haproxy curl)
 optional_requirements=(
-    cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
+    cmd:chromium=chromium debootstrap
     chromium-driver python3-selenium logrotate cmd:systemd-nspawn=systemd-container libmbedtls-dev
     openssh-server cmd:go=golang-go golang-github-eclipse-paho.mqtt.golang-dev
     cmd:javac=default-jdk-headless libmqtt-client-java pgbouncer
@@ -88,19 +88,6 @@ asyncua_tools=${QUORATE_ASYNCUA_TOOLS:-$project/build-tools/asyncua}
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 available() { apt-cache show "$1" 2>/dev/null | grep '^Filename:' >/dev/null; }
 
-# The compiler, its sanitizer runtime and its tools must be of one version, 16 or later. Debian 12's
-# plain `clang` is 14. deploy/cmake/presets/clang.cmake looks for the versions in the same order.
-llvm_version() {
-    local version
-    for version in 16 19 18; do
-        if installed "clang-$version" || available "clang-$version"; then
-            printf '%s\n' "$version"
-            return
-        fi
-    done
-    printf '16\n'
-}
-
 # Prints the package to install for a requirement, nothing if it is met.
 missing_package() {
     local requirement=$1 alternative
@@ -108,10 +95,6 @@ missing_package() {
         local pair=${requirement#cmd:}
         command -v "${pair%%=*}" >/dev/null || printf '%s\n' "${pair#*=}"
         return
-    fi
-    if [[ $requirement == llvm:* ]]; then
-        requirement=${requirement#llvm:}
-        requirement=${requirement/@/$(llvm_version)}
     fi
     local alternatives
     IFS='|' read -ra alternatives <<<"$requirement"
@@ -247,6 +230,23 @@ provide_from_conda() (
         echo "$*" >installed && exit 0
     say "could not install $name into $folder; tests that need it are skipped"
 )
+
+# usage: require_version NAME MINIMUM COMMAND...
+require_version() {
+    local found=none major minor
+    [[ $("${@:3}" 2>/dev/null) =~ ([0-9]+)\.([0-9]+) ]] && found=${BASH_REMATCH[0]}
+    IFS=. read -r major minor <<<"$2"
+    if [ "$found" != none ] &&
+        ((BASH_REMATCH[1] > major || (BASH_REMATCH[1] == major && BASH_REMATCH[2] >= minor))); then
+        return
+    fi
+    say "$1 $2 or later must be on PATH; found $found. deploy/install-toolchain.sh installs it."
+    exit 1
+}
+
+require_version GCC 16 g++ -dumpfullversion
+require_version CMake 4.4 cmake --version
+[ "${1:-}" != --tests ] || require_version Node.js 26 node --version
 
 tools=()
 case "${1:-}" in

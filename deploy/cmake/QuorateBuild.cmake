@@ -11,7 +11,15 @@ option(QUORATE_UNITY "Compile the sources of a target in batches, which is sever
 set(QUORATE_SANITIZE "" CACHE STRING "Sanitizers: empty, address (with undefined) or thread")
 set(QUORATE_PROFILE "" CACHE STRING "Profile-guided optimization with gcc: empty, generate or use")
 
-set(CMAKE_CXX_STANDARD 20)
+if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16) AND
+   NOT (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22))
+    message(FATAL_ERROR "Quorate needs GCC 16 or clang 22, but ${CMAKE_CXX_COMPILER} is "
+                        "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}. Put a newer compiler "
+                        "on PATH, and remove ${CMAKE_BINARY_DIR}. See deploy/README.md.")
+endif()
+set(CMAKE_CXX_STANDARD 23)
+# No source is a module, and a source that is scanned for modules cannot be part of a batch.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -34,14 +42,13 @@ add_library(quorate_flags INTERFACE)
 target_include_directories(quorate_flags INTERFACE "${PROJECT_SOURCE_DIR}")
 target_compile_options(quorate_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wsign-conversion
                                                -fno-omit-frame-pointer)
+# Debian's Abseil includes <ciso646>, for which the standard library of GCC 16 has a #warning.
+target_compile_options(quorate_flags INTERFACE -Wno-cpp)
 if(QUORATE_WERROR)
     target_compile_options(quorate_flags INTERFACE -Werror)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     target_compile_options(quorate_flags INTERFACE -Wthread-safety)
-elseif(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-    # gcc 12 sees overlapping copies in inlined std::string concatenation (GCC bug 105651).
-    target_compile_options(quorate_flags INTERFACE -Wno-restrict)
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUORATE_SANITIZE)
     target_compile_options(quorate_flags INTERFACE -fstack-protector-strong

@@ -1,7 +1,7 @@
 # Runs at install time, when --prefix is known: the files that name paths, and those that quoratectl
 # prints. Expects `debian`, `quoratectl` and `stage` from QuoratePackage.cmake.
 
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/." ABSOLUTE)
 string(REGEX REPLACE "/$" "" prefix "${prefix}")
 set(etc "${prefix}/etc")

@@ -13,7 +13,7 @@ import changes
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-CMAKE = """cmake_minimum_required(VERSION 3.25)
+CMAKE = """cmake_minimum_required(VERSION 4.4)
 project(sample LANGUAGES CXX)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 file(GLOB sources src/*.cpp)

@@ -9,8 +9,7 @@ import tempfile
 import compile_commands
 import tidy_cache
 
-# Version 22 skips system headers, and so takes less than half of the time.
-PROGRAMS = ("clang-tidy-22", "clang-tidy-19", "clang-tidy-18", "clang-tidy-16")
+PROGRAM = "clang-tidy-22"
 ERROR = "[clang-diagnostic-error"
 FINDING = re.compile(r"^(.+?):(\d+:\d+): (?:warning|error): (.*)$", re.MULTILINE)
 INCLUDED = re.compile(r"^\.+ (.+)\n", re.MULTILINE)  # what -H prints
@@ -88,16 +87,15 @@ def check_group(program, cache, root, unit, group, paths):
 def check(root, build, paths, wanted, pool):
     """(path, message) of each finding in these C++ files, from the units that have one of the
     `wanted` files. Paths are absolute."""
-    program = next(filter(shutil.which, PROGRAMS), None)
+    program = shutil.which(PROGRAM)
     if program is None:
-        return [(path, "clang-tidy 16 or later is required; run deploy/install-deps.sh --tests")
+        return [(path, f"{PROGRAM} is missing; run deploy/install-deps.sh --tests")
                 for path in paths]
     groups = plan(root, paths, compile_commands.load(build))
     findings = [(path, "no CMake target lists this source") for path in groups.pop(None, [])]
     chosen = [unit for unit, group in groups.items() if not wanted.isdisjoint(group)]
     print(f"clang-tidy checks {len(chosen)} of {len(groups)} units", flush=True)
-    cache = tidy_cache.Cache(root, [shutil.which(program), os.path.join(root, ".clang-tidy"),
-                                    __file__])
+    cache = tidy_cache.Cache(root, [program, os.path.join(root, ".clang-tidy"), __file__])
     for found in pool.map(lambda unit: check_group(program, cache, root, unit, groups[unit], paths),
                           chosen):
         findings += found

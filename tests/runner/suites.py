@@ -60,7 +60,7 @@ def environment(configuration: Configuration) -> dict[str, str]:
                                 f"suppressions='{ROOT}/tests/tsan.supp'"}
     if configuration in (RELEASE, MUTANTS):
         return {}
-    names = ("llvm-symbolizer-16", "llvm-symbolizer-19", "llvm-symbolizer", "addr2line")
+    names = ("llvm-symbolizer-22", "llvm-symbolizer", "addr2line")
     symbolizer = next(filter(None, map(shutil.which, names)), "")
     return {"ASAN_OPTIONS": "handle_abort=1", "UBSAN_OPTIONS": "print_stacktrace=1",
             "LSAN_OPTIONS": f"print_suppressions=0 suppressions='{ROOT}/tests/lsan.supp'",

@@ -241,7 +241,7 @@ class ForbiddenWords(Sample):
         for line, rule in (("auto* p = new Thing(1);", "new"), ("delete p;", "delete"),
                            ("delete[] p;", "delete"), ("std::cout << 1;", "iostream"),
                            ("#include <iostream>", "iostream"), ('std::format("x");', "format"),
-                           ("assert(x);", "assert"), ("std::views::all", "clang14"),
+                           ("assert(x);", "assert"), ("std::expected<int, int> x;", "expected"),
                            ("co_await x;", "coroutine"), ("using namespace std;", "using-std"),
                            ("// TO" + "DO: later", "todo"), ("// =====", "banner"),
                            ("// see /ho" + "me/me/x", "local-path")):

@@ -47,7 +47,7 @@ class MissingLibraries(unittest.TestCase):
 
     def configure(self, *options):
         (self.home / "CMakeLists.txt").write_text(
-            "cmake_minimum_required(VERSION 3.25)\nproject(features NONE)\n"
+            "cmake_minimum_required(VERSION 4.4)\nproject(features NONE)\n"
             "find_package(PkgConfig)\nset(CMAKE_FIND_ROOT_PATH ${CMAKE_SOURCE_DIR})\n"
             "set(CMAKE_FIND_ROOT_PATH_MODE_INCLUDE ONLY)\ninclude(QuorateFeatures)\n"
             'message("kafka=${QUORATE_KAFKA}")\n')
