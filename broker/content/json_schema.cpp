@@ -14,12 +14,26 @@
 #include <vector>
 
 #include <re2/re2.h>
+
+#include <nlohmann/json.hpp>
+
+// Before valijson has defined their iterators, std::optional asks whether these classes can be
+// copied. nlohmann::json would then look into converting them as containers, which does not
+// compile.
+namespace valijson::adapters {
+class NlohmannJsonArray;
+class NlohmannJsonObject;
+}  // namespace valijson::adapters
+template <>
+struct nlohmann::adl_serializer<valijson::adapters::NlohmannJsonArray> {};
+template <>
+struct nlohmann::adl_serializer<valijson::adapters::NlohmannJsonObject> {};
+
 #include <valijson/adapters/nlohmann_json_adapter.hpp>
 #include <valijson/schema_parser.hpp>
 #include <valijson/validation_visitor.hpp>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "proto/base/hex.h"
 #include "proto/base/json_text.h"
