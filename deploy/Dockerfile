@@ -7,9 +7,12 @@ WORKDIR /src
 # The base image can be older than the latest security updates.
 RUN apt-get update && apt-get upgrade -y \
     && apt-get install -y --no-install-recommends \
-        dpkg-dev g++ git libssl-dev libzstd-dev python3 zlib1g-dev
+        ca-certificates dpkg-dev g++ git libssl-dev libzstd-dev python3 zlib1g-dev
 COPY deploy/build-librdkafka.sh deploy/build-librdkafka.sh
 RUN deploy/build-librdkafka.sh /opt
+COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/micromamba
+COPY deploy/install-toolchain.sh deploy/install-toolchain.sh
+RUN deploy/install-toolchain.sh
 COPY deploy/install-deps.sh deploy/install-deps.sh
 # The inventory and the licences come from dpkg, which must therefore name the new version.
 RUN deploy/install-deps.sh && apt-get install -y --no-install-recommends curl \

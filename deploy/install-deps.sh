@@ -60,7 +60,7 @@ quick_requirements=(
 # The only feature that the tests can do without.
 on_debian_12 || features[libopen62541-1.4-dev]='the OPC UA connector'
 test_requirements=(
-    clang-22 libclang-rt-22-dev clang-tidy-22
+    g++ clang-22 libclang-rt-22-dev clang-tidy-22
     python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
 # What a test is skipped without: a proxy, a large browser, a bare root, a client library.

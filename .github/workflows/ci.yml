@@ -26,6 +26,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: deploy/install-toolchain.sh
       - uses: actions/cache@v4
         with:
           path: /var/cache/ccache

@@ -47,10 +47,23 @@ while read -r owner file; do
     [ -z "$copied" ] || (cd "$root" && md5sum "$copied") >>"$records/$package.md5sums"
 done < <(dpkg-query --search "${files[@]}" "${files[@]#/usr}" 2>/dev/null | grep -v '^diversion ')
 
+# usage: record PACKAGE SOURCE VERSION
+record() {
+    printf '%s\n' "Package: $1" 'Status: install ok installed' "Source: $2" \
+        "Architecture: $(dpkg --print-architecture)" "Version: $3" >"$records/$1"
+}
+
+# dpkg does not know the runtime that install-toolchain.sh brings. Debian's has the same licence.
+for pair in libstdc++6:libstdc++.so.6 libgcc-s1:libgcc_s.so.1; do
+    package=${pair%:*}
+    [ ! -e "$records/$package" ] || continue
+    record "$package" gcc-16 "$(g++ -dumpfullversion)"
+    install -D -m 644 {,"$root"}"/usr/share/doc/$package/copyright"
+    (cd "$root" && md5sum "usr/lib/${pair#*:}") >"$records/$package.md5sums"
+done
+
 # install-deps.sh unpacks this one, so dpkg does not know it.
 if [ ! -e "$records/libvalijson-dev" ]; then
-    printf '%s\n' 'Package: libvalijson-dev' 'Status: install ok installed' 'Source: valijson' \
-        "Architecture: $(dpkg --print-architecture)" \
-        "Version: $(<"$unpacked/libvalijson-dev.version")" >"$records/libvalijson-dev"
+    record libvalijson-dev valijson "$(<"$unpacked/libvalijson-dev.version")"
     install -D -m 644 {"$unpacked","$root"}/usr/share/doc/libvalijson-dev/copyright
 fi

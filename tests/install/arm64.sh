@@ -3,8 +3,8 @@
 #
 #   tests/install/arm64.sh FOLDER
 #
-# Needs Debian on amd64 with g++-aarch64-linux-gnu and qemu-user, and the native server in build/
-# (or QUORATE_BIN). The arm64 packages are only unpacked, into FOLDER, which a second run reuses.
+# Needs Debian on amd64 with qemu-user, GCC 16 as aarch64-linux-gnu-g++, and the native server in
+# build/ (or QUORATE_BIN). The arm64 packages are only unpacked, into FOLDER, for later runs too.
 # No suite runs this: it takes a compilation of its own.
 set -euo pipefail
 project=$(realpath "$(dirname "$0")/../..")
@@ -44,6 +44,8 @@ PKG_CONFIG_SYSROOT_DIR=$root \
     -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_SYSROOT="$root" \
     -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER
 cmake --build build --target quorate
+cp --remove-destination "$(aarch64-linux-gnu-g++ -print-file-name=libstdc++.so.6)" \
+    "$root/usr/lib/aarch64-linux-gnu/"
 
 QEMU_LD_PREFIX=$root QUORATE_ARM64_BIN=$PWD/build/bin/quorate PYTHONPATH=$project/tests/system \
     /usr/bin/python3 "$project/tests/install/arm64_test.py" -v

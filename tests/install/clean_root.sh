@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Quorate from nothing, on each system that the README names. In a bare root with only git, a clone
-# from a local git URL runs deploy/quickstart.sh, the first message, `cmake --install` and cpack.
+# Quorate from nothing, on each system that the README names. In a bare root with only git and the
+# toolchain, a clone runs deploy/quickstart.sh, the first message, `cmake --install` and cpack.
 # The installed programs then do the main job without the checkout, and so does the package in a
 # second bare root. On Debian 12, systemd runs the service. On each system, tests/run.sh passes for
 # an ordinary user.
@@ -22,6 +22,7 @@ say() { printf '%s %s\n' "$(date +%T)" "$*"; }
 
 [ "$(id -u)" -eq 0 ] || skip "needs root"
 command -v debootstrap >/dev/null || skip "needs debootstrap"
+command -v micromamba >/dev/null || skip "needs micromamba"
 git -C "$project" rev-parse HEAD >/dev/null || skip "needs a git repository"
 
 mirror_of_apt() {
@@ -55,7 +56,7 @@ inside() {
         mount --mkdir -t devpts -o newinstance,ptmxmode=666 pts "$1/dev/pts"
         [ -z "$2" ] || mount --mkdir --bind "$2" "$1/var/cache/lent"
         chroot "$1" "${@:3}"' inside "$root" "$cache" \
-        env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
+        env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
         DEBIAN_FRONTEND=noninteractive ${lent[@]+"${lent[@]}"} "$@"
 }
 
@@ -73,6 +74,10 @@ bare_root() {
     # Every installation has it; debootstrap leaves it to the installer.
     printf '127.0.0.1 localhost\n::1 localhost ip6-localhost\n' >"$root/etc/hosts"
     cp -r "$project/tests/install" "$root/srv/checks"
+    # The package of cpack needs the compiler's runtime, so both roots get the toolchain.
+    apt_install "$root" ca-certificates
+    cp "$(command -v micromamba)" "$project/deploy/install-toolchain.sh" "$root/usr/local/bin"
+    inside "$root" install-toolchain.sh
 }
 
 apt_install() {
@@ -82,7 +87,7 @@ apt_install() {
 
 from_source() {
     local suite=$1 root=$2
-    apt_install "$root" git ca-certificates
+    apt_install "$root" git
     git clone --quiet --bare --no-hardlinks "file://$project" "$root/srv/origin.git"
     inside "$root" git clone --quiet file:///srv/origin.git /srv/quorate
     say "packages for $(git -C "$project" rev-parse --short HEAD)"
@@ -100,7 +105,7 @@ from_source() {
         inside "$root" chown -R tester: /srv/quorate /home/tester
         say "tests/run.sh ${tests[*]}"
         # A lent cache belongs to root.
-        inside "$root" runuser -u tester -- env PATH=/usr/bin:/bin \
+        inside "$root" runuser -u tester -- env PATH=/usr/local/bin:/usr/bin:/bin \
             ${cache:+CCACHE_READONLY=1 CCACHE_NOSTATS=1 CCACHE_TEMPDIR=/tmp} \
             /srv/quorate/tests/run.sh "${tests[@]}" >"$work/log" 2>&1 ||
             { tail -n 200 "$work/log"; return 1; }

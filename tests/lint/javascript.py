@@ -25,7 +25,7 @@ def install():
     try:
         done = run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], HERE)
     except FileNotFoundError:
-        return "npm is missing; run deploy/install-deps.sh --tests"
+        return "npm is missing; deploy/install-toolchain.sh installs Node.js"
     return f"npm ci failed: {done.stderr}" if done.returncode else None
 
 

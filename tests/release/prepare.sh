@@ -30,7 +30,9 @@ artifacts() {
         buildah config --env PATH=/usr/sbin:/usr/bin "$container"
         buildah commit --rm "$container" "$base"
     fi
-    BUILDAH_ISOLATION=chroot deploy/release.sh "$work/out" --pull-never --from "$base"
+    install -D "$(command -v micromamba)" "$work/micromamba/bin/micromamba"
+    BUILDAH_ISOLATION=chroot deploy/release.sh "$work/out" --pull-never --from "$base" \
+        --build-context "mambaorg/micromamba:2.9.0=$work/micromamba"
     rm -rf "$QUORATE_RELEASE"
     mv "$work/out" "$QUORATE_RELEASE"
 }

@@ -69,6 +69,16 @@ class MissingLibraries(unittest.TestCase):
         self.assertEqual(code, 1)
         self.assertIn("could not install: librocksdb-dev", said)
 
+    def test_an_older_compiler_is_an_error_before_anything_is_installed(self):
+        compiler = self.home / "bin" / "g++"
+        compiler.unlink()
+        compiler.write_text("#!/bin/sh\necho 14.2.0\n")
+        compiler.chmod(0o755)
+        code, said = self.install("libopen62541-1.4-dev", ["libuv1-dev"])
+        self.assertEqual(code, 1)
+        self.assertIn("GCC 16 or later must be on PATH; found 14.2", said)
+        self.assertFalse((self.home / "calls").exists())
+
     def test_without_dpkg_the_quickstart_names_the_image_and_announces_no_build(self):
         code, said = self.run_here("deploy/quickstart.sh")
         self.assertEqual(code, 1)

@@ -29,14 +29,15 @@ def unpack(commit: str) -> Path | None:
 
 
 def build(tree: Path, *targets: str) -> None:
-    """With the flags of the current build, so that unchanged units come from the compiler cache."""
+    """With Debian's compiler, because the releases before 0.7.0 do not compile with GCC 16."""
     # Without the ceiling, the release would report the revision of the checkout around it.
     env = {**os.environ, "CCACHE_BASEDIR": str(tree), "CCACHE_NOHASHDIR": "1",
            "CCACHE_SLOPPINESS": "pch_defines,time_macros",
            "GIT_CEILING_DIRECTORIES": str(tree.parent)}
     jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 2))
     for arguments in (["-S", ".", "-B", "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                       "-DQUORATE_TESTS=OFF", f"-DCMAKE_PREFIX_PATH={ROOT}/build-tools/usr"],
+                       "-DCMAKE_CXX_COMPILER=/usr/bin/g++", "-DQUORATE_TESTS=OFF",
+                       f"-DCMAKE_PREFIX_PATH={ROOT}/build-tools/usr"],
                       ["--build", "build", "-j", jobs, "--target", *targets]):
         subprocess.run(["cmake", *arguments], cwd=tree, env=env, check=True)
 
