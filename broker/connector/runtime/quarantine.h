@@ -29,7 +29,9 @@ class Quarantine {
     };
 
     Quarantine(const std::string& data_dir, const StoredConnectors& all);
-    ~Quarantine() { note_memory(false, 0); }
+    ~Quarantine() {
+        if (out_of_memory_) journal_.remove(*out_of_memory_);
+    }
     Quarantine(const Quarantine&) = delete;
     Quarantine& operator=(const Quarantine&) = delete;
 

@@ -406,9 +406,11 @@ Status Store::hold(const std::vector<std::string>& names, PutResult& held) {
 Status Store::finish_prune(const std::string& name) {
     const Record pruned = read()[name].record;
     if (pruned.pruned_at_ms == 0 || pruned.state == Record::State::Removing) return {};
-    const bool goes =
-        pruned.discards ||
-        barrier_.await({{name, 0, pruned.partitions, StartBarrier::Awaits::EmptyQueues}}).empty();
+    const StartBarrier::Consumer emptied{name, 0, pruned.partitions,
+                                         StartBarrier::Awaits::EmptyQueues};
+    std::vector<StartBarrier::Consumer> late;
+    if (!pruned.discards) late = barrier_.await({emptied});
+    const bool goes = late.empty();
     if (barrier_.stopped()) return Error{ErrorCode::Unavailable, "the node is shutting down"};
     const auto entry = update(name, [&](std::optional<Record>& record) {
         if (!record || record->pruned_at_ms != pruned.pruned_at_ms) return Status();

@@ -2,7 +2,7 @@
 // test_connector_opcua_library.py. Each line of its input is answered with its statistics.
 import net from "node:net";
 import readline from "node:readline";
-import opcua from "node-opcua";
+import * as opcua from "node-opcua";
 
 const options = JSON.parse(process.argv[2]);
 const statistics = { sessions: 0, channels: 0, refusals: 0, largestRead: 0 };
