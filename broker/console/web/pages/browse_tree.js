@@ -33,13 +33,13 @@ class Branch {
   listing;
   /** Those of the listing that are shown. @type {Branch[]} */
   children = [];
+  level = 0;
 
   /** @param {Branch | null} parent @param {Entry | null} entry */
   constructor(parent, entry) {
     this.parent = parent;
     this.entry = entry;
-    /** @type {number} */
-    this.level = parent ? parent.level + 1 : 0;
+    if (parent) this.level = parent.level + 1;
     this.row = treeItem(this.level);
     /** Follows the children, to say what is missing. */
     this.lastRow = treeItem(this.level + 1, "more");

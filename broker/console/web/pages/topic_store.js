@@ -33,6 +33,7 @@ export class TopicNode {
   total = 0;
   /** The server has listed retained topics below it. */
   hasRetainedBelow = false;
+  depth = 0;
   expanded = false;
   /** How many children the tree shows. */
   shown = PAGE_SIZE;
@@ -44,8 +45,7 @@ export class TopicNode {
   constructor(parent, name) {
     this.parent = parent;
     this.name = name;
-    /** @type {number} */
-    this.depth = parent ? parent.depth + 1 : 0;
+    if (parent) this.depth = parent.depth + 1;
     /** @type {string} */
     this.topic = parent ? parent.prefix + name : "";
   }
