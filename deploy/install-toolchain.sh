@@ -10,6 +10,7 @@ if [ $# -ne 0 ] || [ "$(id -u)" -ne 0 ] || ! command -v micromamba >/dev/null; t
 fi
 prefix=/opt/quorate-toolchain
 machine=$(uname -m)
+gcc=$prefix/gcc/bin/$machine-conda-linux-gnu
 create() { micromamba create -y -q -p "$prefix/$1" --override-channels -c conda-forge "${@:2}"; }
 
 # The compiler has a folder of its own, or the linker would prefer the other tools' libraries to
@@ -18,11 +19,11 @@ create gcc "gxx_impl_linux-${machine/x86_64/64}=16"
 create tools cmake=4.4 nodejs=26
 
 for tool in c++ cc g++ gcc; do
-    printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$prefix/gcc/bin/$machine-conda-linux-gnu-$tool" |
+    printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$gcc-$tool" |
         install -m 755 /dev/stdin "/usr/local/bin/$tool"
 done
 for tool in gcc-ar gcc-ranlib; do
-    ln -sf "$prefix/gcc/bin/$machine-conda-linux-gnu-$tool" "/usr/local/bin/$tool"
+    ln -sf "$gcc-$tool" "/usr/local/bin/$tool"
 done
 ln -sf "$prefix"/tools/bin/{cmake,cpack,ctest,node,npm,npx} /usr/local/bin
 
