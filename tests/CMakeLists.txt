@@ -23,6 +23,12 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
         add_library(${name} OBJECT "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp")
         target_link_libraries(${name} PRIVATE quorate_flags quorate_catch)
         target_compile_options(${name} PRIVATE -O${level})
+        # ccache tells GCC by its name. For a wrapper called c++, it would build this header again
+        # in each checkout, and then every test.
+        if(CCACHE_PROGRAM)
+            set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER
+                         env CCACHE_COMPILERTYPE=gcc ${CMAKE_CXX_COMPILER_LAUNCHER})
+        endif()
         target_precompile_headers(${name} PRIVATE
             <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <deque> <filesystem>
             <fstream> <functional> <future> <map> <memory> <mutex> <optional> <set> <span> <string>
