@@ -184,6 +184,7 @@ Status ClusterNodes::open_links() {
 
 Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here here) {
     host_ = &host;
+    began_empty_ = host.cluster_id().empty();
     machine_ = std::move(machine);
     here_ = std::move(here);
     if (Status opened = open_links(); !opened.ok()) return opened.error();
@@ -628,7 +629,7 @@ std::string ClusterNodes::note_waiting() {
     const auto now = clock_.now();
     if (what.empty() || now < waiting_since_ + remind_after_) return what;
     // The founders of a new cluster start some time apart, which is no cause for a warning.
-    if (remind_after_ < kFormingFor && meta_.view().state->cluster_id() == 0) {
+    if (remind_after_ < kFormingFor && (began_empty_ || meta_.view().state->cluster_id() == 0)) {
         remind_after_ = kFormingFor;
         return what;
     }

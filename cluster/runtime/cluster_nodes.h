@@ -143,6 +143,7 @@ class ClusterNodes final : public Membership, private TableLeases {
     const SystemClock clock_{};
     const std::chrono::nanoseconds waiting_since_ = clock_.now();
     std::chrono::nanoseconds remind_after_ = std::chrono::seconds(5);
+    bool began_empty_ = false;  // the data directory belonged to no cluster
     GroupHost* host_ = nullptr;
     Machine machine_;
     Here here_;
