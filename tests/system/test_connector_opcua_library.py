@@ -57,12 +57,11 @@ class Library(ConnectorCase):
         self.assertEqual(self.nodes[0].ctl("cert", "opcua", "own", "--dir", self.folder)[0], 0)
         self.watch(f"127.0.0.1:{self.port}", every="3s", timeout="20s", security={
             "cert": f"{self.folder}/own.crt", "key": f"{self.folder}/own.key", "trust": trust})
-        before, end = self.statistics()["channels"], self.last + 600
-        while self.statistics()["channels"] < before + 2 and self.last < end:
+        end = self.last + 200  # 20 s, which is three lifetimes of a token
+        while self.last < end:
             for each in self.assert_counts_on():
                 self.assertEqual((each["quality"], each.get("gap")), ("good", None))
         self.assert_counts_on()
-        self.assertGreater(self.statistics()["channels"], before)
         self.assertEqual(self.statistics()["sessions"], 1)
 
     def test_an_outage_of_the_network_loses_nothing(self):

@@ -13,6 +13,8 @@ const server = new opcua.OPCUAServer({
   serverCertificateManager: manager("pki"), userCertificateManager: manager("users"),
   defaultSecureTokenLifetime: options.tokenMs,
 });
+// This shortcut would answer reads before they reach the limit below.
+server.leanRequestHandler = () => undefined;
 await server.initialize();
 server.on("create_session", () => { statistics.sessions += 1; });
 
