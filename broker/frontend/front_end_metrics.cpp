@@ -252,6 +252,10 @@ void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& 
         const auto reason = static_cast<DropReason>(at);
         metrics.add<Metric::PublishDropped>(reason, now.dropped[reason] - reported.dropped[reason]);
     }
+    for (std::size_t at = 0; at < cluster::DropCounts::kRefusals; ++at) {
+        const auto reason = static_cast<RefusalReason>(at);
+        metrics.add<Metric::PublishRefused>(reason, now.dropped[reason] - reported.dropped[reason]);
+    }
     metrics.add<Metric::PublishDropped>(DropReason::Qos0Queue,
                                         now.offline_qos0 - reported.offline_qos0);
     metrics.add<Metric::Evictions>(now.evictions - reported.evictions);

@@ -56,7 +56,10 @@ class Peers {
     }
     // A replay of `meta` may pass lower levels than the floor, at which nothing is served.
     void learn_feature_level(uint32_t level) {
-        level_.store(std::max(level, kFeatureFloor), std::memory_order_relaxed);
+        level = std::max(level, kFeatureFloor);
+        // A new level counts as a change, so that the leaders of idle shards begin its rules too.
+        if (level_.exchange(level, std::memory_order_relaxed) != level)
+            changes_.fetch_add(1, std::memory_order_release);
     }
     [[nodiscard]] bool all_have(Feature feature) const {
         return allows(level_.load(std::memory_order_relaxed), feature);

@@ -29,6 +29,7 @@ enum class Feature : uint32_t {
     Tenants = 17,
     WaitingMessages = 17,  // records of declared queues
     CrossTenantTrue = 18,  // in stored ACL lists, where 0.6.0 takes it for a tenant's name
+    KeptMessages = 18,     // ShardRules::KeptMessages, and the defaults of queues that go with it
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -35,13 +35,20 @@ struct QueueLimits {
     // If above 0, the queues with this `account` may together hold that many bytes on each node.
     uint64_t total_bytes = 0;
     uint64_t account = 0;
+    // The definition of this connector names no policy, so `policy` is the default of level 18. A
+    // queue that was over half full at that level keeps DropOldest until the operator chooses.
+    bool by_default = false;
 
     // These bits of the stored policy byte say which optional fields follow; defaults are omitted.
     static constexpr uint8_t kSelectionFollows = 0x80;  // partition, partitions, queue_qos0; last
     static constexpr uint8_t kHistoryFollows = 0x40;    // history_age_s; second
     static constexpr uint8_t kTotalFollows = 0x20;      // total_bytes, account; first
+    static constexpr uint8_t kByDefault = 0x10;         // by_default itself
 
     [[nodiscard]] bool has_selection() const { return partitions != 1 || queue_qos0; }
+    [[nodiscard]] bool keeps_old_policy() const {
+        return by_default && policy == QueuePolicy::DropOldest;
+    }
 
     bool operator==(const QueueLimits&) const = default;
 
@@ -50,7 +57,8 @@ struct QueueLimits {
         out.u64(bytes_max);
         out.u8(static_cast<uint8_t>(
             static_cast<uint8_t>(policy) | (has_selection() ? kSelectionFollows : 0) |
-            (history_age_s != 0 ? kHistoryFollows : 0) | (total_bytes != 0 ? kTotalFollows : 0)));
+            (history_age_s != 0 ? kHistoryFollows : 0) | (total_bytes != 0 ? kTotalFollows : 0) |
+            (by_default ? kByDefault : 0)));
         if (total_bytes != 0) {
             out.u64(total_bytes);
             out.u64(account);
@@ -67,8 +75,9 @@ struct QueueLimits {
         limits.messages_max = in.u32();
         limits.bytes_max = in.u64();
         const uint8_t byte = in.u8();
-        const auto stored =
-            static_cast<uint8_t>(byte & ~(kSelectionFollows | kHistoryFollows | kTotalFollows));
+        const auto stored = static_cast<uint8_t>(
+            byte & ~(kSelectionFollows | kHistoryFollows | kTotalFollows | kByDefault));
+        limits.by_default = (byte & kByDefault) != 0;
         if (stored > static_cast<uint8_t>(QueuePolicy::Pace) || limits.messages_max == 0) in.fail();
         if (!in.failed()) limits.policy = static_cast<QueuePolicy>(stored);
         if ((byte & kTotalFollows) != 0) {

@@ -22,6 +22,11 @@ struct QueueTerms {
     // Names the cluster whose `meta` defined the queue. A restore starts another cluster, whose
     // `meta` may lack the definition; the queue must not be deleted for that.
     uint64_t cluster = 0;
+    // The operator has named the policy since level 18.
+    bool chosen = false;
+    // Set by the shard alone, for a `pace` queue that was over half full when level 18 began: it
+    // drops its oldest messages while no worker is connected, until a policy is `chosen`.
+    bool keeps_old_policy = false;
 
     bool operator==(const QueueTerms&) const = default;
 
@@ -29,15 +34,18 @@ struct QueueTerms {
         limits.write(out);
         out.u32(age_s);
         out.u32(deliveries_max);
-        out.u8(dead_letters ? 1 : 0);
+        out.u8(static_cast<uint8_t>((dead_letters ? 1U : 0U) | (chosen ? 2U : 0U) |
+                                    (keeps_old_policy ? 4U : 0U)));
         out.u64(cluster);
     }
 
     [[nodiscard]] static QueueTerms read(RecordReader& in) {
         QueueTerms terms{QueueLimits::read(in), in.u32(), in.u32()};
         const uint8_t flags = in.u8();
-        if (flags > 1 || terms.deliveries_max > kDeliveriesMax) in.fail();
-        terms.dead_letters = flags == 1;
+        if (flags > 7 || terms.deliveries_max > kDeliveriesMax) in.fail();
+        terms.dead_letters = (flags & 1U) != 0;
+        terms.chosen = (flags & 2U) != 0;
+        terms.keeps_old_policy = (flags & 4U) != 0;
         terms.cluster = in.u64();
         return terms;
     }

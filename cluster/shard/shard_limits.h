@@ -25,10 +25,13 @@ enum class ShardRules : uint8_t {
     LayoutBounds,    // level 16: no fixed bound on repeat filters or retained bytes; timelines
     Isolation,       // level 16: groups obey the terms of their members
     PromptRemoval,   // level 16: the entries of a queue go as soon as all are acknowledged
+    KeptMessages,    // level 18: what was acknowledged is kept, and full queues refuse instead
 };
 
-// What every leader proposes.
-inline constexpr ShardRules kShardRules = ShardRules::PromptRemoval;
+// What every leader proposes once the cluster has this build's feature level.
+inline constexpr ShardRules kShardRules = ShardRules::KeptMessages;
+// Those of the previous release. A leader serves no state with older ones.
+inline constexpr ShardRules kFloorShardRules = ShardRules::PromptRemoval;
 
 struct ShardLimits {
     uint32_t queue_messages_max = 10'000;     // per session
@@ -55,7 +58,8 @@ struct ShardLimits {
         out.u32(queue_messages_max);
         out.u64(queue_bytes_max);
         out.u8(static_cast<uint8_t>(queue_full));
-        out.u8(static_cast<uint8_t>(flag(queue_qos0, 1) | flag(has(ShardRules::PromptRemoval), 2)));
+        out.u8(static_cast<uint8_t>(flag(queue_qos0, 1) | flag(has(ShardRules::PromptRemoval), 2) |
+                                    flag(has(ShardRules::KeptMessages), 4)));
         out.u32(subscriptions_max);
         out.u64(outbox_entries_max);
         out.u64(retained_max);
@@ -77,7 +81,7 @@ struct ShardLimits {
         limits.queue_bytes_max = in.u64();
         limits.queue_full =
             static_cast<QueuePolicy>(up_to(static_cast<uint8_t>(QueuePolicy::Pace)));
-        const unsigned queue_flags = up_to(3);
+        const unsigned queue_flags = up_to(7);
         limits.queue_qos0 = (queue_flags & 1U) != 0;
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();
@@ -88,7 +92,7 @@ struct ShardLimits {
         limits.online_events = (flags & 32U) != 0;
         // Each value of ShardRules has a flag, which is set together with all earlier ones.
         const unsigned reached =
-            ((flags >> 1U) & 7U) | ((flags >> 3U) & 24U) | ((queue_flags & 2U) << 4U);
+            ((flags >> 1U) & 7U) | ((flags >> 3U) & 24U) | ((queue_flags & 6U) << 4U);
         if (!std::has_single_bit(reached + 1)) in.fail();
         limits.rules = static_cast<ShardRules>(std::countr_one(reached));
         return limits;

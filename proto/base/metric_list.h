@@ -93,7 +93,13 @@
     VALUE(NoQuorum, "no_quorum") VALUE(Purged, "purged") VALUE(SessionEnded, "session_ended") \
     VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy") \
     VALUE(QueueBudget, "queue_budget") VALUE(LeaderChange, "leader_change") \
-    VALUE(DiskFull, "disk_full")
+    VALUE(DiskFull, "disk_full") VALUE(Rejected, "rejected")
+#define QUORATE_LABEL_REFUSAL_REASON(VALUE) \
+    VALUE(QueueFull, "queue_full") VALUE(QueueBudget, "queue_budget") \
+    VALUE(DeadLettersFull, "dead_letters_full") VALUE(OutboxFull, "outbox_full") \
+    VALUE(DiskFull, "disk_full") VALUE(MatchLimit, "match_limit") \
+    VALUE(Timeout, "publish_timeout") VALUE(NoQuorum, "no_quorum") VALUE(Denied, "denied") \
+    VALUE(Content, "content")
 #define QUORATE_LABEL_CLIENT_EVENT(VALUE) \
     VALUE(Connected, "connected") VALUE(Disconnected, "disconnected") \
     VALUE(SessionEnded, "session_ended") VALUE(Subscribed, "subscribed") \
@@ -195,6 +201,7 @@
     LABEL(CommandOutcome, "outcome", QUORATE_LABEL_COMMAND_OUTCOME) \
     LABEL(ClientEventLabel, "event", QUORATE_LABEL_CLIENT_EVENT) \
     LABEL(EventSkipLabel, "reason", QUORATE_LABEL_EVENT_SKIP) \
+    LABEL(RefusalReason, "reason", QUORATE_LABEL_REFUSAL_REASON) \
     LABEL(BudgetLabel, "budget", QUORATE_LABEL_QUEUE_BUDGET) \
     LABEL(DirectionLabel, "dir", QUORATE_LABEL_DIRECTION) \
     LABEL(ScopeLabel, "scope", QUORATE_LABEL_SCOPE) \
@@ -442,6 +449,8 @@
            "Payload bytes of the PUBLISH packets sent to clients.") \
     METRIC(PublishDropped, Counter, None, "quorate_publish_dropped_total", DropReason, \
            "Messages that were not delivered to a subscriber, by reason.") \
+    METRIC(PublishRefused, Counter, None, "quorate_publish_refused_total", RefusalReason, \
+           "Messages that were refused instead of acknowledged, by reason.") \
     METRIC(PublishUnmatched, Counter, None, "quorate_publish_unmatched_total", NoLabel, \
            "Messages that matched no subscription.") \
     METRIC(PublishAck, Histogram, Seconds, "quorate_publish_ack_seconds", QosLabel, \

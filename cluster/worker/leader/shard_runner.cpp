@@ -1083,13 +1083,14 @@ void ShardRunner::schedule_flow() {
 }
 
 std::optional<CommandBody> ShardRunner::migration() const {
-    if (state_->limits().has(kShardRules)) return std::nullopt;
+    if (state_->limits().has(kFloorShardRules)) return std::nullopt;
     return SetLimits{wanted_limits()};
 }
 
 ShardLimits ShardRunner::wanted_limits() const {
     ShardLimits wanted = options_;
-    wanted.rules = std::max(kShardRules, state_->limits().rules);
+    const bool newest = services_.mode().has(Feature::KeptMessages);
+    wanted.rules = std::max(newest ? kShardRules : kFloorShardRules, state_->limits().rules);
     wanted.online_events = wanted.online_events && wanted.client_events;
     return wanted;
 }

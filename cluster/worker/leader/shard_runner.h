@@ -5,8 +5,8 @@
 // deliveries, routes, the outbox, timers. Nothing of that is needed for safety: a new leader finds
 // what is owed in the state.
 //
-// A leader serves only a state that has kShardRules. It migrates an older or empty one with
-// SetLimits first, so no part of the leader has to ask for the rules.
+// A leader serves only a state that has kFloorShardRules. It migrates an older or empty one with
+// SetLimits first. It proposes kShardRules as soon as the cluster's feature level allows them.
 //
 // A read of the state that fails holds up only what needs it, and is tried again (ReadRetry). Only
 // a damaged or missing record stops the replica.

@@ -43,7 +43,7 @@ std::string flat(std::string_view topic, std::string_view payload,
 }  // namespace
 
 std::vector<std::string> legacy_commands(const Plan& plan, ShardId shard, const ShardState& state) {
-    if (!has_heir(shard) || state.limits().has(kShardRules)) return {};
+    if (!has_heir(shard) || state.limits().has(kFloorShardRules)) return {};
     const std::string heir = name_in(shard, plan, "heir-");
     const auto session = state.session(heir);
     if (session && !session->connection) return {};

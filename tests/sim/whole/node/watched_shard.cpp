@@ -16,7 +16,7 @@ WatchedShard::WatchedShard(Place place, cluster::ShardRunner& runner)
           fmt::format("shard {} {}", runner.shard().value(), place_.stage.life(place_.node)))) {}
 
 bool WatchedShard::has_old_rules() const {
-    return !runner_.state().limits().has(cluster::kShardRules);
+    return !runner_.state().limits().has(cluster::kFloorShardRules);
 }
 
 Status WatchedShard::apply(const cluster::CommandEntry& entry, storage::StateBatch& batch) {
@@ -33,7 +33,7 @@ void WatchedShard::check_old_entry(cluster::CommandReader commands) {
         const auto command = cluster::decode_command(*bytes);
         if (!command.ok() || command->header.lane.incarnation == kOldIncarnation) continue;
         const auto* limits = std::get_if<cluster::SetLimits>(&command->body);
-        if (limits == nullptr || !limits->limits.has(cluster::kShardRules))
+        if (limits == nullptr || !limits->limits.has(cluster::kFloorShardRules))
             place_.stage.violate("a command of this release is applied under old rules");
         return;
     }
