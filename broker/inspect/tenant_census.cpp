@@ -58,8 +58,9 @@ class CensusWalk {
             });
         if (place_.session != SessionId()) return false;
         for (const std::string& group : state.groups()) {
-            if (const Tenant* const tenant = tenants_->of_share_name(group))
-                add(shard, tenant, &Amounts::queued_bytes, state.group_queue(group).bytes);
+            const cluster::ShardState::GroupQueue queue = state.group_queue(group);
+            add(shard, tenants_->of_share_name(group), &Amounts::queued_bytes,
+                queue.bytes + queue.held_bytes);
         }
         for (const auto& [holder, use] : state.delayed().holders()) {
             const Tenant* const tenant = tenants_->find(holder.tenant);

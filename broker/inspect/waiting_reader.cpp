@@ -23,7 +23,6 @@ constexpr uint64_t kWaitingPageBytes = 256U << 10U;
 void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestion::Groups& asked,
                      v1::WaitingPart& out) {
     const cluster::ShardState& state = shard.state();
-    const std::map<std::string, uint64_t> held = state.outbox().count_by_group();
     for (const std::string& name : state.groups()) {
         const cluster::ShardState::GroupQueue queue = state.group_queue(name);
         if (queue.declared == nullptr && std::ranges::count(asked.also(), name) == 0) continue;
@@ -40,7 +39,7 @@ void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestio
         added.set_queued(queue.messages);
         added.set_queued_bytes(queue.bytes);
         added.set_next(group->next.value());
-        if (const auto found = held.find(name); found != held.end()) added.set_held(found->second);
+        added.set_held(state.outbox().of_group(name).entries);
     }
 }
 
@@ -128,6 +127,7 @@ Result<std::string> answer_of_waiting(const cluster::ShardLook& look,
     v1::WaitingPart out;
     cluster::CancelDelayed cancel;
     const v1::WaitingQuestion::Take& take = question.take();
+    bool ends = false;
     const Status read = look.read([&](const cluster::ShardRunner& shard) -> Status {
         if (question.has_groups()) describe_groups(shard, question.groups(), out);
         if (question.has_commands())
@@ -135,12 +135,18 @@ Result<std::string> answer_of_waiting(const cluster::ShardLook& look,
         if (question.has_take()) {
             const auto queue = shard.state().group_queue(take.group());
             out.set_more(queue.messages > 0 && queue.first.value() < take.before());
+            ends =
+                take.ends() && queue.declared != nullptr && shard.is_undefined_queue(take.group());
         }
         if (!question.has_delayed() && !question.has_cancel()) return {};
         return list_delayed(shard, question.has_cancel() ? question.cancel() : question.delayed(),
                             *out.mutable_page(), cancel.keys);
     });
     if (!read.ok()) return read.error();
+    if (ends) {
+        const auto ended = look.commit(cluster::DeclareQueue{take.group(), std::nullopt});
+        if (!ended.ok()) return ended.error();
+    }
     if (out.more()) {
         const auto taken = look.commit(
             cluster::TakeFromGroup{take.group(), MessageNumber(take.before()), take.to()});

@@ -108,7 +108,6 @@ DeliverResult Channel::withhold(const Delivery& delivery, AckKind why) {
         return DeliverResult::Sent;
     }
     place(delivery, Slot::Settled);
-    if (why == AckKind::TooLarge) drop(DropCause::TooLarge, why, 0);
     host_.acknowledge(delivery.number, why, delivery.shared_ticket);
     return DeliverResult::Settled;
 }
@@ -272,8 +271,10 @@ void Channel::count_drop(DropCause cause) {
 }
 
 OfferResult Channel::drop(DropCause cause, AckKind kind, uint64_t ticket) {
-    // A group offers a denied message to its other members.
-    if (cause != DropCause::Denied || ticket == 0) count_drop(cause);
+    // A group offers a denied message to its other members, and a queue keeps one that is too
+    // large.
+    if (ticket == 0 || (cause != DropCause::Denied && cause != DropCause::TooLarge))
+        count_drop(cause);
     if (ticket != 0) host_.acknowledge(MessageNumber(), kind, ticket);
     return OfferResult::Dropped;
 }

@@ -15,8 +15,6 @@ class Ending {
   public:
     // The receiver has acknowledged the message.
     [[nodiscard]] static constexpr Ending delivered() { return Ending(); }
-    // The receiver has acknowledged the message with a failure code.
-    [[nodiscard]] static constexpr Ending rejected() { return Ending(kRejected); }
     // Another queue, an outbox or a dead letter accounts for the message from now on.
     [[nodiscard]] static constexpr Ending moved() { return Ending(); }
 
@@ -25,18 +23,16 @@ class Ending {
         return LabelInfo<DropReason>::values[static_cast<std::size_t>(reason)];
     }
     [[nodiscard]] std::string_view reason() const {
-        if (code_ >= kRejected) return code_ == kRejected ? "rejected" : "";
-        return reason_of(static_cast<DropReason>(code_));
+        return code_ == kArrived ? "" : reason_of(static_cast<DropReason>(code_));
     }
 
   private:
-    static constexpr uint8_t kRejected = 0xFE;
     static constexpr uint8_t kArrived = 0xFF;
 
     friend class DropCounts;
     explicit constexpr Ending(uint8_t code = kArrived) : code_(code) {}
 
-    uint8_t code_;  // kRejected, kArrived or a DropReason
+    uint8_t code_;  // kArrived or a DropReason
 };
 
 }  // namespace quorate::cluster

@@ -56,6 +56,8 @@ class MessageStore {
     // Drops the oldest bodies from memory until it holds no more than this.
     void shrink_cache(uint64_t bytes_max);
     [[nodiscard]] uint32_t references(BodyId id) const;
+    // Its part of bytes(). Requires: the body has a reference.
+    [[nodiscard]] uint32_t bytes(BodyId id) const { return bodies_.at(id.value()).bytes; }
 
     // Start.
     void set_next(BodyId next) { next_ = next; }

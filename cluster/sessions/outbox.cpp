@@ -27,10 +27,7 @@ void write_entry(RecordWriter& out, const OutboxTarget& target, OutboxNumber num
     if (entry.granted) out.u8(static_cast<uint8_t>(*entry.granted));
     if (entry.event || entry.attempted) out.u8(1);
     if (entry.delayed) out.u8(2);
-}
-
-bool is_will(const OutboxEntry& entry) {
-    return (entry.awaited.value() & 1U) != 0;
+    if (entry.mark != OutboxMark::None) out.u8(static_cast<uint8_t>(entry.mark));
 }
 
 }  // namespace
@@ -62,8 +59,13 @@ void Outbox::account(const OutboxEntry& entry, bool added) {
     if (entry.member.kind == DestinationKind::Connection) for_connections_.count(entry, added);
     if (entry.event) events_.count(entry, added);
     if (entry.delayed) delayed_.count(entry, added);
+    if (!entry.group.empty()) {
+        const auto group = by_group_.try_emplace(entry.group).first;
+        group->second.count(entry, added);
+        if (group->second.entries == 0) by_group_.erase(group);
+    }
     if (entry.awaited == AwaitKey()) return;
-    if (is_will(entry)) wills_.count(entry, added);
+    if (entry.is_will()) wills_.count(entry, added);
     if (added) {
         awaited_.emplace(entry.awaited, entry.body);
     } else {
@@ -230,8 +232,10 @@ Status Outbox::load_entry(std::string_view key, std::string_view value, MessageS
         if (mark == 0 || mark > 2 || entry.member.kind == DestinationKind::Connection) in.fail();
     }
     if (name.kind == OutboxTargetKind::Group && !in.failed() && !in.rest().empty()) {
-        entry.attempted = true;
-        if (in.u8() != 1) in.fail();
+        const uint8_t mark = in.u8();
+        if (mark == 0 || mark > static_cast<uint8_t>(OutboxMark::TooLarge)) in.fail();
+        entry.attempted = mark == 1;
+        if (!entry.attempted && !in.failed()) entry.mark = static_cast<OutboxMark>(mark);
     }
     const auto target = targets_.find(name);
     if (!in.finished() || version != kVersion || entry.qos > 2 || number.value() == 0 ||
@@ -267,15 +271,18 @@ Status Outbox::load(const storage::StateStore& store, MessageStore& bodies) {
 Status Outbox::index_loaded(const storage::StateStore& store, const MessageStore& bodies) {
     std::string scratch;
     for (auto& [name, target] : targets_) {
-        if (name.kind != OutboxTargetKind::Topic) continue;
         for (auto& [number, entry] : target.entries) {
-            if (entry.event || entry.delayed) continue;
+            if (!entry.group.empty()) continue;
             const auto flat = bodies.read(entry.body, store, scratch);
             if (!flat.ok() && flat.error().code != ErrorCode::Corrupt) return flat.error();
             const auto message = flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
-            if (!message || (message->author.empty() && !message->retain)) continue;
+            if (!message) continue;
+            entry.account = Account::of(*message);
+            if (name.kind != OutboxTargetKind::Topic || entry.event || entry.delayed ||
+                (message->author.empty() && !message->retain))
+                continue;
             entry.awaited = await_key(message->publisher, !message->author.empty());
-            if (is_will(entry)) wills_.count(entry, true);
+            if (entry.is_will()) wills_.count(entry, true);
             awaited_.emplace(entry.awaited, entry.body);
         }
     }
@@ -300,16 +307,6 @@ std::optional<BodyId> Outbox::oldest_pick(std::string_view group) const {
         }
     }
     return oldest;
-}
-
-std::map<std::string, uint64_t> Outbox::count_by_group() const {
-    std::map<std::string, uint64_t> counts;
-    for (const auto& [name, target] : targets_) {
-        if (name.kind == OutboxTargetKind::Topic) continue;
-        for (const auto& [number, entry] : target.entries)
-            ++counts[entry.group];
-    }
-    return counts;
 }
 
 uint64_t Outbox::digest() const {

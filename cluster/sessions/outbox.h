@@ -26,6 +26,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/sessions/account.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/topics/destination.h"
@@ -53,6 +54,11 @@ struct OutboxEntry {
     bool event = false;
     bool delayed = false;    // of Topic: it has waited for its time, and its expiry begins now
     bool attempted = false;  // of Group: a member was sent it and did not acknowledge it
+    OutboxMark mark = OutboxMark::None;  // of Group: why `member` has given it back
+    // Of an entry without a group, for budgets alone. Not stored: load() derives it from the body.
+    Account account{};
+
+    [[nodiscard]] bool is_will() const { return (awaited.value() & 1U) != 0; }
 };
 
 class Outbox {
@@ -61,6 +67,13 @@ class Outbox {
         uint64_t entries_max = 100'000;
         uint64_t bytes_max = 256ULL << 20U;
         uint32_t window = 256;
+    };
+
+    struct Usage {
+        uint64_t entries = 0;
+        uint64_t bytes = 0;
+        void count(const OutboxEntry& entry, bool added);
+        bool operator==(const Usage&) const = default;
     };
 
     Outbox(ShardId source, const Limits& limits) : source_(source), limits_(limits) {}
@@ -120,7 +133,18 @@ class Outbox {
     [[nodiscard]] std::vector<BodyId> awaited(AwaitKey key, std::size_t max) const;
     // Of the group's entries that are on their way to members.
     [[nodiscard]] std::optional<BodyId> oldest_pick(std::string_view group) const;
-    [[nodiscard]] std::map<std::string, uint64_t> count_by_group() const;
+    // The group's messages that are on their way to a member or back, or that a connection holds.
+    [[nodiscard]] Usage of_group(std::string_view group) const {
+        const auto found = by_group_.find(group);
+        return found != by_group_.end() ? found->second : Usage();
+    }
+    template <typename Visit>
+    void for_each(Visit&& visit) const {
+        for (const auto& [name, target] : targets_) {
+            for (const auto& [number, entry] : target.entries)
+                visit(entry);
+        }
+    }
     [[nodiscard]] bool any_awaited() const { return !awaited_.empty(); }
 
     [[nodiscard]] uint64_t size() const { return all_.entries; }
@@ -150,11 +174,6 @@ class Outbox {
         std::map<OutboxNumber, OutboxEntry> entries;
         bool dirty = false;
     };
-    struct Usage {
-        uint64_t entries = 0;
-        uint64_t bytes = 0;
-        void count(const OutboxEntry& entry, bool added);
-    };
     // Whether one of `parts` equal parts of the limits has no room.
     [[nodiscard]] bool exceeds(uint64_t bytes, uint64_t parts) const;
     static std::string key_of(Family family, const OutboxTarget& target, OutboxNumber number);
@@ -177,6 +196,7 @@ class Outbox {
     Usage wills_;
     Usage events_;
     Usage delayed_;
+    std::map<std::string, Usage, std::less<>> by_group_;
     bool reserves_ = false;
 };
 

@@ -1,6 +1,12 @@
 #include "cluster/sessions/outbox_source.h"
 
 namespace quorate::cluster {
+namespace {
+
+// The mark is stored in the top byte of the count of unfinished numbers.
+constexpr unsigned kMarkShift = 24;
+
+}  // namespace
 
 void OutboxTarget::write(RecordWriter& out) const {
     out.u8(static_cast<uint8_t>(kind));
@@ -27,7 +33,7 @@ void OutboxSource::write(RecordWriter& out) const {
     stream.target.write(out);
     out.id(number);
     out.id(high);
-    out.u32(static_cast<uint32_t>(unfinished.size()));
+    out.u32(static_cast<uint32_t>(unfinished.size()) | static_cast<uint32_t>(mark) << kMarkShift);
     for (const OutboxNumber open : unfinished)
         out.id(open);
 }
@@ -39,7 +45,10 @@ OutboxSource OutboxSource::read(RecordReader& in) {
     source.stream.target = OutboxTarget::read(in);
     source.number = in.id<OutboxNumber>();
     source.high = in.id<OutboxNumber>();
-    const uint32_t count = in.u32();
+    const uint32_t word = in.u32();
+    const uint32_t count = word & ((1U << kMarkShift) - 1);
+    if (word >> kMarkShift > static_cast<uint32_t>(OutboxMark::TooLarge)) in.fail();
+    if (!in.failed()) source.mark = static_cast<OutboxMark>(word >> kMarkShift);
     if (count > in.rest().size() / sizeof(uint64_t)) in.fail();
     for (uint32_t i = 0; i < count && !in.failed(); ++i) {
         source.unfinished.push_back(in.id<OutboxNumber>());

@@ -45,12 +45,21 @@ struct OutboxStream {
     auto operator<=>(const OutboxStream&) const = default;
 };
 
+// What a receiver has to know of an outbox entry. Stored format; all but None need level 18.
+enum class OutboxMark : uint8_t {
+    None = 0,
+    Sourceless = 1,  // a will or a client event: nobody can be refused to keep more from coming
+    Rejected = 2,    // it returns from a member that has answered with an error code
+    TooLarge = 3,    // it returns from a member that cannot take it
+};
+
 // Travels with every hand-over. Numbers up to `high` that `unfinished` does not name are done.
 struct OutboxSource {
     OutboxStream stream;
     OutboxNumber number;
     OutboxNumber high;
     std::vector<OutboxNumber> unfinished;  // ascending, at most the driver's window
+    OutboxMark mark = OutboxMark::None;
 
     void write(RecordWriter& out) const;
     [[nodiscard]] static OutboxSource read(RecordReader& in);

@@ -15,7 +15,7 @@ enum class QueuePolicy : uint8_t {
     DropNewest,
     Reject,
     // Publishers are slowed while the client is connected, and the client is evicted when that does
-    // not help. An offline session drops its oldest message.
+    // not help. An offline session drops its oldest message, and a declared queue refuses.
     Pace,
 };
 

@@ -253,7 +253,9 @@ enum class QueueLimit : uint8_t {
     HistoryBudget,
     RepeatFilter,
     Timelines,
-    Total
+    Total,
+    Reserve,
+    HeldTopic
 };
 
 // What a limit did to a session or a shared group, for the log.
@@ -290,12 +292,14 @@ struct LongQueue {
     uint32_t bytes = 0;  // of topic and payload; 0: its publisher was answered earlier
 };
 
-// A rule's output has gone into a `reject` queue that is more than half full.
+// A message from an outbox has gone into a queue that has no room for it. Below level 18,
+// a rule's output has gone into a `reject` queue that is more than half full.
 struct CrowdedQueue {
     SessionId session;
     std::string group;  // instead of a session
-    ShardId rule_shard;
-    uint64_t publisher = 0;
+    ShardId source;
+    uint64_t publisher = 0;  // These two are as in HoldRule.
+    std::optional<TopicHold> topics{};
     auto operator<=>(const CrowdedQueue&) const = default;
 };
 
@@ -315,9 +319,10 @@ struct Actions {
     std::vector<LongQueue> long_queues;
     std::vector<CrowdedQueue> crowded;  // may repeat
     std::vector<HoldRule> rule_holds;
-    std::vector<mqtt::Sighting> sightings;  // of messages that are traced
-    std::vector<SessionId> member_room;     // members whose shared entries changed; may repeat
-    std::vector<SessionId> home_picks;      // members of parts, once for each message from the home
+    std::vector<SessionId> letters_over_budget;  // connectors whose dead letters must not grow
+    std::vector<mqtt::Sighting> sightings;       // of messages that are traced
+    std::vector<SessionId> member_room;          // members whose shared entries changed; may repeat
+    std::vector<SessionId> home_picks;  // members of parts, once for each message from the home
     std::vector<OutboxTarget> outbox_targets;  // those that `outbox_ready` is about; may repeat
     std::vector<std::string> changed_filters;  // of the route table; may repeat
     uint32_t acknowledged = 0;                 // messages that subscribers have settled

@@ -182,7 +182,7 @@ void write(RecordWriter& out, const EnqueueGroup& body) {
     out.text(body.group);
     out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.drop_oldest ? 2U : 0U) |
                                 (body.member ? 4U : 0U) | (body.always ? 8U : 0U) |
-                                (body.for_part ? 16U : 0U)));
+                                (body.for_part ? 16U : 0U) | (body.admitted ? 32U : 0U)));
     if (body.source) body.source->write(out);
     if (body.member) body.member->write(out);
     out.text(body.message);
@@ -371,6 +371,7 @@ void write(RecordWriter& out, const HoldRule& body) {
     out.u64(body.publisher);
     out.u64(body.queue);
     write_flag(out, body.release);
+    if (body.topics) body.topics->write(out);
 }
 
 void write(RecordWriter& out, const BeginTimeline& body) {
@@ -394,6 +395,7 @@ void write(RecordWriter& out, const SetPart& body) {
 void write(RecordWriter& out, const DeclareQueue& body) {
     out.text(body.group);
     if (body.terms) body.terms->write(out);
+    if (!body.terms && body.only_if_empty) write_flag(out, true);
 }
 
 void write(RecordWriter& out, const TakeFromGroup& body) {
@@ -420,16 +422,21 @@ void write(RecordWriter& out, const Delay& body) {
     out.id(body.epoch);
 }
 
-void write(RecordWriter& out, const ReleaseDelayed& body) {
-    out.u32(body.messages);
-}
-
-void write(RecordWriter& out, const CancelDelayed& body) {
-    out.u32(static_cast<uint32_t>(body.keys.size()));
-    for (const DelayedKey& key : body.keys) {
+void write_keys(RecordWriter& out, const std::vector<DelayedKey>& keys) {
+    out.u32(static_cast<uint32_t>(keys.size()));
+    for (const DelayedKey& key : keys) {
         out.id(key.due);
         out.id(key.body);
     }
+}
+
+void write(RecordWriter& out, const ReleaseDelayed& body) {
+    out.u32(body.messages);
+    if (!body.keys.empty()) write_keys(out, body.keys);
+}
+
+void write(RecordWriter& out, const CancelDelayed& body) {
+    write_keys(out, body.keys);
 }
 
 void write(RecordWriter& out, const RecallShared& body) {
@@ -622,7 +629,8 @@ EnqueueGroup read_enqueue_group(RecordReader& in) {
     EnqueueGroup body;
     body.group = in.text();
     const uint8_t flags = in.u8();
-    if (flags > 31) in.fail();
+    if (flags > 63) in.fail();
+    body.admitted = (flags & 32U) != 0;
     body.for_part = (flags & 16U) != 0;
     body.always = (flags & 8U) != 0;
     if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
@@ -873,8 +881,37 @@ AnnounceClients read_announce_clients(RecordReader& in) {
     return body;
 }
 
+DeclareQueue read_declare_queue(RecordReader& in) {
+    DeclareQueue body{in.text(), std::nullopt};
+    body.only_if_empty = in.rest().size() == 1;  // Terms are longer.
+    if (body.only_if_empty && !read_flag(in)) in.fail();
+    body.terms = read_last_terms(in);
+    return body;
+}
+
+std::vector<DelayedKey> read_keys(RecordReader& in) {
+    std::vector<DelayedKey> keys(read_count(in, 16));
+    for (DelayedKey& key : keys)
+        key = {in.id<ClusterTime>(), in.id<BodyId>()};
+    return keys;
+}
+
+ReleaseDelayed read_release_delayed(RecordReader& in) {
+    ReleaseDelayed body{in.u32()};
+    if (in.failed() || in.rest().empty()) return body;
+    body.keys = read_keys(in);
+    if (body.keys.empty()) in.fail();
+    return body;
+}
+
+HoldRule read_hold_rule(RecordReader& in) {
+    HoldRule body{in.u64(), in.u64(), read_flag(in)};
+    if (!in.failed() && !in.rest().empty()) body.topics = TopicHold::read(in);
+    return body;
+}
+
 CommandBody read_waiting_body(RecordReader& in, Kind kind) {
-    if (kind == Kind::DeclareQueue) return DeclareQueue{in.text(), read_last_terms(in)};
+    if (kind == Kind::DeclareQueue) return read_declare_queue(in);
     if (kind == Kind::TakeFromGroup)
         return TakeFromGroup{in.text(), in.id<MessageNumber>(), in.text()};
     if (kind == Kind::SendCommand)
@@ -884,12 +921,9 @@ CommandBody read_waiting_body(RecordReader& in, Kind kind) {
                      in.u64(),      in.id<PacketId>(), in.id<SessionId>(),
                      in.id<Epoch>()};
     }
-    if (kind == Kind::ReleaseDelayed) return ReleaseDelayed{in.u32()};
+    if (kind == Kind::ReleaseDelayed) return read_release_delayed(in);
     if (kind != Kind::CancelDelayed) in.fail();
-    CancelDelayed body{std::vector<DelayedKey>(read_count(in, 16))};
-    for (DelayedKey& key : body.keys)
-        key = {in.id<ClusterTime>(), in.id<BodyId>()};
-    return body;
+    return CancelDelayed{read_keys(in)};
 }
 
 CommandBody read_later_body(RecordReader& in, Kind kind) {
@@ -905,7 +939,7 @@ CommandBody read_later_body(RecordReader& in, Kind kind) {
     if (kind == Kind::DropDenied)
         return DropDenied{in.text(), in.id<MessageNumber>(), read_flag(in)};
     if (kind == Kind::TrimGroup) return TrimGroup{in.text()};
-    if (kind == Kind::HoldRule) return HoldRule{in.u64(), in.u64(), read_flag(in)};
+    if (kind == Kind::HoldRule) return read_hold_rule(in);
     if (kind == Kind::BeginTimeline) {
         BeginTimeline body{in.u64()};
         if (in.rest().empty()) return body;
@@ -1061,6 +1095,10 @@ bool is_replay(std::string_view in) {
 
 bool is_delay(std::string_view in) {
     return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Delay;
+}
+
+bool is_keep_dead_letter(std::string_view in) {
+    return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::KeepDeadLetter;
 }
 
 bool is_forward(std::string_view in) {

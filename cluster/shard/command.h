@@ -26,6 +26,7 @@
 #include "cluster/sessions/queue_terms.h"
 #include "cluster/shard/message_clock.h"
 #include "cluster/shard/shard_limits.h"
+#include "cluster/shard/topic_hold.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/group_parts.h"
 #include "cluster/topics/replay.h"
@@ -179,7 +180,7 @@ struct EnqueueGroup {
     std::string_view group;  // "name/filter"
     std::string_view message;
     std::optional<OutboxSource> source;
-    // No member is connected: a full queue drops its oldest message.
+    // No member waits for the oldest message: a full queue that may drop, drops that one.
     bool drop_oldest = false;
     // Picked already: the message goes to the outbox instead of the queue, if the member is still
     // there and the outbox has room.
@@ -188,6 +189,8 @@ struct EnqueueGroup {
     bool always = false;
     // Its owner has another place for it, so a full queue counts no refusal.
     bool for_part = false;
+    // It was acknowledged when the leader took it into memory, so no limit applies. Level 18.
+    bool admitted = false;
 };
 
 enum class AckKind : uint8_t {
@@ -249,9 +252,9 @@ struct OutboxDone {
 // Why a connection has not taken an outbox entry. Stored format.
 enum class ReturnCause : uint8_t {
     Unsent,
-    Denied,  // It may not read it, so the entry goes to the home.
-    // The last three are only for commands.
+    Denied,          // It may not read it, so the entry goes to the home.
     Unacknowledged,  // It counts as an attempt, so the entry goes to the home.
+    // The last three are for commands, and from level 18 for declared queues.
     Rejected,
     TooLarge,
     Dropped,
@@ -408,7 +411,8 @@ struct SetClock {
 
 // The next two are for dead letters.
 
-// By a connector. A queued message has one dead letter at most. The oldest make room for it.
+// By a connector. A queued message has one dead letter at most. The oldest make room for it, unless
+// the session's policy is Reject: then the leader keeps the limits (DeadLetterGuard).
 struct KeepDeadLetter {
     SessionId session;
     Epoch epoch;
@@ -527,17 +531,18 @@ struct TrimGroup {
     std::string_view group;
 };
 
-// To the shard of a rule, from a `reject` queue that its outputs fill. It changes no state: the
-// leader refuses the rule's Forward commands for kLasts, or until the queue releases it.
+// From a queue that takes no more, to a shard whose outbox brings it messages. It changes no state:
+// the leader refuses what would add to them for kLasts, or until the queue releases it.
 struct HoldRule {
     static constexpr std::chrono::milliseconds kLasts{15'000};
     static constexpr std::chrono::milliseconds kRenewAfter{5'000};
     // Outputs that still come after this show that the rule's leader does not know of the hold.
     static constexpr std::chrono::milliseconds kRepeatAfter{50};
 
-    uint64_t publisher = 0;  // of the outputs
-    uint64_t queue = 0;      // tells the queues apart that hold one rule
+    uint64_t publisher = 0;  // below level 18: the rule whose Forward commands are refused
+    uint64_t queue = 0;      // tells the queues apart
     bool release = false;
+    std::optional<TopicHold> topics{};  // from level 18
 };
 
 // By the leader of a group's home. Without terms it becomes an ordinary group again, and drops its
@@ -545,6 +550,8 @@ struct HoldRule {
 struct DeclareQueue {
     std::string_view group;
     std::optional<QueueTerms> terms;
+    // Without terms: LimitExceeded, and nothing changes, while the queue has a message. Level 18.
+    bool only_if_empty = false;
 };
 
 // By an administrator: takes the oldest messages below `before` from a declared queue, kStep of
@@ -581,6 +588,8 @@ struct Delay {
 // By the leader: at most this many delayed messages that are due move to the outbox.
 struct ReleaseDelayed {
     uint32_t messages = 0;
+    // From level 18, in addition: these, if they are due. The leader has checked the outbox's room.
+    std::vector<DelayedKey> keys{};
 };
 
 // By an administrator. Those that have left already are passed over.
@@ -616,6 +625,7 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 [[nodiscard]] LaneClass lane_class_of(std::string_view in);
 [[nodiscard]] bool is_attach(std::string_view in);
 [[nodiscard]] bool is_delay(std::string_view in);
+[[nodiscard]] bool is_keep_dead_letter(std::string_view in);
 [[nodiscard]] bool is_forward(std::string_view in);
 [[nodiscard]] bool is_replay(std::string_view in);
 [[nodiscard]] bool is_enqueue(std::string_view in);

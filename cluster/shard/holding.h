@@ -1,4 +1,5 @@
-// Describes how much of a node's budgets one queue or history of a shard uses.
+// Describes how much of a node's budgets one queue or history of a shard uses. The holdings of a
+// shard add up to its QueueUsage.
 //
 // Pure. Thread: any; values. Spec: G17.
 #pragma once
@@ -13,8 +14,12 @@
 namespace quorate::cluster {
 
 struct Holding {
-    // A Will is never trimmed. All delayed messages of one account are reported as one Will.
-    enum class Kind : uint8_t { Queue, Group, DeadLetters, History, Will };
+    // Up to this many messages, `disk` and `index` are exact. Above it, they come from a sample.
+    static constexpr uint64_t kExactMessages = 64;
+
+    // Untrimmed is what an account has outside of queues: wills, delayed messages, live messages
+    // that wait behind retained ones, and entries of the outbox.
+    enum class Kind : uint8_t { Queue, Group, DeadLetters, History, Untrimmed };
 
     Kind kind = Kind::Queue;
     SessionId session{};
@@ -29,6 +34,7 @@ struct Holding {
     uint32_t cap = 0;           // see CapQueue
     bool of_tenant = false;     // `holder` identifies a tenant.
     uint64_t tenant_bytes = 0;  // that tenant's limit; see TrimRounds::add_tenant_totals
+    bool sampled = false;
 };
 
 // Records where a walk over the holdings of a shard continues.

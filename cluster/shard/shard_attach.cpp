@@ -471,6 +471,7 @@ void ShardState::Impl::publish_will(Session& session) {
     entry.expires_at = expiry_of(will.expiry_s);
     entry.qos = will.qos;
     entry.awaited = await_key(session.publisher, true);
+    entry.account = account_of(session);
     put_outbox({OutboxTargetKind::Topic, will.target, Incarnation()}, std::move(entry));
 }
 

@@ -63,13 +63,16 @@ void ShardState::Impl::on(const SendCommand& body) {
         entry.body = id;
         EnqueueResult counted;
         const MessageNumber number =
-            append(*session, entry, {body.message, *view, expires_at}, counted);
+            append(*session, entry,
+                   {.flat = body.message, .view = *view, .expires_at = expires_at, .command = true},
+                   counted);
         bodies_.release(id);
         if (number == MessageNumber()) return answer(AnswerCode::LimitExceeded);
     } else {
         const ConnectionRef& device = session->attachment->connection;
         OutboxEntry entry = direct_entry(id, body.message, view->qos, device);
         entry.expires_at = expires_at;
+        entry.account = account_of(*session);
         put_outbox(node_target(device), std::move(entry));
     }
     commands_.add(id, {session->id, body.audience}, *batch_);
@@ -99,9 +102,10 @@ void ShardState::Impl::end_command(BodyId id, std::string_view reason) {
             std::string(receipt->payload) + R"(,"outcome":")" + outcome + R"("})";
         receipt->payload = payload;
         mqtt::encode_message(flat, *receipt);
-        put_outbox(
-            {OutboxTargetKind::Topic, shard_of_topic(receipt->topic, identity_.layout), {}},
-            {bodies_.add(flat, *batch_), mqtt::counted_size(flat), {}, 2, {}, Destination()});
+        OutboxEntry entry{bodies_.add(flat, *batch_), mqtt::counted_size(flat), {}, 2, {}, {}};
+        entry.account = Account::of(*receipt);
+        put_outbox({OutboxTargetKind::Topic, shard_of_topic(receipt->topic, identity_.layout), {}},
+                   std::move(entry));
     }
     if (audience.ticket == 0 || producers_.down(audience.waiter.incarnation)) return;
     flat.clear();
@@ -127,7 +131,7 @@ void ShardState::Impl::return_direct(OutboxEntry entry, ReturnCause cause) {
                          entry.expires_at.value() <= message_now().value() + 1000;
     std::string_view reason;
     if (cause == ReturnCause::Rejected) {
-        reason = Ending::rejected().reason();
+        reason = Ending::reason_of(DropReason::Rejected);
     } else if (cause == ReturnCause::TooLarge) {
         reason = Ending::reason_of(DropReason::TooLarge);
     } else if (cause == ReturnCause::Dropped) {

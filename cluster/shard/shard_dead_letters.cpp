@@ -73,14 +73,18 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     letter.retain = view->retain;
     dead_letters_.add(session->id, letter, {body.at_ms, std::string(body.cause)}, *batch_);
 
+    if (keeps_messages() && limits_of(*session).policy == QueuePolicy::Reject)
+        return answer(AnswerCode::Applied);
     // The newest letter always stays. Far above a lowered limit, one command drops only kStep
     // letters, or as many more as keep the bytes from growing.
     kept = dead_letters_.find(session->id);
     const uint64_t bytes_before = kept->bytes - std::prev(kept->letters.end())->second.bytes();
+    // Today's rules let a lowered limit only stop the growth.
+    const uint32_t step = keeps_messages() ? 1 : TakeDeadLetters::kStep;
     uint32_t dropped = 0;
     while (kept->letters.size() > 1 &&
            (kept->letters.size() > body.messages_max || kept->bytes > body.bytes_max) &&
-           (dropped < TakeDeadLetters::kStep || kept->bytes > bytes_before)) {
+           (dropped < step || kept->bytes > bytes_before)) {
         const uint64_t oldest = kept->letters.begin()->first;
         bodies_.release(dead_letters_.take(session->id, oldest, *batch_).body);
         ++dropped;
@@ -137,6 +141,11 @@ void ShardState::Impl::on(const TakeDeadLetters& body) {
     const DeadLetters::Queue* kept = dead_letters_.find(session->id);
     if (kept == nullptr) return answer(AnswerCode::Applied);
     const bool redrives = body.fate == DeadLetterFate::Redrive;
+    if (!redrives && body.fate != DeadLetterFate::Purge && keeps_messages() &&
+        limits_of(*session).policy == QueuePolicy::Reject) {
+        actions_->letters_over_budget.push_back(session->id);
+        return answer(AnswerCode::Applied);
+    }
     uint32_t taken = 0;
     for (const uint64_t number : chosen_letters(*kept, body, TakeDeadLetters::kStep)) {
         if (redrives && !may_redrive(*session, kept->letters.at(number))) break;
@@ -175,6 +184,10 @@ DeadLetterCounts ShardState::Impl::dead_letter_counts(SessionId session) const {
     const DeadLetters::Queue* kept = dead_letters_.find(session);
     if (kept == nullptr) return {};
     return {kept->letters.size(), kept->bytes, kept->dropped, kept->next};
+}
+
+DeadLetterCounts ShardState::dead_letter_counts(SessionId session) const {
+    return impl_->dead_letter_counts(session);
 }
 
 Status ShardState::read_dead_letters(

@@ -50,19 +50,30 @@ void ShardState::Impl::duplicate_delay(const Delay& body) {
 }
 
 void ShardState::Impl::on(const ReleaseDelayed& body) {
+    const auto is_due = [this](const DelayedKey& key) {
+        return key.due <= message_now() || mutated(RuleMutant::DelayedEarly);
+    };
+    const DelayedMessages::Entries& all = delayed_.all();
     for (uint32_t left = body.messages; left > 0 && outbox_.takes_delayed(); --left) {
-        if (delayed_.all().empty()) break;
-        const DelayedMessages::Entry first = *delayed_.all().begin();
-        if (first.key.due > message_now() && !mutated(RuleMutant::DelayedEarly)) break;
-        delayed_.take(first, *batch_);
-        OutboxEntry entry;
-        entry.body = first.key.body;
-        entry.bytes = first.bytes;
-        entry.delayed = true;
-        put_outbox({OutboxTargetKind::Topic, first.target, Incarnation()}, std::move(entry));
-        ++counters_.delayed_released;
+        if (all.empty() || !is_due(all.begin()->key)) break;
+        release_delayed(*all.begin());
+    }
+    for (const DelayedKey& key : body.keys) {
+        const auto found = all.find(key);
+        if (found != all.end() && is_due(key)) release_delayed(*found);
     }
     answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::release_delayed(DelayedMessages::Entry due) {
+    OutboxEntry entry;
+    entry.body = due.key.body;
+    entry.bytes = due.bytes;
+    entry.delayed = true;
+    entry.account = account_of(due.holder->first);
+    delayed_.take(due, *batch_);
+    put_outbox({OutboxTargetKind::Topic, due.target, Incarnation()}, std::move(entry));
+    ++counters_.delayed_released;
 }
 
 void ShardState::Impl::on(const CancelDelayed& body) {
@@ -80,9 +91,11 @@ const DelayedMessages& ShardState::delayed() const {
     return impl_->delayed_;
 }
 
-std::optional<ClusterTime> ShardState::next_delayed() const {
-    if (impl_->delayed_.all().empty()) return std::nullopt;
-    return impl_->deadline_of(impl_->delayed_.all().begin()->key.due);
+std::optional<ClusterTime> ShardState::next_delayed(DelayedKey after) const {
+    const DelayedMessages::Entries& all = impl_->delayed_.all();
+    const auto first = after == DelayedKey() ? all.begin() : all.upper_bound(after);
+    if (first == all.end()) return std::nullopt;
+    return impl_->deadline_of(first->key.due);
 }
 
 uint32_t ShardState::delayed_due(ClusterTime leader_now, uint32_t max) const {

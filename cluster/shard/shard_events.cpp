@@ -37,6 +37,7 @@ void ShardState::Impl::put_event(const Session& about, const EventMessage& event
     entry.bytes = static_cast<uint32_t>(record_.size());
     entry.qos = static_cast<uint8_t>(message.qos);
     entry.event = true;
+    entry.account = account_of(about);
     const ShardId owner = shard_of_topic(event.topic, identity_.layout);
     put_outbox({OutboxTargetKind::Topic, owner, Incarnation()}, std::move(entry));
 }

@@ -7,6 +7,7 @@
 #include "cluster/shard/shard_impl.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/origin.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
 namespace {
@@ -39,6 +40,16 @@ std::optional<QueueLimit> exceeded(const QueueLimits& limits, uint64_t messages,
     if (messages > limits.messages_max) return QueueLimit::Messages;
     if (bytes > limits.bytes_max) return QueueLimit::Bytes;
     return std::nullopt;
+}
+
+bool is_budget(QueueLimit limit) {
+    return limit != QueueLimit::Messages && limit != QueueLimit::Bytes;
+}
+
+// Returns the source of a message that was acknowledged before it came here, or null.
+const OutboxSource* owed_source(const EnqueueGroup& body) {
+    const bool owed = body.source && body.source->stream.target.kind != OutboxTargetKind::Publisher;
+    return owed ? &*body.source : nullptr;
 }
 
 }  // namespace
@@ -125,16 +136,96 @@ uint64_t ShardState::Impl::span_max(const QueueLimits& limits) const {
                     uint64_t{limits.messages_max} * 4 + options_.queue_span_slack);
 }
 
-bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult& result) {
+bool ShardState::Impl::never_drops(const SharedGroup& group) const {
+    const QueuePolicy policy = limits_of(group).policy;
+    return policy == QueuePolicy::Reject || (keeps_messages() && policy == QueuePolicy::Pace &&
+                                             group.declared && !group.declared->keeps_old_policy);
+}
+
+TopicHold ShardState::Impl::topics_of(const Session& session, std::string_view topic) const {
+    const QueueLimits limits = limits_of(session);
+    TopicHold hold{.partition = limits.partition, .partitions = limits.partitions};
+    bool no_local = true;
+    for (const auto& [filter, subscription] : session.durable->subscriptions) {
+        if (subscription.share != 0 || subscription.qos == mqtt::QoS::AtMostOnce ||
+            (!topic.empty() && !mqtt::filter_matches(filter, topic)))
+            continue;
+        hold.filters.emplace_back(filter);
+        no_local = no_local && subscription.no_local;
+    }
+    if (no_local) hold.except_publisher = session.publisher;
+    return hold;
+}
+
+// Whoever has a source is held back, which bounds what can still come. Wills and events have none,
+// so they may exceed the limits only by as much as an outbox holds.
+bool ShardState::Impl::has_reserve(const GroupQueue& queue, const OutboxSource& source) const {
+    return source.mark != OutboxMark::Sourceless ||
+           (queue.messages < (queue.cap != 0 ? queue.cap : queue.limits.messages_max) +
+                                 options_.outbox_entries_max &&
+            queue.bytes < queue.limits.bytes_max + options_.outbox_bytes_max);
+}
+
+bool ShardState::Impl::admit(Session& session, const EntryRecord& entry, const Incoming& incoming,
+                             EnqueueResult& result) {
+    const SessionQueue& queue = session.durable->queue;
+    if (queue.span() >= SessionQueue::kSpanMax)
+        return make_room(session, entry.bytes, incoming, result);
+    // The limits of its group have applied, and the member's window bounds such messages.
+    if (keeps_messages() && entry.share != 0 && entry.qos != mqtt::QoS::AtMostOnce) return true;
+    if (limits_of(session).policy != QueuePolicy::Reject)
+        return make_room(session, entry.bytes, incoming, result);
+    // A held message comes without `incoming`. It has been acknowledged: too late to reject it.
+    if (incoming.flat.empty()) return true;
+    if (!keeps_messages() && takes_output(incoming.view, queue_of(session), session.id, {}))
+        return true;
+    if (!keeps_messages() || incoming.owed == nullptr)
+        return make_room(session, entry.bytes, incoming, result);
+    GroupQueue after = queue_of(session);
+    if (!has_reserve(after, *incoming.owed)) {
+        turn_away(session, QueueLimit::Reserve, incoming, result);
+        return false;
+    }
+    ++after.messages;
+    after.bytes += entry.bytes;
+    if (after.full() && incoming.owed->mark != OutboxMark::Sourceless) {
+        actions_->crowded.push_back({.session = session.id,
+                                     .group = {},
+                                     .source = incoming.owed->stream.source,
+                                     .topics = topics_of(session, incoming.view.topic)});
+    }
+    return true;
+}
+
+void ShardState::Impl::refuse(QueueLimit limit, SessionId session, std::string name) {
+    RefusalReason reason = is_budget(limit) ? RefusalReason::QueueBudget : RefusalReason::QueueFull;
+    if (limit == QueueLimit::Outbox) reason = RefusalReason::OutboxFull;
+    counters_.dropped.refuse(reason, {LimitAction::Kind::Refused, limit, session, std::move(name)},
+                             actions_->limited);
+}
+
+void ShardState::Impl::turn_away(Session& session, QueueLimit limit, const Incoming& incoming,
+                                 EnqueueResult& result) {
+    const bool rejects = limits_of(session).policy == QueuePolicy::Reject;
+    ++(rejects ? result.rejected : result.dropped_full);
+    const bool told =
+        incoming.command || (rejects && incoming.owed == nullptr && !incoming.promoted);
+    if (!told) return (void)count_drop(session, limit);
+    refuse(limit, session.id);
+    // Earlier rules have stored a refusal as a drop of the session.
+    if (keeps_messages() || !options_.has(ShardRules::FlowControl)) return;
+    ++session.durable->flow.dropped;
+    sessions_.mark(session, SessionTable::kCursor);
+}
+
+bool ShardState::Impl::make_room(Session& session, uint64_t bytes, const Incoming& incoming,
+                                 EnqueueResult& result) {
     SessionQueue& queue = session.durable->queue;
     SessionFlow& flow = session.durable->flow;
-    const QueueLimits limits = limits_of(session);
+    QueueLimits limits = limits_of(session);
     const bool paces = limits.policy == QueuePolicy::Pace;
     const auto refuse = [&](QueueLimit limit) {
-        const bool rejects = limits.policy == QueuePolicy::Reject;
-        ++(rejects ? result.rejected : result.dropped_full);
-        count_drop(session, limit,
-                   rejects ? LimitAction::Kind::Refused : LimitAction::Kind::Dropped);
+        turn_away(session, limit, incoming, result);
         return false;
     };
 
@@ -151,6 +242,12 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
     if (flow.cap != 0 && queue.messages() <= flow.cap / 2) flow.cap = 0;
     if (flow.cap != 0 && queue.messages() >= flow.cap) return refuse(QueueLimit::Cap);
     if (bytes > limits.bytes_max) return refuse(QueueLimit::Bytes);
+    // A lowered limit stops the growth, and deletes no backlog.
+    if (keeps_messages() && limits.policy == QueuePolicy::DropOldest) {
+        limits.messages_max =
+            std::max(limits.messages_max, static_cast<uint32_t>(queue.messages()));
+        limits.bytes_max = std::max(limits.bytes_max, queue.bytes());
+    }
     // After a limit was lowered the span may exceed its new bound. That must not refuse the newest
     // message before the loop below has dropped the oldest.
     const bool limit_lowered = queue.messages() > limits.messages_max;
@@ -188,12 +285,15 @@ bool ShardState::Impl::takes_output(const mqtt::MessageView& message, const Grou
 ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes,
                                                         const EnqueueGroup& body) {
     const QueueLimits limits = limits_of(group);
-    if (group.cap != 0 && group.messages.size() <= group.cap / 2) {
+    // What a hung member holds takes as much of a budget as what waits.
+    const uint64_t held =
+        group.cap != 0 && keeps_messages() ? outbox_.of_group(group.name).entries : 0;
+    if (group.cap != 0 && group.messages.size() + held <= group.cap / 2) {
         group.cap = 0;
         groups_.mark(group);
     }
     const auto full = [&]() -> std::optional<QueueLimit> {
-        if (group.cap != 0 && group.messages.size() >= group.cap) return QueueLimit::Cap;
+        if (group.cap != 0 && group.messages.size() + held >= group.cap) return QueueLimit::Cap;
         return exceeded(limits, group.messages.size() + 1,
                         group.bytes > 0 ? group.bytes + bytes : 0);
     };
@@ -210,7 +310,8 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
         return GroupRoom::Dropped;
     }
     const bool may_drop =
-        policy == QueuePolicy::DropOldest || (body.drop_oldest && policy == QueuePolicy::Pace);
+        policy == QueuePolicy::DropOldest || (body.drop_oldest && policy == QueuePolicy::Pace &&
+                                              !(keeps_messages() && never_drops(group)));
     // The limits fall when a member leaves. The queue then keeps its length instead of shrinking.
     const uint64_t bytes_max = std::max(group.bytes, limits.bytes_max);
     uint32_t dropped = 0;
@@ -224,14 +325,39 @@ ShardState::Impl::GroupRoom ShardState::Impl::make_room(SharedGroup& group, uint
             groups_.take(group, oldest, drop(DropReason::QueueMessages, action), *batch_)->body);
     }
     if (dropped > 0) return GroupRoom::Made;
-    action.kind = LimitAction::Kind::Refused;
-    drop(DropReason::Refused, std::move(action));
-    return GroupRoom::Refused;
+    if (keeps_messages() && policy == QueuePolicy::DropOldest) {
+        drop(DropReason::QueueBudget, std::move(action));  // Its members hold all that it may have.
+        return GroupRoom::Dropped;
+    }
+    return overflow(group, *limit, body);
+}
+
+ShardState::Impl::GroupRoom ShardState::Impl::overflow(const SharedGroup& group, QueueLimit limit,
+                                                       const EnqueueGroup& body) {
+    const OutboxSource* const owed = owed_source(body);
+    if (owed == nullptr) {
+        refuse(limit, {}, share_filter_of(group.name));
+        return GroupRoom::Refused;
+    }
+    if (!keeps_messages() || !has_reserve(queue_of(group), *owed)) {
+        drop(DropReason::Refused, {LimitAction::Kind::Dropped,
+                                   keeps_messages() ? QueueLimit::Reserve : limit,
+                                   {},
+                                   share_filter_of(group.name)});
+        return GroupRoom::Refused;
+    }
+    if (owed->mark == OutboxMark::Sourceless) return GroupRoom::Made;
+    actions_->crowded.push_back(
+        {.session = {},
+         .group = group.name,
+         .source = owed->stream.source,
+         .topics = TopicHold{.filters = {group.name.substr(group.name.find('/') + 1)}}});
+    return GroupRoom::Made;
 }
 
 void ShardState::Impl::on(const TrimGroup& body) {
     SharedGroup* group = groups_.find(body.group);
-    if (group == nullptr || group->cap == 0 || limits_of(*group).policy == QueuePolicy::Reject)
+    if (group == nullptr || group->cap == 0 || never_drops(*group))
         return answer(AnswerCode::NotFound);
     const LimitAction action{
         LimitAction::Kind::Dropped, QueueLimit::Cap, {}, share_filter_of(group->name)};
@@ -247,20 +373,24 @@ bool ShardState::Impl::drop_oldest(Session& session, QueueLimit limit, MessageNu
     SessionQueue& queue = session.durable->queue;
     const auto oldest = queue.oldest_droppable();
     if (!oldest || *oldest >= before) return false;
-    settle(session, *oldest, count_drop(session, limit, LimitAction::Kind::Dropped));
+    if (belongs_to_group(*queue.find(*oldest))) {
+        return_entry(session, *oldest, false);
+    } else {
+        settle(session, *oldest, count_drop(session, limit));
+    }
     holds_.dropped(session.id, *oldest, *batch_);
     queue.advance();
     return true;
 }
 
-Ending ShardState::Impl::count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind) {
-    const bool by_budget = limit != QueueLimit::Messages && limit != QueueLimit::Bytes;
+Ending ShardState::Impl::count_drop(Session& session, QueueLimit limit) {
     if (options_.has(ShardRules::FlowControl)) {
         ++session.durable->flow.dropped;
         sessions_.mark(session, SessionTable::kCursor);
     }
-    return drop(by_budget ? DropReason::QueueBudget : DropReason::QueueMessages,
-                {kind, limit, session.id, {}, 1});
+    DropReason reason = is_budget(limit) ? DropReason::QueueBudget : DropReason::QueueMessages;
+    if (limit == QueueLimit::Reserve) reason = DropReason::Refused;
+    return drop(reason, {LimitAction::Kind::Dropped, limit, session.id, {}, 1});
 }
 
 void ShardState::Impl::evict(Session& session, QueueLimit limit) {
@@ -417,9 +547,18 @@ std::optional<QueueStatus> ShardState::queue_status(SessionId id) const {
 }
 
 bool ShardState::is_crowded(const CrowdedQueue& queue) const {
-    if (!queue.group.empty()) return crowded(group_queue(queue.group));
-    const Session* found = impl_->sessions_.find(queue.session);
-    return found != nullptr && found->durable && crowded(impl_->queue_of(*found));
+    const Session* session = queue.group.empty() ? impl_->sessions_.find(queue.session) : nullptr;
+    if (queue.group.empty() && (session == nullptr || !session->durable)) return false;
+    const GroupQueue found =
+        session != nullptr ? impl_->queue_of(*session) : group_queue(queue.group);
+    if (!queue.topics) return crowded(found);
+    const bool paces = session == nullptr && found.limits.policy == QueuePolicy::Pace;
+    return found.full() && (paces || found.limits.policy == QueuePolicy::Reject);
+}
+
+TopicHold ShardState::topics_of(SessionId id) const {
+    const Session* found = impl_->sessions_.find(id);
+    return found != nullptr && found->durable ? impl_->topics_of(*found) : TopicHold();
 }
 
 ShardState::GroupQueue ShardState::Impl::queue_of(const Session& session) const {
@@ -479,6 +618,10 @@ ShardState::GroupQueue ShardState::Impl::queue_of(const SharedGroup& group) cons
     queue.role = role_of(group);
     queue.has_rules = group.terms.limits.has_value();
     queue.declared = group.declared ? &*group.declared : nullptr;
+    queue.never_drops = never_drops(group);
+    const Outbox::Usage held = outbox_.of_group(group.name);
+    queue.held = held.entries;
+    queue.held_bytes = held.bytes;
     if (group.messages.empty()) return queue;
     queue.last = group.messages.rbegin()->first;
     queue.first = group.messages.begin()->first;

@@ -60,6 +60,7 @@ void ShardState::Impl::put_output(const Session& session, std::string_view flat)
     entry.bytes = mqtt::counted_size(flat);
     entry.expires_at = expiry_of(message.message_expiry_s);
     entry.qos = static_cast<uint8_t>(message.qos);
+    entry.account = account_of(session);
     if (message.retain) entry.awaited = await_key(session.publisher, false);
     const ShardId owner = shard_of_topic(message.topic, identity_.layout);
     put_outbox({OutboxTargetKind::Topic, owner, Incarnation()}, std::move(entry));

@@ -88,6 +88,8 @@ class ShardState::Impl {
     MessageClock clock_;
     uint64_t expected_downtime_ms_ = 0;  // for reads only
 
+    [[nodiscard]] bool keeps_messages() const { return options_.has(ShardRules::KeptMessages); }
+
     // What the expiry of a message is compared with: when applying, and in a leader's reads.
     [[nodiscard]] ClusterTime message_now() const {
         return ClusterTime(now_.value() + clock_.downtime_ms);
@@ -115,9 +117,17 @@ class ShardState::Impl {
     [[nodiscard]] QueueStatus status_of(const Session& session) const;
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
     [[nodiscard]] static MemberTerms terms_of(const Session& session);
+    [[nodiscard]] bool never_drops(const SharedGroup& group) const;
+    // With a topic, only a subscription that matches it is named.
+    [[nodiscard]] TopicHold topics_of(const Session& session, std::string_view topic = {}) const;
 
-    // In shard_holdings.cpp. Returns the steps that it has taken.
+    // In shard_holdings.cpp. Those that return a number return the steps that they have taken.
+    [[nodiscard]] static Account account_of(const Session& session);
+    [[nodiscard]] static Account account_of(const DelayedHolder& holder);
+    [[nodiscard]] Account account_of_group(std::string_view name) const;
     std::size_t add_holdings(const Session& session, std::vector<Holding>& out) const;
+    void add_holdings(const SharedGroup& group, std::vector<Holding>& out) const;
+    std::size_t add_untrimmed_holdings(std::vector<Holding>& out) const;
 
     // In shard_events.cpp.
     [[nodiscard]] bool has_room_for_events() const;
@@ -162,6 +172,8 @@ class ShardState::Impl {
         std::span<const SessionId> sleepers{};
         bool replayed = false;
         mqtt::Sighting* sighting = nullptr;  // of a traced message
+        const OutboxSource* owed = nullptr;  // It comes from an outbox, so it was acknowledged.
+        bool command = false;                // Its caller is told if it is not queued.
     };
 
     // How a connection ends.
@@ -179,6 +191,7 @@ class ShardState::Impl {
     Ending drop(DropReason reason, LimitAction what) {
         return counters_.dropped.drop(reason, std::move(what), actions_->limited);
     }
+    void refuse(QueueLimit limit, SessionId session, std::string name = {});
     void drop_if_refused(const CommandBody& body);
     void answer_attach(const WaitingAttach& asked, AnswerCode code, const AttachResult& result);
     [[nodiscard]] bool refuse_unless_applicable(const CommandHeader& header,
@@ -253,12 +266,18 @@ class ShardState::Impl {
 
     // In shard_queues.cpp.
     void set_terms(SharedGroup& group, const std::optional<QueueTerms>& terms);
-    // True: the message has used up its attempts, and is on its way to the dead letters.
-    [[nodiscard]] bool becomes_dead_letter(const SharedGroup& group, mqtt::MessageView message);
+    void begin_keeping_queues();
+    // True: a worker has refused the message, or it has used up its attempts. It is then on its way
+    // to the dead letters.
+    [[nodiscard]] bool becomes_dead_letter(const SharedGroup& group, mqtt::MessageView message,
+                                           OutboxMark mark);
     void trim_dead_letters(SharedGroup& group);
     // They go to the homes of their groups, with one more attempt each.
     void return_unacknowledged(std::vector<OutboxEntry> entries);
     void recall_unacknowledged(Session& session, std::string_view filter);
+
+    // In shard_delayed.cpp.
+    void release_delayed(DelayedMessages::Entry due);
 
     // In shard_commands.cpp.
     [[nodiscard]] static bool takes_commands(const Session* session, const SendCommand& body);
@@ -345,7 +364,7 @@ class ShardState::Impl {
     void add_selectors();
     // Tells the session's groups its terms.
     void renew_memberships(const Session& session);
-    void set_queue_limits(Session& session, const std::optional<QueueLimits>& limits);
+    void set_queue_limits(Session& session, std::optional<QueueLimits> limits);
     void group_changed(SharedGroup& group);
 
     // In shard_replay.cpp.
@@ -392,23 +411,39 @@ class ShardState::Impl {
     // Entries that came by shared subscriptions go back (share 0: all of them), of QoS 2 those that
     // no connection can have been sent.
     void return_shared(Session& session, uint16_t share);
-    // `denied`: the session may not read it.
-    void return_entry(Session& session, MessageNumber number, bool denied);
+    // `denied`: the session is not to get it again.
+    void return_entry(Session& session, MessageNumber number, bool denied,
+                      OutboxMark mark = OutboxMark::None);
+    // Whether a message that the session does not deliver goes back to its group.
+    [[nodiscard]] bool belongs_to_group(const QueuedMessage& entry) const {
+        return keeps_messages() && entry.share != 0 && entry.qos != mqtt::QoS::AtMostOnce;
+    }
 
     // In shard_flow.cpp.
     [[nodiscard]] uint64_t span_max(const QueueLimits& limits) const;
     // False: the message is not to be queued, which is counted.
-    [[nodiscard]] bool make_room(Session& session, uint64_t bytes, EnqueueResult& result);
+    [[nodiscard]] bool admit(Session& session, const EntryRecord& entry, const Incoming& incoming,
+                             EnqueueResult& result);
+    [[nodiscard]] bool make_room(Session& session, uint64_t bytes, const Incoming& incoming,
+                                 EnqueueResult& result);
+    // Counts a message that the session's queue does not take, as a refusal or as a drop.
+    void turn_away(Session& session, QueueLimit limit, const Incoming& incoming,
+                   EnqueueResult& result);
     enum class GroupRoom : uint8_t { Made, Dropped, Refused };  // the last two: the new message
     [[nodiscard]] GroupRoom make_room(SharedGroup& group, uint64_t bytes, const EnqueueGroup& body);
-    // Whether a `reject` queue takes the message beyond its limits, and holds its rule back
-    // instead.
+    // For a new message that the group's queue has no room for.
+    [[nodiscard]] GroupRoom overflow(const SharedGroup& group, QueueLimit limit,
+                                     const EnqueueGroup& body);
+    // Whether a full queue has the room that it gives to what was acknowledged before.
+    [[nodiscard]] bool has_reserve(const GroupQueue& queue, const OutboxSource& source) const;
+    // Below ShardRules::KeptMessages: whether a `reject` queue takes the message beyond its limits,
+    // and holds its rule back instead.
     [[nodiscard]] bool takes_output(const mqtt::MessageView& message, const GroupQueue& queue,
                                     SessionId session, std::string_view group);
     // False when nothing below `before` may be dropped.
     [[nodiscard]] bool drop_oldest(Session& session, QueueLimit limit,
                                    MessageNumber before = MessageNumber(UINT64_MAX));
-    Ending count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind);
+    Ending count_drop(Session& session, QueueLimit limit);
     void evict(Session& session, QueueLimit limit);
     // Brings the queue of an evicted session down to its limits, `steps` messages at most.
     void trim_evicted(Session& session, uint64_t steps);
@@ -448,6 +483,9 @@ class ShardState::Impl {
     void put_picked(const SharedGroup& group, const GroupMessage& message,
                     const Destination& member);
     void return_to_group(std::string_view share_filter, OutboxEntry entry);
+    // Queues a message that the group has admitted, or hands it to the member that was picked.
+    void take_into_group(SharedGroup& group, const EnqueueGroup& body,
+                         const mqtt::MessageView& view);
     void push_group(SharedGroup& group, const GroupMessage& message);
     // An entry that its member did not take; it was admitted before, so no limit applies.
     void return_to_queue(const OutboxEntry& entry);

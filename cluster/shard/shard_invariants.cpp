@@ -16,7 +16,7 @@ namespace quorate::cluster {
 
 class ShardInvariants {
   public:
-    explicit ShardInvariants(const ShardState& state) : shard_(*state.impl_) {}
+    explicit ShardInvariants(const ShardState& state) : state_(state), shard_(*state.impl_) {}
 
     Status check() {
         references_.reserve(shard_.queued_messages_ + shard_.bodies_.size());
@@ -36,6 +36,7 @@ class ShardInvariants {
         // These two need what all the others have gathered.
         check_bodies();
         check_timers();
+        if (status_.ok()) check_accounts();
         return status_;
     }
 
@@ -442,6 +443,7 @@ class ShardInvariants {
                         (found.*part).bytes == (outbox.*part).bytes,
                     "it is miscounted");
         }
+        require(found.by_group_ == outbox.by_group_, "the entries of a group are miscounted");
         require(found.awaited_ == outbox.awaited_, "the awaited entries are not those it lists");
     }
 
@@ -602,6 +604,32 @@ class ShardInvariants {
         require(bytes == store.bytes(), "their bytes are miscounted");
     }
 
+    // What no account answers for would be taken from those that a budget does know (G17).
+    void check_accounts() {
+        about("accounts");
+        std::vector<Holding> all;
+        for (HoldingCursor cursor; !cursor.done;)
+            state_.holdings(cursor, SIZE_MAX / 2, all);
+        QueueUsage sum;
+        // Each holding is rounded, and the open commands are spread evenly.
+        QueueUsage slack{.disk = 2 * all.size(), .index = 2 * all.size() + shard_.commands_.size()};
+        for (const Holding& each : all) {
+            sum.disk += each.disk;
+            sum.index += each.index;
+            if (!each.sampled) continue;
+            slack.disk += std::max(each.disk, each.bytes);
+            slack.index += each.messages * QueueUsage::kBodyIndexBytes;
+        }
+        const QueueUsage used = state_.usage();
+        const auto near = [](uint64_t one, uint64_t other, uint64_t distance) {
+            return std::max(one, other) - std::min(one, other) <= distance;
+        };
+        require(near(sum.disk, used.disk, slack.disk),
+                "they do not add up to the disk budget's use");
+        require(near(sum.index, used.index, slack.index),
+                "they do not add up to the index budget's use");
+    }
+
     void check_timers() {
         about("timers");
         std::ranges::sort(timers_);
@@ -610,6 +638,7 @@ class ShardInvariants {
                 "they are not those that sessions and groups have set");
     }
 
+    const ShardState& state_;
     const ShardState::Impl& shard_;
     Status status_;
     std::string_view kind_;

@@ -54,9 +54,16 @@ void ShardState::Impl::on(const Enqueue& body) {
     }
     EnqueueResult repeat;
     repeat.repeat = true;
+    const bool awaited =
+        body.source && body.source->stream.target.kind == OutboxTargetKind::Publisher;
+    // If the refusal is lost with a leader, the publisher's repeat must not be acknowledged.
+    const auto refused = [] { return RepeatFilters::place_of("/"); };  // No group has that name.
+    if (awaited && repeats_.taken(*body.source, refused()) && !repeats_.settled(*body.source))
+        repeat.rejected = 1;
     if (!take_from_outbox(body.source, repeat)) return;
     Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted,
                       body.sleepers};
+    if (body.source && !awaited) incoming.owed = &*body.source;
     // A member's copy is not reported: its group has been.
     if (mqtt::is_traced(*view) && !body.only) [[unlikely]] {
         incoming.sighting = &actions_->sightings.emplace_back(
@@ -74,6 +81,8 @@ void ShardState::Impl::on(const Enqueue& body) {
     }
     deliver(incoming, result);
     if (result.rejected > 0) producers_.note_refused(*header_);
+    if (result.rejected > 0 && awaited && keeps_messages())
+        (void)repeats_.take(*body.source, refused());
     answer(AnswerCode::Applied, result);
 }
 
@@ -267,11 +276,7 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     const uint32_t bytes = entry.bytes;
     const BodyId body = entry.body;
     const QueueLimits limits = limits_of(session);
-    // A held message comes without `incoming`. It has been acknowledged: too late to reject it.
-    const bool accepted =
-        limits.policy == QueuePolicy::Reject && queue.span() < SessionQueue::kSpanMax &&
-        (incoming.flat.empty() || takes_output(incoming.view, queue_of(session), session.id, {}));
-    if (!accepted && !make_room(session, bytes, result)) return {};
+    if (!admit(session, entry, incoming, result)) return {};
     record_.clear();
     RecordWriter out(record_);
     write_entry_head(out, entry);
@@ -388,6 +393,7 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
         case AckKind::PubrecError:
             // Of QoS 1 it is a PUBACK with a failure: done as well.
             if (!open) return false;
+            lost = DropReason::Rejected;
             break;
         case AckKind::Pubcomp:
             if (!exactly_once || open) return false;
@@ -406,8 +412,12 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
             break;
     }
     if (!lost) {
-        settle(session, item.number,
-               item.kind == AckKind::PubrecError ? Ending::rejected() : Ending::delivered());
+        settle(session, item.number, Ending::delivered());
+    } else if ((lost == DropReason::Rejected || lost == DropReason::TooLarge) &&
+               belongs_to_group(*entry)) {
+        // Only the group's home knows whether it is a declared queue, which keeps such a message.
+        return_entry(session, item.number, true,
+                     lost == DropReason::Rejected ? OutboxMark::Rejected : OutboxMark::TooLarge);
     } else if (lost == DropReason::Denied && entry->share != 0 &&
                entry->qos != mqtt::QoS::AtMostOnce && options_.has(ShardRules::LayoutBounds)) {
         return_entry(session, item.number, true);
@@ -484,13 +494,15 @@ void ShardState::Impl::return_shared(Session& session, uint16_t share) {
     durable.queue.advance();
 }
 
-void ShardState::Impl::return_entry(Session& session, MessageNumber number, bool denied) {
+void ShardState::Impl::return_entry(Session& session, MessageNumber number, bool denied,
+                                    OutboxMark mark) {
     const QueuedMessage message = take_entry(session, number, Ending::moved());
     OutboxEntry entry;
     entry.body = message.body;
     entry.bytes = message.bytes;
     entry.expires_at = message.expires_at;
     entry.qos = static_cast<uint8_t>(message.qos);
+    entry.mark = mark;
     if (denied) entry.member = Destination::to_session(identity_.shard, session.id);
     return_to_group(session.durable->shares.at(message.share), std::move(entry));
 }

@@ -63,8 +63,7 @@ void ShardState::Impl::on(const OutboxPut& body) {
     if (outbox_.full(mqtt::counted_size(body.message)) ||
         received.size() >= options_.received_ids_max) {
         result.code = mqtt::ReasonCode::QuotaExceeded;
-        actions_->limited.push_back(
-            {LimitAction::Kind::Refused, QueueLimit::Outbox, session->id, {}, 1});
+        refuse(QueueLimit::Outbox, session->id);
         answer(AnswerCode::LimitExceeded, result);
         return;
     }
@@ -76,6 +75,7 @@ void ShardState::Impl::on(const OutboxPut& body) {
     entry.bytes = mqtt::counted_size(body.message);
     entry.expires_at = expiry_of(view->message_expiry_s);
     entry.qos = static_cast<uint8_t>(view->qos);
+    entry.account = account_of(*session);
     if (view->retain) entry.awaited = await_key(session->publisher, false);
     const ShardId shard = shard_of_topic(view->topic, identity_.layout);
     put_outbox({OutboxTargetKind::Topic, shard, Incarnation()}, std::move(entry));
@@ -201,9 +201,10 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     repeat.repeat = true;
     const uint64_t bytes = mqtt::counted_size(body.message);
     // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
-    const bool needs_room = !returned && !(body.source && repeats_.taken(*body.source, place));
-    const bool limited =
-        needs_room && !(body.source && takes_output(*view, queue_of(*group), {}, group->name));
+    const bool needs_room =
+        !returned && !body.admitted && !(body.source && repeats_.taken(*body.source, place));
+    const bool limited = needs_room && !(body.source && !keeps_messages() &&
+                                         takes_output(*view, queue_of(*group), {}, group->name));
     const GroupRoom room = limited ? make_room(*group, bytes, body) : GroupRoom::Made;
     if (room == GroupRoom::Refused) {
         answer(AnswerCode::LimitExceeded, result);
@@ -211,33 +212,43 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     }
     if (!take_from_outbox(body.source, repeat, place)) return;
     if (room == GroupRoom::Dropped) return answer(AnswerCode::Applied, repeat);
-    if (group == nullptr) {
-        drop(DropReason::SessionEnded, discarded(share_filter_of(body.group)));
-        answer(AnswerCode::Applied, repeat);
-        return;
-    }
-    if (group->declared && becomes_dead_letter(*group, *view))
+    const OutboxMark mark = body.source ? body.source->mark : OutboxMark::None;
+    // MQTT forbids giving a refused message to another member of an ordinary group [MQTT-4.8.2-6].
+    const bool given_up = mark == OutboxMark::Rejected || mark == OutboxMark::TooLarge;
+    if (group == nullptr || (given_up && !group->declared)) {
+        const DropReason why =
+            mark == OutboxMark::Rejected ? DropReason::Rejected : DropReason::TooLarge;
+        drop(given_up ? why : DropReason::SessionEnded, discarded(share_filter_of(body.group)));
         return answer(AnswerCode::Applied, repeat);
-    result.queued = true;
-    const GroupMessage message{bodies_.add(body.message, *batch_), static_cast<uint32_t>(bytes),
-                               expiry_of(lifetime_in(*group, *view)),
-                               static_cast<uint8_t>(view->qos)};
-    // An earlier pick may have found no room (G15).
-    const bool overtakes = options_.has(ShardRules::LayoutBounds) && !group->messages.empty();
-    const bool picked = body.member && !overtakes && group->find(*body.member) != nullptr;
-    const auto local = picked ? local_member(*group, *body.member) : std::nullopt;
-    if (local && has_window(*local->session) && group->messages.empty()) {
-        result.delivered = true;
-        queue_picked(*local, message, view->retain);
-    } else if (picked && !local && outbox_.takes_pick(*body.member, bytes)) {
-        put_picked(*group, message, *body.member);
-    } else {
-        result.number = group->next;
-        push_group(*group, message);
     }
-    if (group->declared && group->declared->dead_letters) trim_dead_letters(*group);
+    if (group->declared && becomes_dead_letter(*group, *view, mark))
+        return answer(AnswerCode::Applied, repeat);
+    take_into_group(*group, body, *view);
+}
+
+void ShardState::Impl::take_into_group(SharedGroup& group, const EnqueueGroup& body,
+                                       const mqtt::MessageView& view) {
+    EnqueueGroupResult result;
+    result.queued = true;
+    const uint32_t bytes = mqtt::counted_size(body.message);
+    const GroupMessage message{bodies_.add(body.message, *batch_), bytes,
+                               expiry_of(lifetime_in(group, view)), static_cast<uint8_t>(view.qos)};
+    // An earlier pick may have found no room (G15).
+    const bool overtakes = options_.has(ShardRules::LayoutBounds) && !group.messages.empty();
+    const bool picked = body.member && !overtakes && group.find(*body.member) != nullptr;
+    const auto local = picked ? local_member(group, *body.member) : std::nullopt;
+    if (local && has_window(*local->session) && group.messages.empty()) {
+        result.delivered = true;
+        queue_picked(*local, message, view.retain);
+    } else if (picked && !local && outbox_.takes_pick(*body.member, bytes)) {
+        put_picked(group, message, *body.member);
+    } else {
+        result.number = group.next;
+        push_group(group, message);
+    }
+    if (group.declared && group.declared->dead_letters) trim_dead_letters(group);
     // Parts would go on filling the home, where only owners meet its limits.
-    if (denied && queue_of(*group).beyond_half() > 0) set_parts(*group, {});
+    if (!Denials(view).empty() && queue_of(group).beyond_half() > 0) set_parts(group, {});
     answer(AnswerCode::Applied, result);
 }
 
@@ -331,6 +342,7 @@ void ShardState::Impl::put_picked(const SharedGroup& group, const GroupMessage& 
     entry.qos = message.qos;
     entry.group = group.name;
     entry.member = member;
+    if (group.terms.limits && group.terms.limits->total_bytes != 0) ++metered_;
     OutboxTarget target;
     if (member.kind == DestinationKind::Session) {
         target = {OutboxTargetKind::Session, member.shard, Incarnation()};
@@ -354,7 +366,12 @@ void ShardState::Impl::on(const OutboxReturn& body) {
             return_direct(std::move(*entry), body.cause);
         } else if (body.cause == ReturnCause::Unacknowledged) {
             unacknowledged.push_back(std::move(*entry));
-        } else if (body.cause == ReturnCause::Denied) {
+        } else if (body.cause == ReturnCause::Denied ||
+                   (body.cause != ReturnCause::Unsent && keeps_messages())) {
+            if (body.cause != ReturnCause::Denied) {
+                entry->mark = body.cause == ReturnCause::Rejected ? OutboxMark::Rejected
+                                                                  : OutboxMark::TooLarge;
+            }
             entry->granted.reset();
             return_to_group(share_filter_of(entry->group), *entry);
         } else {

@@ -24,6 +24,9 @@ void ShardState::Impl::on(const DeclareQueue& body) {
     if (!is_home_of(identity_, body.group)) return answer(AnswerCode::Malformed);
     if (!body.terms && groups_.find(body.group) == nullptr) return answer(AnswerCode::NotFound);
     SharedGroup& group = groups_.get(body.group);
+    if (!body.terms && body.only_if_empty &&
+        (!group.messages.empty() || outbox_.of_group(group.name).entries > 0))
+        return answer(AnswerCode::LimitExceeded);
     set_terms(group, body.terms);
     // A member of QoS 0 would lose whatever it is given.
     if (body.terms)
@@ -40,15 +43,38 @@ void ShardState::Impl::on(const DeclareQueue& body) {
 }
 
 void ShardState::Impl::set_terms(SharedGroup& group, const std::optional<QueueTerms>& terms) {
-    if (group.declared && !terms) drop_group_messages(group, DropReason::Purged);
+    // A part does not learn why its queue has ended, so its members get what it has.
+    if (group.declared && !terms && !(group.is_part() && keeps_messages()))
+        drop_group_messages(group, DropReason::Purged);
+    const bool kept = group.declared && group.declared->keeps_old_policy && terms &&
+                      !terms->chosen && terms->limits.policy == QueuePolicy::Pace;
     group.declared = terms;
+    if (kept) group.declared->keeps_old_policy = true;
     groups_.mark(group);
 }
 
+// An upgrade must stop no publisher, so a queue that would soon refuse goes on dropping.
+void ShardState::Impl::begin_keeping_queues() {
+    for (const auto& [name, each] : groups_.all()) {
+        if (!each.declared || each.is_part()) continue;
+        SharedGroup& group = *groups_.find(name);
+        QueueLimits& limits = group.declared->limits;
+        // Dead letters had DropOldest, whatever their queue's policy was.
+        if (group.declared->dead_letters) limits.policy = QueuePolicy::Pace;
+        group.declared->keeps_old_policy = limits.policy == QueuePolicy::Pace &&
+                                           (group.messages.size() > limits.messages_max / 2 ||
+                                            group.bytes > limits.bytes_max / 2 || group.cap != 0);
+        groups_.mark(group);
+        actions_->group_messages.push_back(name);
+    }
+}
+
 // The dead letter starts without its count, so that a redrive gives it all its attempts again.
-bool ShardState::Impl::becomes_dead_letter(const SharedGroup& group, mqtt::MessageView message) {
+bool ShardState::Impl::becomes_dead_letter(const SharedGroup& group, mqtt::MessageView message,
+                                           OutboxMark mark) {
     const uint32_t most = group.declared->deliveries_max;
-    if (most == 0 || Denials::attempts_of(message) < most) return false;
+    const bool refused = mark == OutboxMark::Rejected && !group.declared->dead_letters;
+    if (!refused && (most == 0 || Denials::attempts_of(message) < most)) return false;
     message.author = {};
     std::string flat;
     mqtt::encode_message(flat, message);
@@ -62,9 +88,17 @@ bool ShardState::Impl::becomes_dead_letter(const SharedGroup& group, mqtt::Messa
     return true;
 }
 
-// Dead letters come from an outbox and cannot be refused, so the oldest are dropped afterwards.
+// Dead letters come from an outbox and cannot be refused, so a drop policy acts afterwards.
 void ShardState::Impl::trim_dead_letters(SharedGroup& group) {
-    const QueueLimits limits = limits_of(group);
+    if (keeps_messages() && never_drops(group)) return;
+    QueueLimits limits = limits_of(group);
+    // A lowered limit stops the growth, and deletes no backlog.
+    if (keeps_messages() && !group.messages.empty()) {
+        limits.messages_max =
+            std::max(limits.messages_max, static_cast<uint32_t>(group.messages.size() - 1));
+        limits.bytes_max =
+            std::max(limits.bytes_max, group.bytes - group.messages.rbegin()->second.bytes);
+    }
     for (uint32_t step = 0; step < TrimQueue::kStep && group.messages.size() > 1; ++step) {
         if (group.messages.size() <= limits.messages_max && group.bytes <= limits.bytes_max) return;
         drop_from_group(group, group.messages.begin()->first, DropReason::QueueMessages);
@@ -145,7 +179,8 @@ void ShardState::add_declared_backlogs(std::map<std::string, uint64_t>& sums) co
 std::map<std::string, QueueTerms> ShardState::declared_queues() const {
     std::map<std::string, QueueTerms> found;
     for (const auto& [name, group] : impl_->groups_.all()) {
-        if (group.declared && !group.is_part()) found.emplace(name, *group.declared);
+        if (!group.declared || group.is_part()) continue;
+        found.emplace(name, *group.declared).first->second.keeps_old_policy = false;
     }
     return found;
 }

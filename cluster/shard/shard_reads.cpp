@@ -210,28 +210,33 @@ MessageNumber ShardState::group_page_before(std::string_view name, MessageNumber
     return page.begin;
 }
 
+bool ShardState::is_new(const CommandHeader& header) const {
+    return header.lane.lane_class == LaneClass::Leader ||
+           header.number >= impl_->producers_.expected(header.lane);
+}
+
 bool ShardState::may_refuse(const Command& command) const {
     // Its number was consumed: it changes nothing, and its refusal would contradict its answer.
-    const Lane& lane = command.header.lane;
-    const bool own = lane.lane_class == LaneClass::Leader;
-    if (!own && command.header.number < impl_->producers_.expected(lane)) return false;
+    if (!is_new(command.header)) return false;
+    const bool own = command.header.lane.lane_class == LaneClass::Leader;
     const CommandBody& body = command.body;
     // Hand-overs of an outbox and replays were accepted elsewhere. A loop's QoS 2 has a source
     // too, but its publisher still waits.
-    const auto is_new = [this](const std::optional<OutboxSource>& source,
-                               RepeatFilters::Place place) {
+    const auto is_awaited = [this](const std::optional<OutboxSource>& source,
+                                   RepeatFilters::Place place) {
         return !source || (source->stream.target.kind == OutboxTargetKind::Publisher &&
                            !impl_->repeats_.taken(*source, place));
     };
     if (const auto* enqueue = std::get_if<Enqueue>(&body)) {
         return own ? enqueue->promoted
-                   : is_new(enqueue->source, RepeatFilters::kSessions) && !enqueue->only;
+                   : is_awaited(enqueue->source, RepeatFilters::kSessions) && !enqueue->only;
     }
     if (std::holds_alternative<Requeue>(body)) return true;
     if (const auto* forward = std::get_if<Forward>(&body)) return !forward->outputs.empty();
     if (own && !std::holds_alternative<EnqueueGroup>(body)) return false;
     if (const auto* enqueue = std::get_if<EnqueueGroup>(&body))
-        return is_new(enqueue->source, RepeatFilters::place_of(enqueue->group));
+        return !enqueue->admitted &&
+               is_awaited(enqueue->source, RepeatFilters::place_of(enqueue->group));
     // Who is owed something must be able to take it; Session Expiry 0 leaves with its connection.
     if (const auto* attach = std::get_if<Attach>(&body)) {
         return attach->session_expiry_s != 0 && !session(attach->client_id);
@@ -543,6 +548,8 @@ Status ShardState::outbox_window(const OutboxTarget& target, OutboxNumber after,
         }
         OutboxEntryView view;
         view.source = std::move(source);
+        const bool sourceless = (entry.event || entry.is_will()) && impl_->keeps_messages();
+        view.source.mark = sourceless ? OutboxMark::Sourceless : entry.mark;
         view.message = *message;
         view.delayed = entry.delayed;
         view.attempted = entry.attempted;

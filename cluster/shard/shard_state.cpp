@@ -25,6 +25,7 @@ void Actions::clear() {
     routes_repeated = false;
     crowded.clear();
     rule_holds.clear();
+    letters_over_budget.clear();
     new_messages.clear();
     ended.clear();
     went_offline.clear();
@@ -349,6 +350,8 @@ void ShardState::Impl::on(const SetLimits& body) {
         body.limits.has(ShardRules::RouteSelectors) && !options_.has(ShardRules::RouteSelectors);
     const bool terms_begin =
         body.limits.has(ShardRules::Isolation) && !options_.has(ShardRules::Isolation);
+    if (body.limits.has(ShardRules::KeptMessages) && !options_.has(ShardRules::KeptMessages))
+        begin_keeping_queues();
     obey(body.limits);
     if (terms_begin)
         sessions_.for_each([this](const Session& each) {

@@ -411,6 +411,8 @@ class ShardState {
     [[nodiscard]] bool will_unfinished(SessionId session) const;
     // hash64 of the topics of those wills. Empty when there are too many or one cannot be read.
     [[nodiscard]] std::vector<uint64_t> unfinished_will_topics(uint64_t publisher) const;
+    // Whether the command would be applied now, and not answered as a duplicate.
+    [[nodiscard]] bool is_new(const CommandHeader& header) const;
     // Whether the client behind a command may be told that there is no room. What frees, what was
     // accepted before and what a client needs to come back for what it is owed is never refused.
     [[nodiscard]] bool may_refuse(const Command& command) const;
@@ -457,10 +459,12 @@ class ShardState {
     // groups it has looked at.
     std::size_t holdings(HoldingCursor& cursor, std::size_t steps_max,
                          std::vector<Holding>& out) const;
-    // Whether it is still a `reject` queue that is capped or more than half full.
+    // Whether the queue still has to hold that source back.
     [[nodiscard]] bool is_crowded(const CrowdedQueue& queue) const;
     // The number below which a queue has to be dropped to leave at most `keep` messages.
     [[nodiscard]] MessageNumber trim_point(SessionId session, uint64_t keep) const;
+    // Describes what the session's queue gets by its subscriptions that are not shared.
+    [[nodiscard]] TopicHold topics_of(SessionId session) const;
     // The "$share/..." filters of a session. Views live until the next apply().
     [[nodiscard]] std::vector<std::string_view> shared_filters(SessionId session) const;
     // Messages of its queue that a purge would drop now.
@@ -489,6 +493,7 @@ class ShardState {
     [[nodiscard]] std::vector<SessionId> subscribers(std::string_view topic) const;
 
     // Dead letters.
+    [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
     // By number from `from` on, until `visit` answers false.
     [[nodiscard]] Status read_dead_letters(
         SessionId session, uint64_t from,
@@ -529,8 +534,8 @@ class ShardState {
 
     // Delayed messages.
     [[nodiscard]] const DelayedMessages& delayed() const;
-    // The cluster time at which the first one is due.
-    [[nodiscard]] std::optional<ClusterTime> next_delayed() const;
+    // The cluster time at which the first one above `after` is due.
+    [[nodiscard]] std::optional<ClusterTime> next_delayed(DelayedKey after = {}) const;
     // How many are due, up to `max`.
     [[nodiscard]] uint32_t delayed_due(ClusterTime leader_now, uint32_t max) const;
     // In the order in which they fall due, until `visit` answers false.
@@ -587,13 +592,21 @@ class ShardState {
         GroupRole role = GroupRole::Whole;
         bool has_rules = false;                // of some member
         const QueueTerms* declared = nullptr;  // lives until the next apply()
+        uint64_t held = 0;  // in the outbox: they count against the cap, but not the limits
+        uint64_t held_bytes = 0;
+        bool never_drops = false;  // When it is full it refuses, also without a connected member.
 
+        // Whether it has reached a limit or its cap.
+        [[nodiscard]] bool full() const {
+            return messages >= limits.messages_max || bytes >= limits.bytes_max ||
+                   (cap != 0 && messages + held >= cap);
+        }
         // About how many of its messages exceed half of a limit or of the cap.
         [[nodiscard]] uint64_t beyond_half() const;
     };
     [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
-    // Those whose home is here, by their groups.
+    // Those whose home is here, by their groups, with the terms that they were declared with.
     [[nodiscard]] std::map<std::string, QueueTerms> declared_queues() const;
     // Adds the messages of each declared queue, also in parts, under its share name.
     void add_declared_backlogs(std::map<std::string, uint64_t>& sums) const;

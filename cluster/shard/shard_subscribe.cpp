@@ -247,9 +247,16 @@ void ShardState::Impl::renew_memberships(const Session& session) {
 }
 
 // CONNACK does not wait for the routes of another partition; the next SUBACK of each filter does.
-void ShardState::Impl::set_queue_limits(Session& session,
-                                        const std::optional<QueueLimits>& limits) {
+void ShardState::Impl::set_queue_limits(Session& session, std::optional<QueueLimits> limits) {
     SessionFlow& flow = session.durable->flow;
+    // An upgrade must stop no publisher, so a connector that would soon refuse goes on dropping.
+    if (limits && limits->by_default && flow.limits &&
+        flow.limits->policy == QueuePolicy::DropOldest) {
+        const DeadLetterCounts letters = dead_letter_counts(session.id);
+        if (flow.limits->by_default || queue_of(session).beyond_half() > 0 ||
+            (letters.dropped > 0 && letters.messages > 0))
+            limits->policy = QueuePolicy::DropOldest;
+    }
     const Selector before = flow.selector();
     const bool changes = terms_of(session).limits != limits;
     flow.limits = limits;

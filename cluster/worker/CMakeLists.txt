@@ -1,5 +1,6 @@
 target_sources(cluster_worker PRIVATE
-    budget_enforcer.cpp flow/rule_holds.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
+    budget_enforcer.cpp flow/dead_letter_guard.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
+    flow/source_holds.cpp leader/delayed_picker.cpp
     flow/queue_supervisor.cpp flow/replica_probe.cpp flow/trim_plan.cpp flow/trim_rounds.cpp
     history/history_read_handler.cpp
     history/history_followers.cpp history/history_thread.cpp leader/client_announcer.cpp

@@ -197,7 +197,7 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
             if (verdicts[at].has_room) send(shard, CapQueue{each.session, each.group, 0});
             if (!verdicts[at].has_room) walk.capped.insert(key());
         }
-        if (due == 0 || each.kind == Holding::Kind::Will) continue;
+        if (due == 0 || each.kind == Holding::Kind::Untrimmed) continue;
         if (of_totals) {
             rounds.recount();
         } else {

@@ -160,7 +160,10 @@ QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::Que
         v1::WaitingPart part;
         const Status read =
             read_answer(first.contains(shard) ? first[shard] : leaders.ask(question, true), part);
-        std::ranges::for_each(part.groups(), [this](const auto& each) { add(each); });
+        for (const v1::WaitingPart::Group& each : part.groups()) {
+            add(each);
+            if (each.part() && each.queued() > 0) filled_parts_[each.group()].push_back(shard);
+        }
         if (read.ok()) continue;
         v1::MissingPart& missing = *missing_.Add();
         missing.set_part(fmt::format("shard-{}", shard.value()));
@@ -180,6 +183,25 @@ void QueueSurvey::add(const v1::WaitingPart::Group& found) {
 const v1::WaitingPart::Group& QueueSurvey::group(const std::string& name) const {
     const auto found = groups_.find(name);
     return found != groups_.end() ? found->second : v1::WaitingPart::Group::default_instance();
+}
+
+std::vector<ShardId> QueueSurvey::parts_with_messages(const std::string& group) const {
+    const auto found = filled_parts_.find(group);
+    return found != filled_parts_.end() ? found->second : std::vector<ShardId>();
+}
+
+std::optional<cluster::QueueRecord> QueueSurvey::undefined(const std::string& name) const {
+    for (const auto& [group, found] : groups_) {
+        const std::string_view share = std::string_view(group).substr(0, group.find('/'));
+        if (found.terms().empty() ||
+            (share != name && share != name + std::string(cluster::kDeadLetterSuffix)))
+            continue;
+        cluster::QueueRecord record;
+        record.name = name;
+        record.filter = group.substr(share.size() + 1);
+        return record;
+    }
+    return std::nullopt;
 }
 
 std::vector<std::string> QueueSurvey::aliased_groups(const cluster::QueueRecord& record) const {

@@ -60,6 +60,9 @@ class QueueSurvey {
     [[nodiscard]] const google::protobuf::RepeatedPtrField<v1::MissingPart>& missing() const {
         return missing_;
     }
+    [[nodiscard]] std::vector<ShardId> parts_with_messages(const std::string& group) const;
+    // Returns the queue of that stored name which shards still hold, with its name and filter.
+    [[nodiscard]] std::optional<cluster::QueueRecord> undefined(const std::string& name) const;
     // These two refuse what would take an `$queue/` group's members from it, and what would delete
     // messages. Both refuse when a shard has not answered.
     [[nodiscard]] grpc::Status check_aliases(const cluster::QueueRecord& record) const;
@@ -72,6 +75,7 @@ class QueueSurvey {
 
     const AdminTarget& target_;
     std::map<std::string, v1::WaitingPart::Group> groups_;  // with the messages of their parts
+    std::map<std::string, std::vector<ShardId>> filled_parts_;
     google::protobuf::RepeatedPtrField<v1::MissingPart> missing_;
 };
 

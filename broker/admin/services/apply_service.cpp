@@ -9,6 +9,7 @@
 #include "broker/admin/apply/stage_builder.h"
 #include "broker/admin/apply/switch_call.h"
 #include "broker/admin/apply/tenant_stage.h"
+#include "broker/admin/queues/queue_removal.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -65,7 +66,15 @@ class ApplyService final : public v1::Apply::Service {
         AdminChange audited;
         const auto act = [&] {
             if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
-            return SwitchCall({target_, gate_, log_, *context}, *request, *reply).run(audited);
+            std::vector<cluster::QueueRecord> pruned =
+                cluster::QueueTable::read(*target_.users())->all();
+            grpc::Status switched =
+                SwitchCall({target_, gate_, log_, *context}, *request, *reply).run(audited);
+            if (!switched.ok() || options.dry_run()) return switched;
+            std::erase_if(pruned, [records = target_.users()](const cluster::QueueRecord& each) {
+                return stored_queue(*records, each.name).has_value();
+            });
+            return finish_queue_removal(target_, *context, pruned, request->delete_data());
         };
         return gate_.perform({*context, options.dry_run(), {}, options.force() ? " --force" : ""},
                              options.owner(), act, audited);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/queues/queue_removal.h"
 #include "broker/admin/queues/queue_views.h"
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
@@ -78,11 +79,24 @@ class QueueService final : public v1::Queues::Service {
             if (request->dry_run()) return grpc::Status::OK;
             const grpc::Status written = change_status(
                 "queue", record.name, target_.change_records({{record.key(), std::nullopt}}));
-            return written.ok() ? await_shards(*context, record, nullptr) : written;
+            if (!written.ok()) return written;
+            return finish_queue_removal(target_, *context, {&record, 1}, request->delete_data());
+        };
+        const auto act = [&] {
+            const bool defined = stored_queue(*target_.users(), name_of(*request)).has_value();
+            if (defined || !request->delete_data()) return with_queue(*request, *reply, remove);
+            // A restore, or a deletion that was cut off, can leave messages without a definition.
+            const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
+            const auto left = survey.undefined(name_of(*request));
+            if (!left) return not_found("queue", request->name());
+            survey.describe(*left, *reply->mutable_queue());
+            audited = {fmt::format("no definition; {} queued", reply->queue().queued()), "none"};
+            return request->dry_run() ? grpc::Status::OK
+                                      : finish_queue_removal(target_, *context, {&*left, 1}, true);
         };
         return gate_.perform(
             {*context, request->dry_run(), {}, request->delete_data() ? " --delete-data" : ""},
-            name_of(*request), [&] { return with_queue(*request, *reply, remove); }, audited);
+            name_of(*request), act, audited);
     }
     grpc::Status DeclaredQueueRedrive(Context* context, const Named* request,
                                       Reply* reply) override {
@@ -137,17 +151,13 @@ class QueueService final : public v1::Queues::Service {
         return act(*record, survey);
     }
 
-    // Until its shards obey `record`, which then fills `described`, or without that until they have
-    // ended the queue.
+    // Until its shards obey `record`, which then fills `described`.
     grpc::Status await_shards(const Context& context, const QueueRecord& record,
-                              v1::DeclaredQueue* described) const {
+                              v1::DeclaredQueue& described) const {
         for (ChangeWait wait(context);;) {
-            const QueueSurvey survey(target_, {&record, 1}, QueueSurvey::Shards::Homes);
-            if (described != nullptr) survey.describe(record, *described);
-            const bool ended =
-                survey.missing().empty() && survey.group(record.group()).terms().empty() &&
-                survey.group(cluster::dead_letter_group(record.group())).terms().empty();
-            if (described != nullptr ? described->ready() : ended) return grpc::Status::OK;
+            QueueSurvey(target_, {&record, 1}, QueueSurvey::Shards::Homes)
+                .describe(record, described);
+            if (described.ready()) return grpc::Status::OK;
             if (!wait.pause()) return queue_pending(record);
         }
     }
@@ -184,7 +194,7 @@ class QueueService final : public v1::Queues::Service {
             if (request.dry_run()) return grpc::Status::OK;
             const grpc::Status written = write(stored, *wanted);
             reply.set_created(creates);
-            return written.ok() ? await_shards(context, *wanted, reply.mutable_queue()) : written;
+            return written.ok() ? await_shards(context, *wanted, *reply.mutable_queue()) : written;
         };
         return gate_.perform({context, request.dry_run()}, name_of(request), act, audited);
     }

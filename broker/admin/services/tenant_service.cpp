@@ -167,7 +167,8 @@ class TenantService final : public v1::Tenants::Service {
         describe(*wanted, *report, *reply.mutable_tenant());
         const uint64_t most = wanted->quotas.queued_bytes;
         if (most != 0 && most < reply.tenant().usage().queued_bytes())
-            reply.add_warnings("its queues hold more than the new quota, so messages are dropped");
+            reply.add_warnings(
+                "its queues hold more than the new quota; they keep that, but cannot grow");
         audited = {audited_tenant(stored), audited_tenant(*wanted)};
         return request.dry_run() ? grpc::Status::OK : replace(*stored, *wanted);
     }

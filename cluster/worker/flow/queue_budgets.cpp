@@ -20,10 +20,13 @@ void QueueBudgets::change(const QueueUsage& before, const QueueUsage& now) {
     delayed_disk_.fetch_add(now.delayed_disk - before.delayed_disk, kRelaxed);
 }
 
-bool QueueBudgets::takes_delayed(uint64_t bytes) const {
-    const uint64_t fit = limits_.index / 2 / QueueUsage::kDelayedIndexBytes;
-    return delayed_.load(kRelaxed) < std::min(limits_.delayed, fit) &&
-           delayed_disk_.load(kRelaxed) + bytes <= limits_.disk / 2;
+bool QueueBudgets::takes_delayed(uint64_t bytes, uint64_t own_messages, uint64_t own_bytes) const {
+    const auto fits = [](uint64_t used, uint64_t own, uint64_t pool) {
+        return used <= (own > pool / 16 ? pool - pool / 4 : pool);
+    };
+    const uint64_t indexed = limits_.index / 2 / QueueUsage::kDelayedIndexBytes;
+    return fits(delayed_.load(kRelaxed) + 1, own_messages, std::min(limits_.delayed, indexed)) &&
+           fits(delayed_disk_.load(kRelaxed) + bytes, own_bytes, limits_.disk / 2);
 }
 
 std::chrono::nanoseconds QueueBudgets::pace_delayed(uint32_t messages,

@@ -51,8 +51,10 @@ class QueueBudgets {
     }
 
     // Returns whether another delayed message fits. None is ever trimmed, so together they get only
-    // half of each budget.
-    [[nodiscard]] bool takes_delayed(uint64_t bytes) const;
+    // half of each budget. The last quarter of that pool is kept for accounts that have less than a
+    // sixteenth of it, by the estimate in `own_messages` and `own_bytes`.
+    [[nodiscard]] bool takes_delayed(uint64_t bytes, uint64_t own_messages,
+                                     uint64_t own_bytes) const;
     // Charges delayed messages that leave now to the node's rate, and returns how long their shard
     // has to wait before it releases more. A shard with few therefore never waits behind many.
     [[nodiscard]] std::chrono::nanoseconds pace_delayed(uint32_t messages,

@@ -76,7 +76,11 @@ std::string_view option_of(QueueLimit limit) {
         case QueueLimit::ReplayStall:
             return "10 s without a retained message (not configurable)";
         case QueueLimit::DeadLetters:
-            return "dead_letter_queue of the connector";
+            return "dead_letter_queue of the connector, or the limits of the declared queue";
+        case QueueLimit::Reserve:
+            return "the reserve of a full queue for wills and client events";
+        case QueueLimit::HeldTopic:
+            return "the limits of a full queue that takes these topics";
         case QueueLimit::HistoryBudget:
             return "limits.queue_disk_bytes or storage.disk_high_water";
         case QueueLimit::RepeatFilter:

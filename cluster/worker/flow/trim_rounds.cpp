@@ -44,6 +44,11 @@ void TrimRounds::set_tenant_totals(std::map<uint64_t, uint64_t> totals) {
     const std::lock_guard lock(mutex_);
     watches_tenants_ = !totals.empty();
     if (watches_tenants_) recount_ = true;
+    totals_changed_ = totals_changed_ || totals != tenant_totals_;
+    std::erase_if(ceilings_, [&](const auto& each) {
+        const auto now = totals.find(each.first);
+        return now == totals.end() || now->second < tenant_totals_.at(each.first);
+    });
     tenant_totals_ = std::move(totals);
 }
 
@@ -77,7 +82,7 @@ bool TrimRounds::begin(std::chrono::milliseconds now, const DiskCeiling::Reading
         const auto& [due, round] = kinds.at(turn_++ % kinds.size());
         if (!due) continue;
         if (round.budget == QueueBudget::Total) {
-            recount_ = false;
+            recount_ = totals_changed_ = false;
             metered_ = budgets_.metered();
             stored_ = stored;
         }
@@ -125,8 +130,27 @@ void TrimRounds::judge_total(uint64_t account, Verdict& verdict) const {
     const TrimPlan::Holder* const total = plan_.find(account);
     if (total == nullptr) return;
     if (total->queues.sum() > total->limit - total->limit / 10) verdict.has_room = false;
-    if (total->queues.sum() > total->limit)
-        verdict.allowed = std::min(verdict.allowed, total->queues.level(trim_goal(total->limit)));
+    const auto learned = ceilings_.find(account);
+    // Without a ceiling, the total has changed since this round counted.
+    if (learned == ceilings_.end() && tenant_totals_.contains(account)) return;
+    const uint64_t ceiling = learned != ceilings_.end() ? learned->second : 0;
+    if (total->queues.sum() <= std::max(total->limit, ceiling)) return;
+    const uint64_t goal = ceiling > total->limit ? ceiling : trim_goal(total->limit);
+    verdict.allowed = std::min(verdict.allowed, total->queues.level(goal));
+}
+
+// A proven round may leave out shards, so its sums would lower a ceiling too far.
+void TrimRounds::lower_ceilings() {
+    if (round_.budget != QueueBudget::Total || round_.basis == Basis::Proven) return;
+    if (relearn_.exchange(false)) ceilings_.clear();
+    for (const auto& [tenant, limit] : tenant_totals_) {
+        const TrimPlan::Holder* const total = plan_.find(tenant);
+        // A count with the earlier total, or with none, says nothing about this one.
+        if (!ceilings_.contains(tenant) && totals_changed_) continue;
+        const uint64_t sum = total != nullptr ? total->queues.sum() : 0;
+        uint64_t& ceiling = ceilings_.try_emplace(tenant, sum).first->second;
+        ceiling = std::min(ceiling, sum);
+    }
 }
 
 bool TrimRounds::finish(std::chrono::milliseconds now) {
@@ -139,6 +163,7 @@ bool TrimRounds::finish(std::chrono::milliseconds now) {
     if (phase == Phase::Cut && !plan_.clear_some(kHoldersFreedPerTurn)) return false;
     finished_ = 0;
     if (phase == Phase::Count) level_ = plan_level();
+    if (phase == Phase::Count) lower_ceilings();
     if (phase == Phase::Cut) {
         end_cut(now);
     } else {
@@ -155,7 +180,7 @@ uint64_t TrimRounds::plan_level() const {
         return UINT64_MAX;
     if (used_ <= round_.goal) return UINT64_MAX;
     const uint64_t held = plan_.holders().sum();
-    // The holders keep a minimum: if the cause is elsewhere, such as in outboxes, emptying them
+    // The holders keep a minimum: if the cause is elsewhere, such as other files, emptying them
     // would not help.
     const uint64_t least =
         round_.disk_short ? (used_ - std::min(used_, held)) / 8 : round_.goal / 4;

@@ -1,5 +1,5 @@
 // The leader's side of declared queues: it makes the groups of its shard match the definitions in
-// `meta`. It compares again after each change and each election, so it keeps no state of its own.
+// `meta`. It compares again after each change and each election, so it stores nothing of its own.
 //
 // Thread: the shard's worker, but any for QueueDefinitions. Owner: the ShardRunner. Errors: none.
 // Spec: G18, R-17.
@@ -11,6 +11,9 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
+#include <string>
+#include <string_view>
 
 #include "cluster/meta/queue_table.h"
 #include "cluster/shard/shard_state.h"
@@ -55,17 +58,34 @@ class QueueReconciler {
         : identity_(identity), log_(log) {}
 
     // Call it when this node begins to lead the shard.
-    void start() { proposed_.reset(); }
+    void start() {
+        proposed_.reset();
+        deleted_.clear();
+        restored_.clear();
+    }
     // Proposes a DeclareQueue for each difference. Returns true if the ACL rules have changed since
-    // the last call. Requires: `known` was read under a lease, and has a table.
+    // the last call. Requires: `known` was read under a lease, and has a table. `rules` are those
+    // that the shard has when the proposals are applied.
     bool follow(const QueueDefinitions::Known& known, const ShardState& state,
-                const Propose& propose);
+                const Propose& propose, ShardRules rules = kShardRules);
+    // A missing definition deletes no message, so such a queue ends only when it is empty. While
+    // this returns true, follow() has to be called again and again.
+    [[nodiscard]] bool awaits_an_end() const { return !deleted_.empty(); }
+    [[nodiscard]] bool is_undefined(std::string_view group) const {
+        return deleted_.contains(group) || restored_.contains(group);
+    }
 
   private:
+    using Terms = std::map<std::string, QueueTerms>;
+    [[nodiscard]] Terms wanted_terms(const QueueDefinitions::Known& known, ShardRules rules) const;
+    void end_deleted(const ShardState& state, const Propose& propose);
+
     ShardState::Identity identity_;
     const Log& log_;
     // The declared queues that the state will hold once this leader's proposals are applied.
     std::optional<std::map<std::string, QueueTerms>> proposed_;
+    std::map<std::string, uint32_t, std::less<>> deleted_;  // with the calls since their deletion
+    std::set<std::string, std::less<>> restored_;
     uint64_t rules_version_ = 0;
 };
 

@@ -64,6 +64,11 @@ bool will_replay(const ShardState& state, SessionId session, std::string_view to
     });
 }
 
+bool passes_gate(std::string_view command) {
+    return lane_class_of(command) == LaneClass::Publish || is_enqueue(command) ||
+           is_enqueue_group(command);
+}
+
 // Adds what `state` has counted `since` to `sum`, and counts no further.
 void stop_counting(ShardCounters& sum, std::optional<ShardCounters>& since,
                    const ShardState* state) {
@@ -102,6 +107,7 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
       promoted_memory_(services.budgets() != nullptr ? &services.budgets()->promotions() : nullptr),
       supervisor_(services, log, options.pace_delay_max) {
     shared_.set_supervisor(supervisor_);
+    shared_.set_holds(holds_);
 }
 
 ShardRunner::~ShardRunner() = default;
@@ -225,8 +231,7 @@ void ShardRunner::applied(LogIndex) {
         schedule_work();
         if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
             supervisor_.applied(*state_, actions_, group_->time());
-        if (!actions_.crowded.empty() || !actions_.rule_holds.empty())
-            rule_holds_.applied(actions_, group_->time());
+        follow_holds();
         gate_.acknowledged(actions_.acknowledged);
         if (actions_.acknowledged > 0) feed_.windows_moved();  // also by a Forward
         if (forwards_.in_use() && !disk_full() && !majority_lacks_space(*group_)) forwards_.reset();
@@ -281,6 +286,22 @@ void ShardRunner::applied(LogIndex) {
     actions_.clear();
     waiting_.clear();
     take_office();
+}
+
+void ShardRunner::follow_holds() {
+    if (!actions_.crowded.empty() || !actions_.rule_holds.empty()) {
+        holds_.applied(actions_, group_->time());
+        free_readers();
+    }
+    for (const SessionId connector : actions_.letters_over_budget)
+        letters_.over_budget(connector, group_->time());
+    for (const std::string& group : actions_.group_messages)
+        letters_.touch(*state_, group, group_->time());
+}
+
+void ShardRunner::free_readers() {
+    for (const std::string& group : holds_.take_freed_readers())
+        shared_.touch(group);
 }
 
 void ShardRunner::send_live(const LiveCopy& copy) {
@@ -527,8 +548,10 @@ void ShardRunner::begin_leading() {
     owe_node_downs();
     if (!without_will_.empty()) read_retry_.failed(group_->time());
     shared_.start(term());
-    for (const std::string& group : state_->groups())
+    for (const std::string& group : state_->groups()) {
         shared_.restore(group, *state_);
+        letters_.touch(*state_, group, group_->time());
+    }
     shared_.restore_credit(*state_);
     queue_reconciler_.start();
     queues_due_ = true;
@@ -559,7 +582,9 @@ void ShardRunner::end_leading() {
     if (policy().lanes_resend) without_will_.clear();
     if (policy().lanes_resend) claims_.clear();  // alone, what waits is still proposed
     supervisor_.clear();
-    rule_holds_.clear();
+    holds_.clear();
+    letters_.clear();
+    delayed_.clear();
     report_qos0();
     // Among other nodes the lanes send them to the next leader.
     for (const std::string& command : gate_.take_all()) {
@@ -662,22 +687,23 @@ void ShardRunner::work() {
 
 // Deleting a queue cannot be undone, so the definitions count only under a lease.
 void ShardRunner::follow_queues() {
-    const QueueDefinitions* const definitions = services_.context().queues;
-    if (definitions != nullptr && !services_.mode().leases_valid()) {
+    const auto again_later = [this] {
         if (queues_scheduled_ || worker_ == nullptr) return;
         const auto again = [this] {
             queues_scheduled_ = false;
-            schedule_work();
+            queues_changed();
         };
         queues_scheduled_ = worker_->call_later(kOutboxPause, again).ok();
-        return;
-    }
+    };
+    const QueueDefinitions* const definitions = services_.context().queues;
+    if (definitions != nullptr && !services_.mode().leases_valid()) return again_later();
     queues_due_ = false;
     const QueueDefinitions::Known known =
         definitions != nullptr ? definitions->get() : QueueDefinitions::Known();
     if (known.table == nullptr) return;
     const auto declare = [this](const DeclareQueue& command) { propose_own(command); };
-    const bool new_rules = queue_reconciler_.follow(known, *state_, declare);
+    const bool new_rules = queue_reconciler_.follow(known, *state_, declare, limits_.rules);
+    if (queue_reconciler_.awaits_an_end()) again_later();
     if (!new_rules || known.table->all().empty() || worker_ == nullptr) return;
     const auto retry = [this] {
         shared_.retry_denied();
@@ -687,7 +713,7 @@ void ShardRunner::follow_queues() {
 }
 
 std::optional<ClusterTime> ShardRunner::next_release() const {
-    const std::optional<ClusterTime> due = state_->next_delayed();
+    const std::optional<ClusterTime> due = delayed_.next(*state_);
     if (!due || !state_->outbox().takes_delayed()) return std::nullopt;
     return std::max(*due, release_at_);
 }
@@ -703,7 +729,9 @@ void ShardRunner::release_delayed() {
     // Every replica does the work of a message, so each is charged for it.
     const auto replicas = static_cast<uint32_t>(group_->configuration().voters.size());
     const uint32_t step = rate / kStepsASecond / std::max(replicas, 1U);
-    const uint32_t messages = state_->delayed_due(now, std::max(step, 1U));
+    ReleaseDelayed command;
+    check_read(delayed_.pick(*state_, now, std::max(step, 1U), command));
+    const uint32_t messages = command.messages + static_cast<uint32_t>(command.keys.size());
     uint64_t pause_ms = kPauseMin_ms;
     if (budgets != nullptr && services_.clock() != nullptr) {
         pause_ms = std::max<uint64_t>(
@@ -712,7 +740,7 @@ void ShardRunner::release_delayed() {
                           std::chrono::milliseconds(1)));
     }
     release_at_ = ClusterTime(now.value() + pause_ms);
-    propose_own(ReleaseDelayed{messages});
+    if (messages > 0) propose_own(command);
 }
 
 void ShardRunner::log_drops() {
@@ -977,26 +1005,50 @@ bool ShardRunner::defers(std::string_view command) {
         if (adopting) propose_now(*adopting);
         return adopting.has_value();
     }
-    if (rule_holds_.active() && is_forward(command) && refuse_for_now(command)) return true;
-    if (is_delay(command) && loaded() && services_.budgets() != nullptr &&
-        !services_.budgets()->takes_delayed(command.size()) && refuse_for_now(command))
+    if ((holds_.any() || is_delay(command) || is_keep_dead_letter(command)) && loaded() &&
+        refuse_for_now(command))
         return true;
     if (defer_ack(command)) return true;
     if (gate_.open()) return defer_replay(command) || defer_forward(command);
-    const bool publishes = lane_class_of(command) == LaneClass::Publish || is_enqueue(command) ||
-                           is_enqueue_group(command);
-    return publishes && !gate_.admit(command);
+    return passes_gate(command) && !gate_.admit(command);
+}
+
+bool ShardRunner::lacks_room(std::string_view encoded, const Command& command) {
+    if (const auto* delay = std::get_if<Delay>(&command.body)) {
+        const QueueBudgets* const budgets = services_.budgets();
+        if (budgets == nullptr) return false;
+        // Anonymous clients have no account in common, so only the whole pool limits them.
+        const DelayedMessages::Holders& holders = state_->delayed().holders();
+        const auto own =
+            delay->holder != DelayedHolder() ? holders.find(delay->holder) : holders.end();
+        const DelayedMessages::Use use =
+            own != holders.end() ? own->second : DelayedMessages::Use();
+        const uint64_t shards = services_.layout().shards;
+        return !budgets->takes_delayed(encoded.size(), use.messages * shards, use.bytes * shards) &&
+               state_->may_refuse(command);
+    }
+    if (const auto* letter = std::get_if<KeepDeadLetter>(&command.body)) {
+        return leading() && state_->is_new(command.header) &&
+               letters_.refuses(*state_, *letter, group_->time());
+    }
+    const auto refusal = holds_.refusal(*state_, command);
+    if (refusal && refusal->reason) {
+        const QueueLimit limit = refusal->reason == RefusalReason::DeadLettersFull
+                                     ? QueueLimit::DeadLetters
+                                     : QueueLimit::HeldTopic;
+        shared_.drops().refuse(*refusal->reason,
+                               {.limit = limit, .session = {}, .name = refusal->topics});
+    }
+    return refusal || state_->lacks_room_for_will(command);
 }
 
 bool ShardRunner::refuse_for_now(std::string_view command) {
     const auto decoded = decode_command(command);
-    if (!decoded.ok() ||
-        !(state_->lacks_room_for_will(*decoded) || rule_holds_.refuses(*state_, *decoded) ||
-          (is_delay(command) && state_->may_refuse(*decoded))))
-        return false;
+    if (!decoded.ok() || !lacks_room(command, *decoded)) return false;
     std::string refusal;
     encode_command(refusal, decoded->header, Void{true});
-    propose_now(refusal);
+    // It must not overtake the commands of its lane that wait at the gate.
+    if (gate_.open() || !passes_gate(command) || gate_.admit(refusal)) propose_now(refusal);
     return true;
 }
 
@@ -1061,25 +1113,30 @@ void ShardRunner::open_gate() {
 
 void ShardRunner::schedule_flow() {
     if (flow_scheduled_ || worker_ == nullptr ||
-        !(supervisor_.active() || rule_holds_.active() || shared_.waits() || rooms_.waits() ||
-          home_reports_.waits()))
+        !(supervisor_.active() || holds_.active() || letters_.active() || shared_.waits() ||
+          rooms_.waits() || home_reports_.waits()))
         return;
-    flow_scheduled_ =
-        worker_
-            ->call_later(QueueSupervisor::kTick,
-                         [this] {
-                             flow_scheduled_ = false;
-                             if (!serving()) return;
-                             schedule_work();
-                             supervisor_.tick(*state_, group_->time());
-                             rule_holds_.tick(*state_, group_->time());
-                             shared_.retry();
-                             for (const SessionId member : rooms_.stalled(group_->time()))
-                                 tell_presence(member);
-                             for (const SessionId member : home_reports_.take_withheld())
-                                 tell_presence(member);
-                         })
-            .ok();
+    flow_scheduled_ = worker_->call_later(QueueSupervisor::kTick, [this] { tick_flow(); }).ok();
+}
+
+void ShardRunner::tick_flow() {
+    flow_scheduled_ = false;
+    if (!serving()) return;
+    schedule_work();
+    const ClusterTime now = group_->time();
+    supervisor_.tick(*state_, now);
+    if (holds_.active()) {
+        holds_.tick(*state_, now,
+                    [this](std::string_view group) { return shared_.drops_oldest(group); });
+        free_readers();
+        schedule();  // A hold that has lapsed may free delayed messages.
+    }
+    letters_.tick(*state_, now);
+    shared_.retry();
+    for (const SessionId member : rooms_.stalled(now))
+        tell_presence(member);
+    for (const SessionId member : home_reports_.take_withheld())
+        tell_presence(member);
 }
 
 std::optional<CommandBody> ShardRunner::migration() const {
@@ -1097,7 +1154,11 @@ ShardLimits ShardRunner::wanted_limits() const {
 
 void ShardRunner::propose_limits() {
     const ShardLimits wanted = wanted_limits();
-    if (std::exchange(limits_, wanted) != wanted) propose_own(SetLimits{wanted});
+    if (wanted == limits_) return;
+    // The terms of dead letters depend on the rules.
+    queues_due_ = queues_due_ || wanted.rules != limits_.rules;
+    limits_ = wanted;
+    propose_own(SetLimits{wanted});
 }
 
 // While a shard is down, its disks may return to an earlier state.
@@ -1279,7 +1340,11 @@ void ShardRunner::hand_over_done(const HandOverDone& done) {
             if (entry.source.number != done.number) return;
             if (!entry.delayed)
                 return supervisor_.pace_publisher(entry.message.publisher, done.hold_ms, now);
-            release_at_ = std::max(release_at_, ClusterTime(now.value() + done.hold_ms));
+            const ClusterTime until(now.value() + done.hold_ms);
+            // Older rules cannot release one account's messages without those of the others.
+            if (state_->limits().has(ShardRules::KeptMessages))
+                return delayed_.pace(Account::number_of(entry.message), until);
+            release_at_ = std::max(release_at_, until);
         });
     check_read(read);  // not tried again: the next message of the publisher brings another hold
 }

@@ -29,12 +29,14 @@
 #include "cluster/group/worker.h"
 #include "cluster/shard/session_claims.h"
 #include "cluster/shard/shard_state.h"
+#include "cluster/worker/flow/dead_letter_guard.h"
 #include "cluster/worker/flow/forward_allowance.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "cluster/worker/flow/replica_probe.h"
-#include "cluster/worker/flow/rule_holds.h"
+#include "cluster/worker/flow/source_holds.h"
 #include "cluster/worker/leader/client_announcer.h"
+#include "cluster/worker/leader/delayed_picker.h"
 #include "cluster/worker/leader/downtime_meter.h"
 #include "cluster/worker/leader/group_runner_base.h"
 #include "cluster/worker/leader/home_reports.h"
@@ -114,6 +116,11 @@ class ShardRunner final : public GroupRunnerBase {
         schedule_work();
     }
 
+    // Returns whether the shard keeps this declared queue, although `meta` does not define it.
+    [[nodiscard]] bool is_undefined_queue(std::string_view group) const {
+        return queue_reconciler_.is_undefined(group);
+    }
+
     // For a backup: while held it sends other shards nothing, and commits nothing of what they
     // answer. What follows from that waits in the state.
     void hold(bool held) {
@@ -182,12 +189,18 @@ class ShardRunner final : public GroupRunnerBase {
     // When the first delayed message may leave. Nothing: none waits, or the outbox has no room.
     [[nodiscard]] std::optional<ClusterTime> next_release() const;
     void release_delayed();
-    // True when the command is a CONNECT whose will has no room, a delayed message that has none,
-    // or of a rule that is held, and its refusal was proposed.
+    // Returns whether the command brings something that has no room now: a CONNECT its will, a
+    // delayed message, a dead letter, or a message for a full queue. It counts the refusal.
+    [[nodiscard]] bool lacks_room(std::string_view encoded, const Command& command);
+    // True when that is so, and the refusal was proposed.
     [[nodiscard]] bool refuse_for_now(std::string_view command);
+    // Passes what was applied to the holds and the guard of dead letters.
+    void follow_holds();
+    void free_readers();
     void report_usage(const QueueUsage& now);
     void open_gate();
     void schedule_flow();
+    void tick_flow();
     void schedule_feed();
     void note_member_changes(std::string_view command, std::size_t first);
     void note_waiting_answers(std::string_view command, std::size_t first);
@@ -246,7 +259,9 @@ class ShardRunner final : public GroupRunnerBase {
     PromotionBudget promotions_{options_.promoted_bytes_max};
     MemoryPool::Account kept_memory_;
     MemoryPool::Account promoted_memory_;
-    RuleHolds rule_holds_{shard_, services_};
+    SourceHolds holds_{shard_, services_};
+    DeadLetterGuard letters_{services_.layout(), holds_};
+    DelayedPicker delayed_{holds_};
     QueueSupervisor supervisor_;
     PublishGate gate_;
     ReplicaProbe probe_;

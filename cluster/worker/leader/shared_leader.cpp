@@ -9,6 +9,7 @@
 #include "cluster/mutants.h"
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/flow/source_holds.h"
 #include "cluster/worker/leader/read_retry.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
@@ -29,6 +30,11 @@ bool is_returned(const GroupPublish& publish) {
     return publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
 }
 
+// It was acknowledged before it came here.
+bool is_owed(const GroupPublish& publish) {
+    return publish.source && publish.source->stream.target.kind != OutboxTargetKind::Publisher;
+}
+
 HandedOver fate_of(SharedAck::Kind kind, const LedSharedGroup& group) {
     using enum SharedAck::Kind;
     const bool command = group.name.empty();
@@ -36,7 +42,8 @@ HandedOver fate_of(SharedAck::Kind kind, const LedSharedGroup& group) {
     if (kind == UnackedQos1 && group.counts_attempts) return ReturnCause::Unacknowledged;
     if (command && (kind == UnackedQos1 || kind == UnackedQos2)) return ReturnCause::Unacknowledged;
     if (kind == NoRoom || kind == Unsent || kind == UnackedQos1) return ReturnCause::Unsent;
-    if (!command || kind == Settled) return std::nullopt;
+    if (kind == Settled || kind == UnackedQos2 || !(command || group.keeps_refused))
+        return std::nullopt;
     if (kind == Rejected) return ReturnCause::Rejected;
     return kind == TooLarge ? ReturnCause::TooLarge : ReturnCause::Dropped;
 }
@@ -49,6 +56,13 @@ LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy, S
       hash(hash64(text)),
       dispatcher(strategy, hash64(text)),
       spread(shard, services, name, dispatcher) {}
+
+void SharedLeader::start(Term term) {
+    constexpr uint64_t kPresenceWithinMs = 2'000;
+    term_ = term;
+    if (services_.mode().policy.repeats)
+        members_known_at_ = ClusterTime(clock_().value() + kPresenceWithinMs);
+}
 
 void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
@@ -171,6 +185,8 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     const ShardState::GroupQueue queue = state.group_queue(group.name);
     group.limits = queue.limits;
     group.declared = queue.declared != nullptr;
+    group.never_drops = queue.never_drops;
+    group.keeps_refused = group.declared && state.limits().has(ShardRules::KeptMessages);
     group.counts_attempts = group.declared && queue.declared->deliveries_max != 0;
     group.own_limits = queue.has_rules || queue.limits.policy != QueuePolicy::Pace;
     group.any_acknowledges = std::ranges::any_of(
@@ -216,6 +232,27 @@ bool SharedLeader::spills(Group& group, const ShardState& state) const {
 bool SharedLeader::keeps_order(const Group& group) const {
     return group.dispatcher.ordered() &&
            (group.spread.role() != GroupRole::Part || group.only_choice);
+}
+
+bool SharedLeader::may_drop_head(const Group& group) const {
+    if (!group.drops_oldest()) return false;
+    if (group.limits.policy == QueuePolicy::DropOldest)
+        return !group.dispatcher.any_takes() && group.picking.empty();
+    return !group.dispatcher.any_connected() && clock_() >= members_known_at_;
+}
+
+bool SharedLeader::drops_oldest(std::string_view name) const {
+    const auto found = groups_.find(name);
+    return found != groups_.end() && may_drop_head(*found->second);
+}
+
+bool SharedLeader::memory_full(const Group& group) const {
+    return group.waiting.size() >= options_.waiting_max ||
+           group.waiting_bytes >= options_.waiting_bytes_max;
+}
+
+bool SharedLeader::reader_waits(const Group& group) const {
+    return group.declared && holds_ != nullptr && holds_->stops_reader(group.name);
 }
 
 void SharedLeader::report_memory() {
@@ -297,7 +334,10 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     const bool may_come_again =
         once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
     const bool denied = !Denials(message).empty() && to.dispatcher.members() > 0;
-    if (returned || denied || may_come_again ||
+    // The memory refuses when it is full, which is too late for a message that is owed.
+    const bool overflows =
+        is_owed(publish) && message.qos != mqtt::QoS::AtMostOnce && memory_full(to);
+    if (returned || denied || may_come_again || overflows ||
         (message.qos != mqtt::QoS::AtMostOnce && (stores(to) || spills(to, state)))) {
         commit(to, publish, state);
     } else {
@@ -375,7 +415,9 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
     body.source = publish.source;
     body.always = !group.any_durable;
     body.for_part = publish.for_part.has_value();
-    body.drop_oldest = !group.dispatcher.any_connected() && group.drops_oldest();
+    body.drop_oldest = may_drop_head(group);
+    body.admitted = publish.ticket == 0 && !publish.source && !publish.for_part &&
+                    state.limits().has(ShardRules::KeptMessages);
     const auto ahead = ahead_.find(message.publisher);
     const bool own = (publish.ticket != 0 || publish.to_outbox) &&
                      (ahead == ahead_.end() || ahead->second.in_lane == 0);
@@ -403,7 +445,7 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
 std::optional<Destination> SharedLeader::pick_early(Group& group, const mqtt::MessageView& message,
                                                     const ShardState& state, bool for_part) {
     if (group.outbox_full || !group.waiting.empty() || message.message_expiry_s == 0U ||
-        state.group_queue(group.name).last > group.picked) {
+        state.group_queue(group.name).last > group.picked || reader_waits(group)) {
         return std::nullopt;
     }
     const auto member = pick_member(group, message, clock_(), for_part);
@@ -470,8 +512,7 @@ void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
         return;
     }
     if (publish.ticket == 0) {
-        // The state counts its own refusals.
-        if (result == nullptr) drop(DropReason::Refused, publish.group.group);
+        if (!taken) drop(DropReason::Refused, publish.group.group);
         return;
     }
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
@@ -511,10 +552,10 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     // In memory it would be lost when the part's last member leaves.
     if (!sent && publish.for_part) return answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
     if (!sent && answered) {
-        if (group.waiting.size() >= options_.waiting_max ||
-            group.waiting_bytes >= options_.waiting_bytes_max) {
-            drops_.drop(DropReason::Refused, {LimitAction::Kind::Refused, QueueLimit::Messages,
-                                              SessionId(), "$share/" + group.name, 1});
+        if (memory_full(group)) {
+            drops_.refuse(RefusalReason::QueueFull,
+                          {LimitAction::Kind::Refused, QueueLimit::Messages, SessionId(),
+                           "$share/" + group.name, 1});
             report(publish, mqtt::Fate::QueueFull);
             answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
             return;
@@ -724,6 +765,15 @@ void SharedLeader::ack(const SharedAck& ack) {
     }
     if (ack.kind == SharedAck::Kind::UnackedQos2 && !flight.group->name.empty())
         drop(DropReason::SessionEnded, flight.group->name);  // [MQTT-4.8.2-5]
+    // The loop cannot tell whether these two are losses, since a declared queue keeps the message.
+    if (!flight.group->keeps_refused || !flight.source) {
+        const bool rejected = ack.kind == SharedAck::Kind::Rejected;
+        const std::string& name = flight.group->name;  // empty for a command
+        if (rejected || ack.kind == SharedAck::Kind::TooLarge) {
+            drops_.drop(rejected ? DropReason::Rejected : DropReason::TooLarge,
+                        discarded(name.empty() ? owner_name(shard_) : share_filter_of(name)));
+        }
+    }
     const bool again =
         no_room || ack.kind == SharedAck::Kind::Unsent || ack.kind == SharedAck::Kind::UnackedQos1;
     const bool denied = ack.kind == SharedAck::Kind::Denied;
@@ -815,7 +865,7 @@ void SharedLeader::trim(Group& group, const ShardState& state, ClusterTime now) 
     if (!group.queued || group.dispatcher.any_connected()) return;
     const ShardState::GroupQueue queue = state.group_queue(group.name);
     if (queue.cap == 0 || queue.messages <= queue.cap || queue.role == GroupRole::Part ||
-        queue.limits.policy == QueuePolicy::Reject)
+        queue.never_drops)
         return;
     group.trim_at = due != ClusterTime() ? due : ClusterTime(now.value() + kAwayMs);
     waits_ = group.waits = true;
@@ -948,6 +998,7 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
 Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime leader_now) {
     group.more = false;
     if (group.outbox_full || group.unreadable || group.dispatcher.members() == 0) return {};
+    if (reader_waits(group)) return {};
     if (!group.denied.empty()) {
         if (Status picked = pick_denied(group, state, leader_now); !picked.ok()) return picked;
     }

@@ -47,6 +47,7 @@
 namespace quorate::cluster {
 
 class QueueSupervisor;
+class SourceHolds;
 
 // What became of an outbox entry for a connection. Nothing: that has taken it.
 using HandedOver = std::optional<ReturnCause>;
@@ -80,7 +81,8 @@ struct LedSharedGroup {
                    WorkerServices& services);
     // When it is full and no member is connected.
     [[nodiscard]] bool drops_oldest() const {
-        return limits.policy == QueuePolicy::Pace || limits.policy == QueuePolicy::DropOldest;
+        return !never_drops &&
+               (limits.policy == QueuePolicy::Pace || limits.policy == QueuePolicy::DropOldest);
     }
 
     std::string name;
@@ -95,6 +97,8 @@ struct LedSharedGroup {
     bool waits = false;             // see SharedLeader::waits()
     QueueLimits limits;
     bool declared = false;
+    bool never_drops = false;    // see ShardState::GroupQueue
+    bool keeps_refused = false;  // what a worker refuses or cannot take
     bool counts_attempts = false;
     // The rules may have changed since a queued message below this was denied, so a declared queue
     // offers it to all members again.
@@ -138,6 +142,10 @@ class SharedLeader {
 
     // Who paces and logs; it outlives this object's use. Without one nothing is paced.
     void set_supervisor(QueueSupervisor& supervisor) { supervisor_ = &supervisor; }
+    // They outlive this object's use. Without them no queue waits for its dead letters.
+    void set_holds(const SourceHolds& holds) { holds_ = &holds; }
+    // Returns whether the group drops its oldest message now, if it is full.
+    [[nodiscard]] bool drops_oldest(std::string_view group) const;
     // A picked message has reached the queue of its durable member, or will reach no member.
     void handed_over(std::string_view group, const Destination& member);
     // Some group waits for a member that may have hung: retry() is to be called soon.
@@ -148,7 +156,7 @@ class SharedLeader {
     void retry_denied();
 
     // Leads in this term.
-    void start(Term term) { term_ = term; }
+    void start(Term term);
     // Leads no more.
     void end();
     // A group that a new leader finds: its durable members are away until they say otherwise.
@@ -214,6 +222,10 @@ class SharedLeader {
     // Whether the group's QoS 1 and 2 belong in the log, or go there for lack of memory.
     [[nodiscard]] bool stores(const Group& group) const;
     [[nodiscard]] bool spills(Group& group, const ShardState& state) const;
+    [[nodiscard]] bool may_drop_head(const Group& group) const;
+    [[nodiscard]] bool memory_full(const Group& group) const;
+    // Whether the queue gives its workers nothing, because its dead letters are full.
+    [[nodiscard]] bool reader_waits(const Group& group) const;
     void report_memory();
     void trim(Group& group, const ShardState& state, ClusterTime now);
     void recall_from_absent(Group& group, ClusterTime now);
@@ -302,6 +314,9 @@ class SharedLeader {
     uint64_t next_pick_ = 1;       // of this process, so that no answer is taken for a later one's
     bool waits_ = false;
     QueueSupervisor* supervisor_ = nullptr;
+    const SourceHolds* holds_ = nullptr;
+    ClusterTime
+        members_known_at_;  // by then connected members have told a new leader of themselves
 };
 
 }  // namespace quorate::cluster
