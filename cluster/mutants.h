@@ -131,6 +131,7 @@ enum class RuleMutant : uint8_t {
     SubackOnRefusedRoute,  // SUBACK leaves although the route's holder has rejected the route
     HeldWillNotLoaded,     // G6: a snapshot loses that a will is held for a planned move
     DiskJudgedAlone,       // a disk is slow whatever those of the other nodes do
+    DowntimeJudgedAlone,   // G8: a leader that has just started believes its own wall clock
     SlowDiskLeads,         // a slow disk does not make its node unfit
     AttemptNotCounted,     // G18: a message that a worker leaves unacknowledged keeps its count
     QueueEndsWithMembers,  // G18: a declared queue ends with its last member

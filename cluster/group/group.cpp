@@ -103,6 +103,8 @@ void Group::step(const raft::Message& message) {
     if (const auto* state = std::get_if<StateDigest>(&message.body)) {
         return hear_state(message, *state);
     }
+    const auto* vote = std::get_if<raft::RequestVoteReply>(&message.body);
+    if (vote != nullptr && vote->clock) hear_clock(message, *vote->clock);
     const auto* reply = std::get_if<raft::AppendEntriesReply>(&message.body);
     if (reply != nullptr && schedules_appends())
         context_.appends->answered(options_.id, message.from, *reply, context_.clock.now());
@@ -306,6 +308,7 @@ void Group::send(std::vector<raft::Message>& messages) {
         scheduled && !messages.empty() ? context_.clock.now() : std::chrono::nanoseconds();
     for (raft::Message& message : messages) {
         ASSERT(context_.messages != nullptr, "a lone voter has nobody to write to");
+        if (auto* vote = std::get_if<raft::RequestVoteReply>(&message.body)) tell_clock(*vote);
         if (scheduled && std::holds_alternative<raft::AppendEntries>(message.body)) {
             context_.appends->send(options_.id, std::move(message), *raft_, now);
         } else {

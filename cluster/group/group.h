@@ -216,6 +216,8 @@ class Group {
     // The time of the last applied entry; a leader's clock runs ahead of it (what reads compare
     // expiry with), everybody else's stands still.
     [[nodiscard]] ClusterTime time() const;
+    // What the other voters last told this replica when it stood for election, advanced to now.
+    [[nodiscard]] std::vector<raft::VoterClock> voter_clocks() const;
     // What the machine reads. Holds everything applied up to the end of the last turn.
     [[nodiscard]] storage::StateStore& state() { return *state_; }
     [[nodiscard]] std::size_t in_flight_bytes() const { return in_flight_bytes_; }
@@ -375,6 +377,10 @@ class Group {
     void drop_incoming();
     void void_generation(Generation generation);
 
+    // group_clocks.cpp
+    void tell_clock(raft::RequestVoteReply& vote) const;
+    void hear_clock(const raft::Message& message, const raft::VoterClock& clock);
+
     // Tells the machine when that has changed; see StateMachine::on_following.
     void show_following();
     void take_reads(const raft::Ready& ready);
@@ -444,6 +450,11 @@ class Group {
         std::shared_ptr<Staged> staged{};
     };
 
+    struct HeardClock {
+        raft::VoterClock clock;
+        std::chrono::nanoseconds at{};
+    };
+
     struct LogSpan {
         LogIndex last;
         uint64_t bytes = 0;
@@ -504,6 +515,7 @@ class Group {
     LogIndex check_proposed_;                        // of the checkpoint, by this leader
     std::pair<Term, LogIndex> state_told_;           // to which leader, up to which checkpoint
     std::map<ReplicaId, StateDigest> states_heard_;  // the last of each other one, by this leader
+    std::map<ReplicaId, HeardClock> clocks_heard_;   // the last of each other voter
     ClusterTime time_;                               // of the last applied entry
     std::chrono::nanoseconds time_seen_{0};          // when that was applied here, by the own clock
     ClusterTime lead_stamp_;                         // the last one given, while leading

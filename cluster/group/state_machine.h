@@ -5,8 +5,10 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "cluster/group/command_batch.h"
+#include "cluster/raft/messages.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 #include "storage/state_store.h"
@@ -70,6 +72,12 @@ class StateMachine {
 
     // Whether the entries that this leader proposes now are to carry its wall time.
     [[nodiscard]] virtual bool wants_wall_time() const { return false; }
+
+    // What this replica tells a candidate with each answer to it. `now` is the cluster time from
+    // which it would lead itself. See Group::voter_clocks.
+    [[nodiscard]] virtual std::optional<raft::VoterClock> voter_clock(ClusterTime /*now*/) const {
+        return std::nullopt;
+    }
 
     // A planned transfer of leadership is wanted. True: the machine prepares for it and then calls
     // Group::transfer itself.

@@ -24,6 +24,7 @@ enum class Kind : uint8_t {
     InstallSnapshot = 8,
     InstallSnapshotReply = 9,
     StateDigest = 10,
+    RequestVoteReplyWithClock = 11,
 };
 
 constexpr uint8_t kNewTerm = 0x80;  // beside an entry's kind: its term follows
@@ -114,6 +115,11 @@ class BodyWriter {
     void operator()(const RequestVoteReply& body) const {
         write_flag(out_, body.pre);
         write_flag(out_, body.granted);
+        if (!body.clock) return;
+        out_.id(body.clock->first_term);
+        out_.id(body.clock->clock_term);
+        out_.u64(body.clock->message_ms);
+        out_.u64(body.clock->wall_ms);
     }
     void operator()(const AppendEntries& body) const {
         write(out_, body.previous);
@@ -159,7 +165,9 @@ class BodyWriter {
 
 struct KindOf {
     Kind operator()(const RequestVote& /*body*/) const { return Kind::RequestVote; }
-    Kind operator()(const RequestVoteReply& /*body*/) const { return Kind::RequestVoteReply; }
+    Kind operator()(const RequestVoteReply& body) const {
+        return body.clock ? Kind::RequestVoteReplyWithClock : Kind::RequestVoteReply;
+    }
     Kind operator()(const AppendEntries& /*body*/) const { return Kind::AppendEntries; }
     Kind operator()(const AppendEntriesReply& /*body*/) const { return Kind::AppendEntriesReply; }
     Kind operator()(const Heartbeat& /*body*/) const { return Kind::Heartbeat; }
@@ -203,6 +211,10 @@ MessageBody read_body(RecordReader& reader, Kind kind) {
             return RequestVote{read_entry_id(reader), read_flag(reader), read_flag(reader)};
         case Kind::RequestVoteReply:
             return RequestVoteReply{read_flag(reader), read_flag(reader)};
+        case Kind::RequestVoteReplyWithClock:
+            return RequestVoteReply{
+                read_flag(reader), read_flag(reader),
+                VoterClock{reader.id<Term>(), reader.id<Term>(), reader.u64(), reader.u64()}};
         case Kind::AppendEntries:
             return read_append(reader);
         case Kind::AppendEntriesReply:

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <variant>
 #include <vector>
 
@@ -50,9 +51,19 @@ struct RequestVote {
     bool pre = false;
     bool transfer = false;
 };
+// What time a voter has. Of the group's holder, for that of the candidate: the core has no part in
+// it. See DowntimeMeter.
+struct VoterClock {
+    Term first_term;          // that its process has led or followed; 0: none
+    Term clock_term;          // of the leader whose clock `message_ms` continues
+    uint64_t message_ms = 0;  // by its monotonic clock, and so never ahead of that leader's
+    uint64_t wall_ms = 0;
+    bool operator==(const VoterClock&) const = default;
+};
 struct RequestVoteReply {
     bool pre = false;
     bool granted = false;
+    std::optional<VoterClock> clock{};  // from feature level 18
 };
 // §3.5.
 struct AppendEntries {

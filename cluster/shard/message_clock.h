@@ -1,7 +1,7 @@
 // The clock by which a shard's messages expire: cluster time plus the time that the shard was down.
 //
 // Cluster time stands still while no replica runs. Each leader therefore commits the wall-clock
-// time of one moment, and the first leader after a stop compares it with its own.
+// time of one moment, and the first leader after a stop compares it with its voters' clocks.
 //
 // Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G8.
 #pragma once

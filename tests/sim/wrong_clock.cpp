@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include <linux/futex.h>
+#include <pthread.h>
 #include <sys/syscall.h>
 
 #include "proto/base/assert.h"
@@ -140,6 +141,19 @@ __attribute__((visibility("default"))) long syscall(long number, ...) noexcept {
     if (until) return sim::with_errno(sim::wait_until_shown(arguments, step));
     return sim::with_errno(sim::call_kernel(number, arguments[0], arguments[1], arguments[2],
                                             arguments[3], arguments[4], arguments[5]));
+}
+
+// The C library makes this wait without `syscall`. The clock of a condition variable cannot be
+// asked for, but no machine has been up for as long as the wall clock shows.
+__attribute__((visibility("default"))) int pthread_cond_timedwait(pthread_cond_t* condition,
+                                                                  pthread_mutex_t* mutex,
+                                                                  const timespec* until) {
+    constexpr time_t kUptimeMax = 1'000'000'000;
+    if (until->tv_sec < kUptimeMax)
+        return ::pthread_cond_clockwait(condition, mutex, CLOCK_MONOTONIC, until);
+    timespec truly = *until;
+    truly.tv_sec -= quorate::sim::wall_step.load(std::memory_order_relaxed);
+    return ::pthread_cond_clockwait(condition, mutex, CLOCK_REALTIME, &truly);
 }
 
 }  // extern "C"

@@ -1174,11 +1174,24 @@ void ShardRunner::begin_timeline() {
     }
 }
 
+std::optional<raft::VoterClock> ShardRunner::voter_clock(ClusterTime now) const {
+    // Just after a start, the shard may know of the feature level before `meta` does.
+    const bool understood = services_.mode().has(Feature::KeptMessages) ||
+                            (state_ != nullptr && state_->limits().has(ShardRules::KeptMessages));
+    if (worker_ == nullptr || !understood) return std::nullopt;
+    const MessageClock stored = state_ != nullptr ? state_->clock() : MessageClock();
+    return raft::VoterClock{first_term_, stored.term, now.value() + stored.downtime_ms,
+                            wall_ms_of(worker_->clock())};
+}
+
 void ShardRunner::set_clock() {
     if (worker_ == nullptr) return;
     const uint64_t wall_ms = wall_ms_of(worker_->clock());
+    const auto voters = [this] {
+        return DowntimeMeter::Voters{group_->configuration().voters.size(), group_->voter_clocks()};
+    };
     const auto update =
-        downtime_.update(state_->clock(), {term(), group_->time(), wall_ms}, first_term_);
+        downtime_.update(state_->clock(), {term(), group_->time(), wall_ms}, first_term_, voters);
     if (!update) return;
     if (update->ignored_gap && (state_->next_deadline() || state_->next_delayed())) {
         log_.warn({"downtime_ignored",

@@ -71,6 +71,7 @@ class ShardRunner final : public GroupRunnerBase {
     void applied(LogIndex index) override;
     void unloaded() override;
     bool wants_wall_time() const override { return true; }
+    std::optional<raft::VoterClock> voter_clock(ClusterTime now) const override;
     std::vector<DirectoryOp> table_ops() const override;
     void tables_shown(Term term) override;
     void moved(GroupId group) override;

@@ -38,7 +38,8 @@ std::vector<Message> all_kinds() {
             message(InstallSnapshot{
                 {at, joint}, TransferId(3), 1U << 20U, SharedBytes(as_bytes("chunk")), true}),
             message(InstallSnapshotReply{TransferId(3), UINT64_MAX}),
-            message(StateDigest{LogIndex(4096), 0x3132333435363738})};
+            message(StateDigest{LogIndex(4096), 0x3132333435363738}),
+            message(RequestVoteReply{true, true, VoterClock{Term(2), Term(4), 5, UINT64_MAX}})};
 }
 
 std::string encoded(const Message& from) {
@@ -105,6 +106,18 @@ TEST_CASE("the bytes of a message stay what they are, for nodes of other version
     CHECK(text ==
           "1 5 1 0 0 0 0 0 0 0 2 0 0 0 0 0 0 0 3 0 0 0 0 0 0 0 "
           "4 0 0 0 0 0 0 0 5 0 0 0 0 0 0 0 1 ");
+}
+
+TEST_CASE("a vote with a clock is a kind of its own, and one without keeps its bytes") {
+    const VoterClock clock{Term(4), Term(5), 6, 7};
+    const std::string plain = encoded(message(RequestVoteReply{false, true}));
+    const std::string timed = encoded(message(RequestVoteReply{false, true, clock}));
+    std::string wanted = plain;
+    CHECK((plain.size() == 28 && std::exchange(wanted[1], char{11}) == 2));
+    for (const char number : {char{4}, char{5}, char{6}, char{7}})
+        wanted.append(1, number).append(7, '\0');
+    CHECK(timed == wanted);
+    CHECK(std::get<RequestVoteReply>(decode_message(timed)->body).clock == clock);
 }
 
 TEST_CASE("a run of entries of one term takes five bytes for each beside its data") {

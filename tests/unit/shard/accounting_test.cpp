@@ -3,7 +3,6 @@
 #include <vector>
 
 #include "cluster/topics/state_key.h"
-#include "cluster/worker/leader/downtime_meter.h"
 #include "storage/memtable/pending_changes.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/shard/harness.h"
@@ -258,28 +257,6 @@ TEST_CASE("Downtime ages earlier messages, and neither later ones nor sessions",
     scene.pass(5'000);
     CHECK(scene.harness.state().counters().dropped[DropReason::Expired] == 1);
     CHECK(scene.queued() == Payloads{"after"});
-}
-
-TEST_CASE("Only a plausible gap across a stop of the whole shard is downtime", "[G8]") {
-    const MessageClock stored{Term(4), ClusterTime(1'000), 500'000, 7};
-    DowntimeMeter meter;
-    const auto update = [&](uint64_t wall_ms, uint64_t first_term) {
-        return meter.update(stored, {Term(5), ClusterTime(3'000), wall_ms}, Term(first_term))
-            .value_or(DowntimeMeter::Update{});
-    };
-    SECTION("a stop, then a step of the clock") {
-        CHECK(update(514'000, 5).clock.downtime_ms == 12'007);
-        CHECK(update(514'500, 5).clock.term == Term());
-        CHECK(update(900'000, 5).clock.downtime_ms == 12'007);
-    }
-    SECTION("a failover to a node with another time") {
-        CHECK(update(514'000, 4).clock.downtime_ms == 7);
-    }
-    SECTION("backwards, or more than 30 days") {
-        const auto ignored = update(GENERATE(400'000ULL, 31 * 86'400'000ULL), 5);
-        CHECK(ignored.clock.downtime_ms == 7);
-        CHECK(ignored.ignored_gap.has_value());
-    }
 }
 
 }  // namespace

@@ -22,11 +22,12 @@ class NodeClock final : public Clock {
     [[nodiscard]] std::chrono::nanoseconds now() const override {
         return std::chrono::nanoseconds(offset_ + stage_.now() * rate_);
     }
-    // True time on every node: G8 excepts wall clocks that disagree.
+    // True time, unless a test has set an error.
     [[nodiscard]] std::chrono::milliseconds wall() const override {
         constexpr uint64_t kOrigin_ms = 1'700'000'000'000;
-        return std::chrono::milliseconds(kOrigin_ms + stage_.now() / 1000);
+        return std::chrono::milliseconds(kOrigin_ms + stage_.now() / 1000) + wall_error_;
     }
+    void set_wall_error(std::chrono::milliseconds error) { wall_error_ = error; }
     // How long it is from now until the clock shows that, in virtual time.
     [[nodiscard]] Micros until(std::chrono::nanoseconds time) const {
         const auto now_ns = now();
@@ -38,6 +39,7 @@ class NodeClock final : public Clock {
     const Stage& stage_;
     const uint64_t rate_;  // nanoseconds in a microsecond of virtual time
     const uint64_t offset_;
+    std::chrono::milliseconds wall_error_{0};
 };
 
 }  // namespace quorate::sim::whole

@@ -45,6 +45,7 @@ class Site {
     // Of all its processes, each up to its last moment.
     [[nodiscard]] DropCounters drops() const;
     [[nodiscard]] NodeDisk& disk() { return disk_; }
+    [[nodiscard]] NodeClock& clock() { return clock_; }
     // Null: none runs.
     [[nodiscard]] Process* process() { return process_.get(); }
     [[nodiscard]] bool serves() const {

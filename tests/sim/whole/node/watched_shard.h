@@ -34,6 +34,9 @@ class WatchedShard final : public cluster::StateMachine {
     void on_follower(Term term) override;
     void on_following(ReplicaId self, Term term) override { runner_.on_following(self, term); }
     bool wants_wall_time() const override { return !withheld_ && runner_.wants_wall_time(); }
+    std::optional<raft::VoterClock> voter_clock(ClusterTime now) const override {
+        return runner_.voter_clock(now);
+    }
     bool prepare_transfer(ReplicaId to) override { return runner_.prepare_transfer(to); }
     void unloaded() override { runner_.unloaded(); }
 
