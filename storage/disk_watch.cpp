@@ -116,6 +116,7 @@ DiskState DiskWatch::check() {
     room_.store(reading.room, std::memory_order_relaxed);
     headroom_.store(static_cast<uint64_t>(reading.headroom), std::memory_order_relaxed);
     state_.store(reading.state, std::memory_order_relaxed);
+    if (reading.state != DiskState::Ample) was_full_.store(true, std::memory_order_relaxed);
     if (reading.state != before && observer_.changed) observer_.changed(before, reading);
     return reading.state;
 }

@@ -84,6 +84,9 @@ class DiskWatch {
     // As of the last check, for threads that must not wait for a disk.
     [[nodiscard]] DiskState last_state() const { return state_.load(std::memory_order_relaxed); }
     [[nodiscard]] uint64_t headroom() const { return headroom_.load(std::memory_order_relaxed); }
+    // Whether any check has found it Full or worse. What fills a disk often fails and frees it
+    // again between two looks at its state.
+    [[nodiscard]] bool has_been_full() const { return was_full_.load(std::memory_order_relaxed); }
     // Checks now.
     DiskState check();
 
@@ -108,6 +111,7 @@ class DiskWatch {
     bool starting_ = false;
     std::atomic<int64_t> next_probe_ns_{0};
     std::atomic<DiskState> state_{DiskState::Ample};
+    std::atomic<bool> was_full_{false};
     std::atomic<int64_t> room_{INT64_MAX};
     std::atomic<uint64_t> headroom_{UINT64_MAX};
     std::atomic<uint64_t> held_log_max_{UINT64_MAX};

@@ -44,7 +44,7 @@ DamageWatch::DamageWatch(const ClusterOptions& options, GroupHost& host, Members
       host_(host),
       nodes_(nodes),
       log_(log),
-      has_copies_(!storage::damaged_copies(options.host.storage.data_dir).empty()),
+      has_copies_(storage::repair_is_open(options.host.storage.data_dir)),
       scrubber_(host.engine(), scrub_options(options, log_)),
       grants_({nodes, host, scrubber_, std::move(survey)}, log) {}
 
@@ -104,10 +104,11 @@ RepairOrder DamageWatch::order() const {
 // Deletes damaged/. Until every group is whole again, it may hold the last copy of some data.
 void DamageWatch::delete_copies(const ClusterSummary& summary) {
     const auto sound = [](const GroupReport& each) { return each.health == GroupHealth::Sound; };
-    // A full disk cannot wait for that, as the rebuild may need the space. It is then enough that
-    // every group has a leader, which shows that a majority is undamaged.
-    const bool in_the_way = host_.disk_state() != storage::DiskState::Ample && !summary.stale &&
-                            summary.leaderless == 0;
+    // A disk that has been full cannot wait for that: a snapshot that found no room was discarded,
+    // and the next one would fare no better. It is then enough that every group has a leader, which
+    // shows that a majority is undamaged.
+    const bool in_the_way =
+        host_.disk_watch().has_been_full() && !summary.stale && summary.leaderless == 0;
     // The condition must hold in two calls in a row: a replica reports Sound from the start of its
     // rebuild, and this summary may not show that rebuild yet.
     const bool was_sound = std::exchange(

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <future>
 #include <system_error>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,6 +16,7 @@
 #include "cluster/runtime/repair_grants.h"
 #include "storage/damage/repair.h"
 #include "storage/data_directory.h"
+#include "storage/disk_watch.h"
 
 namespace quorate::cluster {
 namespace {
@@ -69,6 +71,37 @@ std::string ask_peers_for_grant(const ClusterOptions& options, const std::set<Gr
     return "no other node can check whether the cluster is safe without this one";
 }
 
+// Whether the snapshots of the lost replicas would fill the disk beside the original files.
+bool lacks_room_for_rebuild(const GroupHostOptions& host) {
+    const storage::StorageOptions& stores = host.storage;
+    const storage::DiskUse use = storage::disk_use(stores.data_dir);
+    const storage::DiskPlan plan =
+        storage::plan_disk(use.bytes_total, stores.log_memtable_bytes, stores.state_memtable_bytes);
+    const storage::DiskReading disk =
+        storage::judge_disk(use, 0, host.disk_marks, plan, storage::DiskState::Ample);
+    return std::cmp_less(disk.headroom, storage::damaged_copies_bytes(stores.data_dir));
+}
+
+// Otherwise each snapshot would fill the disk and be discarded. A grant shows that other nodes have
+// the lost replicas, but says nothing of what an earlier repair has set aside. What stays here is
+// left to the DamageWatch.
+void make_room_for_rebuild(const ClusterOptions& options, const RepairOrder& order,
+                           const std::set<GroupId>& lost, const Log& log) {
+    const std::string& directory = options.host.storage.data_dir;
+    if (lost.empty() || storage::damaged_copies(directory).size() != 1 ||
+        !lacks_room_for_rebuild(options.host))
+        return;
+    const bool granted = order.read_errors_last || std::ranges::includes(order.granted, lost);
+    if (!granted && !ask_peers_for_grant(options, lost).empty()) return;
+    if (const Status deleted = storage::give_up_damaged_copies(directory); !deleted.ok()) {
+        return log.warn({"damaged_files_kept", "cannot delete the damaged files"},
+                        {{"error", deleted.error().message}});
+    }
+    log.info({"damaged_files_deleted",
+              "the damaged files were deleted, because the rebuild needs their space"},
+             {});
+}
+
 }  // namespace
 
 bool others_can_rebuild(const ClusterOptions& options) {
@@ -118,6 +151,7 @@ Status repair_data_directory(const ClusterOptions& options, const RepairOrder& o
               {"replicas", report->lost.size()},
               {"logs", report->lost_logs.size()},
               {"kept_in", report->kept_in}});
+    make_room_for_rebuild(options, order, report->lost, log);
     if (options.repaired) options.repaired();
     return {};
 }

@@ -2,7 +2,8 @@
 //
 // Wrong bytes and missing files are set aside at once: the node could not use them, and their
 // originals stay until every group is whole again. Files that merely cannot be read may be sound,
-// so their replicas are given up only with a grant, which another node obtains for this one.
+// so their replicas are given up only with a grant, which another node obtains for this one. With
+// a grant, the originals also go at once if the rebuild has no room beside them.
 //
 // Thread: the main thread. Errors: those of storage::repair_stores; Io, with the cause, while a
 // grant is refused.

@@ -380,4 +380,30 @@ Status delete_damaged_copies(const std::string& data_dir) {
     return moved ? delete_tree(data_dir + "/repair") : moved;
 }
 
+uint64_t damaged_copies_bytes(const std::string& data_dir) {
+    uint64_t bytes = 0;
+    std::error_code failure;
+    for (std::filesystem::recursive_directory_iterator at(data_dir + "/damaged", failure), end;
+         !failure && at != end; at.increment(failure)) {
+        std::error_code unknown;
+        const uintmax_t size = at->file_size(unknown);
+        if (!unknown && at->hard_link_count(unknown) == 1) bytes += size;
+    }
+    return bytes;
+}
+
+Status give_up_damaged_copies(const std::string& data_dir) {
+    if (Status deleted = delete_damaged_copies(data_dir); !deleted) return deleted;
+    std::error_code failure;
+    std::filesystem::create_directory(data_dir + "/damaged", failure);
+    if (failure) return Error{ErrorCode::Io, data_dir + "/damaged: " + failure.message()};
+    return {};
+}
+
+bool repair_is_open(const std::string& data_dir) {
+    std::error_code absent;
+    return !damaged_copies(data_dir).empty() ||
+           std::filesystem::is_empty(data_dir + "/damaged", absent);
+}
+
 }  // namespace quorate::storage

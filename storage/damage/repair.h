@@ -53,5 +53,12 @@ struct RepairRequest {
 // Each is a data directory.
 [[nodiscard]] std::vector<std::string> damaged_copies(const std::string& data_dir);
 [[nodiscard]] Status delete_damaged_copies(const std::string& data_dir);
+// The bytes that their deletion would free. They share most files with the stores, so this is also
+// about the size of what the repair has removed.
+[[nodiscard]] uint64_t damaged_copies_bytes(const std::string& data_dir);
+// Deletes them ahead of the rebuild. damaged/ stays, empty, so that the repair is not yet over.
+[[nodiscard]] Status give_up_damaged_copies(const std::string& data_dir);
+// Whether a repair has left something for delete_damaged_copies().
+[[nodiscard]] bool repair_is_open(const std::string& data_dir);
 
 }  // namespace quorate::storage

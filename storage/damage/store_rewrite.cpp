@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 
@@ -110,8 +111,17 @@ Status StoreRewrite::refill(rocksdb::DB& target, RepairReport& found) const {
         }
         if (done < table.to) batch.DeleteRange(done, table.to).PermitUncheckedError();
     }
-    for (const GroupId group : found.lost)
+    for (const GroupId group : found.lost) {
+        // Whole tables go at once, so that only the copy in damaged/ takes their space.
+        const std::string from = group_prefix(group);
+        const std::string to = group_prefix(group.next());
+        const rocksdb::Slice first(from);
+        const rocksdb::Slice end(to);
+        const rocksdb::Status deleted = rocksdb::DeleteFilesInRange(
+            &target, target.DefaultColumnFamily(), &first, &end, /*include_end=*/false);
+        if (!deleted.ok()) return rocks_error("deleting tables", deleted);
         delete_group(batch, group);
+    }
     return write_unlogged(target, batch);
 }
 

@@ -1,13 +1,15 @@
 """Three nodes with default options, each on a real volume that fills."""
 
 import json
+import os
 import unittest
 
 from lib.case import quorate_only
 from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.sick_disks import flip_in
 from lib.volume import FULL, STOPPED
-from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of
-from lib.wait import DEADLINE, wait_until
+from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of, payload
+from lib.wait import DEADLINE, wait_until, wait_until_still
 
 
 @quorate_only
@@ -77,6 +79,27 @@ class SmallVolumes(VolumeCase):
             missing.discard(number_of(reader.message()))
         reader.disconnect()
         self.purge_and_await_space(first)
+
+    def test_a_repair_makes_room_before_its_snapshot(self):
+        first, damaged = self.nodes[0], self.nodes[2]
+        self.offline_session(first)
+        accepted = self.accept(self.client(first, "writer"), SIZE * 2 // 5 // PAYLOAD_BYTES)
+        queued = first.metric("quorate_queue_budget_used_bytes", budget="disk")
+        self.await_queued(damaged, lambda used: used >= queued)
+        wait_until(lambda: first.ctl("raft", "snapshot")[0] == 0, "the states are flushed")
+        wait_until(lambda: self.disks[2].free() > SIZE // 3, "the log is cut", MOVE_DEADLINE)
+        wait_until_still(lambda: sorted(os.listdir(f"{self.disks[2].data_dir}/state")),
+                         "the compactions end", 2, MOVE_DEADLINE)
+        self.disks[2].fill(leave=SIZE // 4)
+        flip_in(self.disks[2], "state/*.sst", payload(accepted[len(accepted) // 2])[64:128])
+        damaged.ctl("node", "scrub", "--node", "n3")
+        wait_until(lambda: "event=storage_repair_completed" in damaged.output(), damaged.output,
+                   3 * MOVE_DEADLINE)
+        self.await_queued(damaged, lambda used: used >= queued)
+        self.assertIn("event=damaged_files_deleted", damaged.output())
+        self.assertEqual([damaged.metric("quorate_raft_snapshot_total", result=result) > 0
+                          for result in ("ok", "failed")], [True, False])
+        self.assertFalse(os.path.exists(f"{self.disks[2].data_dir}/damaged"))
 
     def test_growth_is_refused_when_a_majority_is_full_and_a_purge_works(self):
         first = self.nodes[0]
