@@ -53,6 +53,7 @@ ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
     plan_state(reading, pressure, work);
     if (!work.compact_state) follow_up(reading, work);
     if (!work.compact_state) plan_histories(reading, work);
+    if (work.compact_state) tried_headroom_ = std::min(reading.headroom, plan_.volume);
     plan_log(reading, pressure, work);
     return work;
 }
@@ -115,7 +116,11 @@ void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, R
     if (reading.compacting_state) return;
     if (reading.now < next_shrink_) shrunk.clear();
     const bool failed = retry_delay_.count() != 0;
-    if (failed && shrunk.empty() && reading.now < retry_at_) return;
+    // Earlier failures say nothing of a compaction that has less to write, or more room for it.
+    const bool better =
+        !shrunk.empty() || std::min(reading.headroom, plan_.volume) > tried_headroom_ + plan_.unit;
+    if (failed && !better && reading.now < retry_at_) return;
+    if (failed && better) retry_delay_ = std::chrono::nanoseconds(kRetryFirst) / 2;
     const bool all = state_has_garbage(reading, pressure) || (failed && last_groups_.empty());
     if (!all && !failed && shrunk.empty()) return;
     if (!shrunk.empty()) {

@@ -52,7 +52,8 @@ class ReclaimPolicy {
         : plan_(plan), flush_log_bytes_(flush_log_bytes) {}
 
     [[nodiscard]] ReclaimWork decide(const SpaceReading& reading);
-    // Reports the end of a compaction of the state. A failed one is retried with a growing delay.
+    // Reports the end of a compaction of the state. A failed one is retried with a growing delay,
+    // which begins anew when data was removed or the disk has more room.
     void state_compacted(std::chrono::nanoseconds now, bool ok);
 
   private:
@@ -89,6 +90,7 @@ class ReclaimPolicy {
     std::vector<GroupId> last_groups_;
     std::chrono::nanoseconds retry_delay_{};  // 0: the last compaction did not fail
     std::chrono::nanoseconds retry_at_{};
+    uint64_t tried_headroom_ = 0;  // when the last compaction of the state began
 };
 
 }  // namespace quorate::cluster

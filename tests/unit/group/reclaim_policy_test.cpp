@@ -147,6 +147,30 @@ TEST_CASE("a compaction without room is repeated ever more rarely, and at once a
     CHECK(scene.stores(0).compact_state);
 }
 
+TEST_CASE("earlier failures do not delay a compaction after a purge, or with more room") {
+    Scene scene;
+    scene.reading.headroom = 0;
+    const auto fails = [&scene](uint64_t mebibytes) {
+        if (!scene.stores(mebibytes).compact_state) return false;
+        scene.policy.state_compacted(scene.reading.now, false);
+        return true;
+    };
+    CHECK_FALSE(fails(400));
+    for (int second = 0; second < 70; ++second)
+        fails(200);
+    SECTION("the first attempt after the purge fails too") {
+        CHECK(fails(0));
+        CHECK(fails(0));
+        CHECK_FALSE(fails(0));
+    }
+    SECTION("the log has given space back") {
+        scene.reading.headroom = 100 * kMib;
+        CHECK(fails(200));
+        CHECK(fails(200));
+        CHECK_FALSE(fails(200));
+    }
+}
+
 TEST_CASE("the logs that followers hold back share an eighth of the volume") {
     Scene scene;
     scene.reading.groups[0].log_bytes = 100 * kMib;
