@@ -65,7 +65,7 @@ const char* AccessDesk::reserved(const Client& client, const mqtt::MessageView& 
     std::string_view topic = message.topic;
     if (const Tenant* const owner =
             loop_.options.tenants != nullptr ? loop_.options.tenants->owner_of(topic) : nullptr) {
-        if (owner->record.removing) return "the topic's tenant is being removed";
+        if (!owner->record.active()) return "the topic's tenant is being removed";
         topic = owner->mount->own_topic(topic);
         if (topic.empty()) return "the topic lies under a tenant's prefix, but is no topic of it";
     }

@@ -365,6 +365,9 @@ std::optional<AuthOutcome> Authenticator::place(Client& client, const Attempt& a
                           ? *tenant->mount == *client.tenant()
                           : tenant == nullptr && client.tenant() == nullptr;
     if (refusal == nullptr && again && !same) refusal = "the client's tenant has changed";
+    // The clients that it has stay, because they make it active again.
+    if (tenant != nullptr && tenant->record.closing && !again)
+        refusal = "the client's tenant is being removed";
     if (refusal == nullptr && tenant == nullptr && options.tenants != nullptr &&
         options.tenants->of_client(attempt.client_id) != nullptr) {
         refusal = "client IDs that begin with $tenant/NAME/ are reserved for that tenant";

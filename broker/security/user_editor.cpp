@@ -68,7 +68,7 @@ Status check_tenant(const cluster::UserTable* records, std::string_view groups) 
     const std::string key = mqtt::tenant_key(tenant);
     const std::string* const text = records->find(key);
     const auto record = text != nullptr ? mqtt::parse_tenant(key, *text) : std::nullopt;
-    if (record && !record->removing) return {};
+    if (record && record->active()) return {};
     return Error{ErrorCode::InvalidArgument,
                  fmt::format("tenant \"{}\" {}; see `quoratectl tenant list`", tenant,
                              record ? "is being removed" : "does not exist")};

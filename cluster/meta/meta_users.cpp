@@ -6,6 +6,8 @@
 #include "cluster/meta/queue_table.h"
 #include "cluster/mutants.h"
 #include "proto/base/hash.h"
+#include "proto/base/user_line.h"
+#include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_record.h"
 
 namespace quorate::cluster {
@@ -48,17 +50,37 @@ bool could_be_stored(const StagedChange& change) {
            change.text.size() <= kBytesMax.at(static_cast<std::size_t>(change.kind) - 1);
 }
 
-// A tenant keeps its prefix, and nothing brings one back whose removal has begun. Only such a one
-// goes, so a node that finishes a removal late cannot take a new tenant of that name.
-MetaCode check_tenant(const TextChange& change, const UserTable& before) {
+// A tenant keeps its prefix, and nothing brings one back whose data is being deleted. An active one
+// does not go, so a node that finishes a removal late cannot take a new tenant of that name.
+MetaCode check_tenant(const TextChange& change, const UserTable& before, uint32_t level) {
     const std::string* const stored = before.find(change.name);
     const auto was = stored != nullptr ? mqtt::parse_tenant(change.name, *stored) : std::nullopt;
-    if (!change.text) return was && !was->removing ? MetaCode::Stale : MetaCode::Applied;
+    if (!change.text) return was && was->active() ? MetaCode::Stale : MetaCode::Applied;
     const auto wanted = mqtt::parse_tenant(change.name, *change.text);
-    if (!wanted) return MetaCode::Invalid;
+    if (!wanted || (wanted->closing && !allows(level, Feature::KeptMessages)))
+        return MetaCode::Invalid;
     const bool taken =
         was && (was->prefix != wanted->prefix || (was->removing && !wanted->removing));
     return taken ? MetaCode::Exists : MetaCode::Applied;
+}
+
+// Empty unless the record is a tenant's user or queue.
+std::string_view tenant_of_record(std::string_view name, std::string_view text) {
+    if (is_user(name)) return tenant_of_groups(groups_of_entry(text));
+    if (!name.starts_with(kQueueKeyPrefix)) return {};
+    return mqtt::tenant_of_share_name(name.substr(kQueueKeyPrefix.size()));
+}
+
+// A closing tenant goes when it is found empty, so it must not get a user or queue after that look.
+bool enters_closing_tenant(const TextChange& change, const UserTable& before) {
+    const std::string_view name = change.text ? tenant_of_record(change.name, *change.text) : "";
+    if (name.empty()) return false;
+    const std::string* const was = before.find(change.name);
+    if (was != nullptr && tenant_of_record(change.name, *was) == name) return false;
+    const std::string key = mqtt::tenant_key(name);
+    const std::string* const stored = before.find(key);
+    const auto tenant = stored != nullptr ? mqtt::parse_tenant(key, *stored) : std::nullopt;
+    return tenant && tenant->closing;
 }
 
 // Another filter would be another group, and the first would be deleted with its messages.
@@ -109,8 +131,12 @@ MetaCode MetaState::change_users(std::span<const TextChange> changes) {
             if (const MetaCode code = check_queue(change, *users_); code != MetaCode::Applied)
                 return code;
         }
+        if (allows(cluster_.feature_level, Feature::KeptMessages) &&
+            enters_closing_tenant(change, *users_))
+            return MetaCode::Stale;
         if (!has_tenants || !change.name.starts_with(mqtt::kTenantKeyPrefix)) continue;
-        if (const MetaCode code = check_tenant(change, *users_); code != MetaCode::Applied)
+        if (const MetaCode code = check_tenant(change, *users_, cluster_.feature_level);
+            code != MetaCode::Applied)
             return code;
         adds_tenant = adds_tenant || !users_->contains(change.name);
     }

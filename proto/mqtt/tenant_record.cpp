@@ -11,6 +11,12 @@ namespace {
 
 constexpr std::string_view kActiveTenant = "1 active ";
 constexpr std::string_view kRemovedTenant = "1 removing ";
+constexpr std::string_view kClosingTenant = "1 closing ";
+
+std::string_view state_text(const TenantRecord& record) {
+    if (record.removing) return kRemovedTenant;
+    return record.closing ? kClosingTenant : kActiveTenant;
+}
 
 bool is_letter_or_digit(char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
@@ -47,7 +53,7 @@ std::string tenant_key(std::string_view name) {
 }
 
 std::string tenant_text(const TenantRecord& record) {
-    std::string text(record.removing ? kRemovedTenant : kActiveTenant);
+    std::string text(state_text(record));
     for (const TenantQuota& quota : kTenantQuotas)
         text.append(std::to_string(record.quotas.*quota.field)).append(" ");
     return text.append(record.prefix);
@@ -56,10 +62,11 @@ std::string tenant_text(const TenantRecord& record) {
 std::optional<TenantRecord> parse_tenant(std::string_view key, std::string_view text) {
     TenantRecord record;
     record.removing = text.starts_with(kRemovedTenant);
-    if (!key.starts_with(kTenantKeyPrefix) || !(record.removing || text.starts_with(kActiveTenant)))
+    record.closing = text.starts_with(kClosingTenant);
+    if (!key.starts_with(kTenantKeyPrefix) || !text.starts_with(state_text(record)))
         return std::nullopt;
     record.name = key.substr(kTenantKeyPrefix.size());
-    text.remove_prefix(record.removing ? kRemovedTenant.size() : kActiveTenant.size());
+    text.remove_prefix(state_text(record).size());
     for (const TenantQuota& quota : kTenantQuotas) {
         const auto [end, error] =
             std::from_chars(text.data(), text.data() + text.size(), record.quotas.*quota.field);

@@ -2,7 +2,7 @@
 //
 //   1 STATE CONNECTIONS SESSIONS RETAINED RETAINED_BYTES QUEUED_BYTES PUBLISH_RATE PREFIX
 //
-// STATE is `active` or `removing`, and the quotas are decimal numbers.
+// STATE is `active`, `removing` or, from level 18, `closing`. The quotas are decimal numbers.
 //
 // Pure. Thread: any. Errors: a text of another form gives no record.
 #pragma once
@@ -56,7 +56,11 @@ struct TenantRecord {
     TenantQuotas quotas{};
     // Its data is being deleted. Nobody logs in, and its name and prefix stay reserved.
     bool removing = false;
+    // It is to go only if it holds nothing, and becomes active again otherwise. It takes nothing
+    // new meanwhile, and loses nothing. Never together with `removing`.
+    bool closing = false;
 
+    [[nodiscard]] bool active() const { return !removing && !closing; }
     bool operator==(const TenantRecord&) const = default;
 };
 

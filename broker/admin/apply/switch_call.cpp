@@ -39,7 +39,7 @@ SwitchCall::Act tenant_act(const cluster::StagedChange& change, const cluster::U
     const auto stored = stored_tenant(before, name);
     const auto wanted = mqtt::parse_tenant(change.name, change.text);
     const char* const put = stored ? "tenant set" : "tenant create";
-    return {wanted && !wanted->removing ? put : "tenant remove", name, audited_tenant(stored),
+    return {wanted && wanted->active() ? put : "tenant remove", name, audited_tenant(stored),
             audited_tenant(wanted)};
 }
 

@@ -21,10 +21,10 @@ grpc::Status prune_tenants(const AdminTarget& target, const v1::ApplyStageReques
     for (const std::string& name : request.remove_tenants()) {
         std::optional<mqtt::TenantRecord> record = stored_tenant(*records, name);
         if (!record || record->removing) continue;
-        const std::string stored = mqtt::tenant_text(*record);
-        record->removing = true;
-        builder.add({cluster::RecordKind::User, mqtt::tenant_key(name), stored,
-                     mqtt::tenant_text(*record), true});
+        const auto leaving = leaving_tenant(target, *record, request.delete_data());
+        if (!leaving.ok()) return status_of(leaving.error());
+        builder.add({cluster::RecordKind::User, mqtt::tenant_key(name), mqtt::tenant_text(*record),
+                     mqtt::tenant_text(*leaving), true});
         pruned.push_back(std::move(*record));
     }
     if (request.delete_data()) return grpc::Status::OK;
@@ -44,9 +44,9 @@ grpc::Status stage_tenants(const AdminTarget& target, const v1::ApplyStageReques
         const Result<mqtt::TenantRecord> wanted = wanted_tenant(each);
         if (!wanted.ok()) return status_of(wanted.error());
         const std::optional<mqtt::TenantRecord> stored = stored_tenant(*records, wanted->name);
-        if (stored && (stored->removing || stored->prefix != wanted->prefix)) {
+        if (stored && (!stored->active() || stored->prefix != wanted->prefix)) {
             return {grpc::StatusCode::FAILED_PRECONDITION,
-                    stored->removing
+                    !stored->active()
                         ? fmt::format("tenant {} is being removed", stored->name)
                         : fmt::format("the prefix of tenant {} cannot change; it is {}",
                                       stored->name, stored->prefix)};

@@ -74,7 +74,7 @@ class TenantService final : public v1::Tenants::Service {
         const auto report = target_.tenant_report();
         describe(*stored, *report, *reply->mutable_tenant());
         name_uncounted(*report, *reply);
-        if (!stored->removing) return grpc::Status::OK;
+        if (stored->active()) return grpc::Status::OK;
         const Result<TenantFindings> found = holdings_of(*stored, *reply);
         if (!found.ok()) reply->add_warnings(found.error().message);
         return grpc::Status::OK;
@@ -135,7 +135,7 @@ class TenantService final : public v1::Tenants::Service {
         const Result<mqtt::TenantRecord> wanted = wanted_tenant(request);
         if (!wanted.ok()) return status_of(wanted.error());
         if (const auto stored = stored_tenant(*target_.users(), wanted->name)) {
-            if (stored->removing) return being_removed(stored->name);
+            if (!stored->active()) return being_removed(stored->name);
             return tenant_conflict(fmt::format(
                 "tenant {} exists; `quoratectl tenant set` changes its quotas", stored->name));
         }
@@ -158,7 +158,7 @@ class TenantService final : public v1::Tenants::Service {
                         AdminChange& audited) const {
         const auto stored = stored_tenant(*target_.users(), request.name());
         if (!stored) return not_found("tenant", request.name());
-        if (stored->removing) return being_removed(stored->name);
+        if (!stored->active()) return being_removed(stored->name);
         const Result<mqtt::TenantRecord> wanted = wanted_tenant(request, *stored);
         if (!wanted.ok()) return status_of(wanted.error());
         if (wanted->prefix != stored->prefix)
@@ -185,24 +185,39 @@ class TenantService final : public v1::Tenants::Service {
         if (!found.ok()) reply.add_warnings(found.error().message);
         const std::string held = holdings_text(reply.holdings());
         audited = {audited_tenant(stored) + (held.empty() ? "" : "; " + held), "none"};
-        mqtt::TenantRecord leaving = *stored;
-        leaving.removing = stored->removing || !request.dry_run();
-        if (leaving != *stored) {
-            if (grpc::Status written = replace(*stored, leaving); !written.ok()) return written;
+        std::optional<mqtt::TenantRecord> left = stored;
+        if (!request.dry_run()) {
+            const auto leaving = leaving_tenant(target_, *stored, request.delete_data());
+            if (!leaving.ok()) return status_of(leaving.error());
+            if (*leaving != *stored) {
+                if (grpc::Status written = replace(*stored, *leaving); !written.ok())
+                    return written;
+            }
+            left = await_removal(context, stored->name);
+            if (left && left->active() && leaving->closing) return stays(*left);
         }
-        if (request.dry_run() || !await_removal(context, leaving.name))
-            describe(leaving, *target_.tenant_report(), *reply.mutable_tenant());
+        if (left) describe(*left, *target_.tenant_report(), *reply.mutable_tenant());
         return grpc::Status::OK;
     }
 
-    [[nodiscard]] bool await_removal(const grpc::ServerContext& context,
-                                     const std::string& name) const {
+    // Returns the record if it is still there.
+    [[nodiscard]] std::optional<mqtt::TenantRecord> await_removal(
+        const grpc::ServerContext& context, const std::string& name) const {
         const auto until = std::chrono::steady_clock::now() + kRemovalAwaited;
         ChangeWait wait(context);
-        while (stored_tenant(*target_.users(), name)) {
-            if (std::chrono::steady_clock::now() >= until || !wait.pause()) return false;
+        for (;;) {
+            std::optional<mqtt::TenantRecord> stored = stored_tenant(*target_.users(), name);
+            if (!stored || stored->active() || std::chrono::steady_clock::now() >= until ||
+                !wait.pause())
+                return stored;
         }
-        return true;
+    }
+
+    [[nodiscard]] static grpc::Status stays(const mqtt::TenantRecord& record) {
+        return tenant_conflict(
+            fmt::format("tenant {} came into use during its removal, and stays; removing it with "
+                        "what it holds needs --delete-data",
+                        record.name));
     }
 
     const AdminTarget& target_;

@@ -6,6 +6,7 @@
 #include "broker/admin/tenants/tenant_sweep.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "cluster/meta/queue_table.h"
+#include "proto/base/hash.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -18,6 +19,21 @@ constexpr std::chrono::seconds kRemovalPauseMax{10};
 constexpr std::chrono::seconds kTenantClosedWithin{10};
 constexpr std::size_t kRecordsPerChange = 2000;
 
+// Calls `visit(tenant, key)` for each user and declared queue of these tenants.
+template <typename Visit>
+void visit_tenant_records(const cluster::UserTable& records,
+                          const std::vector<mqtt::TenantRecord>& tenants, const Visit& visit) {
+    records.scan("", [&](const cluster::UserTable::Entry& entry) {
+        const auto queue = cluster::QueueRecord::parse(entry.first, entry.second);
+        if (!queue && !cluster::is_user(entry.first)) return true;
+        const std::string_view tenant = queue ? mqtt::tenant_of_share_name(queue->name)
+                                              : tenant_of_groups(groups_of_entry(entry.second));
+        if (std::ranges::binary_search(tenants, tenant, std::less<>(), &mqtt::TenantRecord::name))
+            visit(tenant, entry.first);
+        return true;
+    });
+}
+
 }  // namespace
 
 void TenantRemover::supervise(const TenantTable* tenants) {
@@ -25,25 +41,30 @@ void TenantRemover::supervise(const TenantTable* tenants) {
     const Clock::time_point now = Clock::now();
     const auto earlier = std::exchange(seen_since_, {});
     std::vector<mqtt::TenantRecord> leaving;
+    std::vector<mqtt::TenantRecord> closing;
     Clock::time_point newest;
     for (const Tenant& each : tenants != nullptr ? tenants->all() : std::span<const Tenant>()) {
-        if (!each.record.removing) continue;
+        if (each.record.active()) continue;
         const auto known = earlier.find(each.record.name);
         const Clock::time_point since = known != earlier.end() ? known->second : now;
         seen_since_.emplace(each.record.name, since);
         newest = std::max(newest, since);
-        leaving.push_back(each.record);
+        (each.record.closing ? closing : leaving).push_back(each.record);
     }
     if (newest == now) next_warning_ = now + kRemovalWarnsAfter;
-    if (leaving.empty() || (newest != now && now < next_run_)) return;
+    if (seen_since_.empty() || (newest != now && now < next_run_)) return;
     const Result<cluster::ClusterSummary> summary = target_.overview.summary();
     if (!summary.ok() || summary->meta_leader != summary->self) return;
     busy_ = true;
-    const bool taken = thread_.submit([this, leaving = std::move(leaving), age = now - newest] {
-        run(leaving, age);
-        next_run_ = Clock::now() + std::min<Clock::duration>(age / 10, kRemovalPauseMax);
-        busy_ = false;
-    });
+    const bool taken = thread_.submit(
+        [this, leaving = std::move(leaving), closing = std::move(closing), age = now - newest] {
+            if (const Status settled = closing.empty() ? Status() : settle_closing(closing);
+                !settled.ok())
+                note_waiting(closing.front().name, settled.error().message);
+            if (!leaving.empty()) run(leaving, age);
+            next_run_ = Clock::now() + std::min<Clock::duration>(age / 10, kRemovalPauseMax);
+            busy_ = false;
+        });
     if (!taken) busy_ = false;
 }
 
@@ -68,31 +89,70 @@ void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants,
     for (const mqtt::TenantRecord& each : tenants) {
         if (!left.contains(each.name)) keys.push_back(mqtt::tenant_key(each.name));
     }
-    if (const Status written = write(keys); !written.ok())
+    if (const Status written = remove_records(keys); !written.ok())
         return note_waiting(first, written.error().message);
-    for (const std::string& key : keys) {
-        log_.info({"tenant_removed", "tenant removed with all of its data"},
-                  {{"tenant", key.substr(mqtt::kTenantKeyPrefix.size())}});
-    }
     if (!left.empty())
         note_waiting(left.begin()->first, "it holds " + holdings_text(left.begin()->second));
+}
+
+// The look that counts comes after the last moment at which a node could take something new.
+Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tenants) {
+    // A change of `meta` is answered when every node obeys it and all that came before.
+    if (Status obeyed = replace(tenants.front(), tenants.front()); !obeyed.ok()) return obeyed;
+    TenantFindings held;
+    for (int pass = 0; pass < 2; ++pass) {
+        Result<TenantFindings> found = sweep_tenants(
+            target_, {TenantSweep::Purpose::Removal, tenants, {}, [this] { return !stopped_; }});
+        if (!found.ok()) return found.error();
+        held.merge(*found);
+    }
+    // A queue that was just declared may not have its group yet.
+    visit_tenant_records(*target_.users(), tenants, [&](std::string_view name, const std::string&) {
+        v1::TenantHoldings queue;
+        queue.set_shared_queues(1);
+        held.try_emplace(std::string(name), queue);
+    });
+    std::vector<std::string> keys;
+    for (const mqtt::TenantRecord& each : tenants) {
+        const auto found = held.find(each.name);
+        if (found == held.end()) {
+            keys.push_back(mqtt::tenant_key(each.name));
+            continue;
+        }
+        mqtt::TenantRecord active = each;
+        active.closing = false;
+        if (Status opened = replace(each, active); !opened.ok()) return opened;
+        log_.warn({"tenant_kept", "a tenant came into use during its removal, and stays"},
+                  {{"tenant", each.name}, {"holds", holdings_text(found->second)}});
+    }
+    return remove_records(keys);
+}
+
+Status TenantRemover::replace(const mqtt::TenantRecord& from, const mqtt::TenantRecord& to) const {
+    const Result<cluster::MetaCode> code = target_.replace_record(
+        {mqtt::tenant_key(to.name), mqtt::tenant_text(to), hash64(mqtt::tenant_text(from))});
+    if (!code.ok()) return code.error();
+    if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
+    return {};
 }
 
 Status TenantRemover::remove_users(const std::vector<mqtt::TenantRecord>& tenants) const {
     const auto records = target_.users();
     std::vector<std::string> names;
-    records->scan("", [&](const cluster::UserTable::Entry& entry) {
-        const auto queue = cluster::QueueRecord::parse(entry.first, entry.second);
-        if (!queue && !cluster::is_user(entry.first)) return true;
-        const std::string_view tenant = queue ? mqtt::tenant_of_share_name(queue->name)
-                                              : tenant_of_groups(groups_of_entry(entry.second));
-        if (!std::ranges::binary_search(tenants, tenant, std::less<>(), &mqtt::TenantRecord::name))
-            return true;
+    visit_tenant_records(*records, tenants, [&](std::string_view tenant, const std::string& key) {
         const std::optional<mqtt::TenantRecord> stored = stored_tenant(*records, tenant);
-        if (stored && stored->removing) names.push_back(entry.first);
-        return true;
+        if (stored && stored->removing) names.push_back(key);
     });
     return write(names);
+}
+
+Status TenantRemover::remove_records(const std::vector<std::string>& keys) const {
+    if (Status written = write(keys); !written.ok()) return written;
+    for (const std::string& key : keys) {
+        log_.info({"tenant_removed", "tenant removed with all of its data"},
+                  {{"tenant", key.substr(mqtt::kTenantKeyPrefix.size())}});
+    }
+    return {};
 }
 
 Status TenantRemover::write(const std::vector<std::string>& removed) const {

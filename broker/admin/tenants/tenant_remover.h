@@ -1,4 +1,5 @@
 // Finishes the removal of tenants: it deletes their users, queues and data, and then their records.
+// Of a closing tenant it deletes nothing but the record, and only if the tenant holds nothing.
 //
 // The node that leads `meta` does it. Each step can be repeated and the record says what is to be
 // done, so another node goes on after a failure.
@@ -34,7 +35,12 @@ class TenantRemover {
     using Clock = std::chrono::steady_clock;
 
     void run(const std::vector<mqtt::TenantRecord>& tenants, Clock::duration closed_for);
+    [[nodiscard]] Status settle_closing(const std::vector<mqtt::TenantRecord>& tenants);
+    // Unless the stored record is no longer `from`.
+    [[nodiscard]] Status replace(const mqtt::TenantRecord& from,
+                                 const mqtt::TenantRecord& to) const;
     [[nodiscard]] Status remove_users(const std::vector<mqtt::TenantRecord>& tenants) const;
+    [[nodiscard]] Status remove_records(const std::vector<std::string>& keys) const;
     [[nodiscard]] Status write(const std::vector<std::string>& removed) const;
     void note_waiting(const std::string& tenant, const std::string& why);
 

@@ -11,6 +11,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "cluster/meta/features.h"
 #include "proto/base/user_line.h"
 #include "proto/mqtt/topic.h"
 
@@ -181,6 +182,16 @@ grpc::Status check_empty_tenants(const TenantFindings& findings) {
     return {grpc::StatusCode::FAILED_PRECONDITION,
             fmt::format("tenant {} holds {}; removing it needs --delete-data", name,
                         holdings_text(holdings))};
+}
+
+Result<mqtt::TenantRecord> leaving_tenant(const AdminTarget& target, mqtt::TenantRecord stored,
+                                          bool delete_data) {
+    const Result<cluster::ClusterSummary> summary = target.overview.summary();
+    if (!summary.ok()) return summary.error();
+    stored.closing = !delete_data && !stored.removing &&
+                     cluster::allows(summary->feature_level, cluster::Feature::KeptMessages);
+    stored.removing = !stored.closing;
+    return stored;
 }
 
 }  // namespace quorate::broker

@@ -39,4 +39,10 @@ using TenantFindings = std::map<std::string, v1::TenantHoldings>;
                                              std::vector<std::string>& warnings);
 [[nodiscard]] grpc::Status check_empty_tenants(const TenantFindings& findings);
 
+// Returns the record that begins the removal of `stored`. Only with `delete_data` is anything
+// deleted, except below feature level 18, where no tenant can be closing.
+[[nodiscard]] Result<mqtt::TenantRecord> leaving_tenant(const AdminTarget& target,
+                                                        mqtt::TenantRecord stored,
+                                                        bool delete_data);
+
 }  // namespace quorate::broker

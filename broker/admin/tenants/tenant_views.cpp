@@ -49,7 +49,7 @@ Result<mqtt::TenantRecord> wanted_tenant(const v1::TenantPutRequest& request,
 }
 
 std::string audited_tenant(const std::optional<mqtt::TenantRecord>& record) {
-    if (!record || record->removing) return "none";
+    if (!record || !record->active()) return "none";
     std::string text = "prefix " + record->prefix;
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas) {
         if (const uint64_t most = record->quotas.*quota.field; most != 0)
@@ -61,7 +61,7 @@ std::string audited_tenant(const std::optional<mqtt::TenantRecord>& record) {
 void describe_tenant(const mqtt::TenantRecord& record, const TenantUse& use, v1::Tenant& out) {
     out.set_name(record.name);
     out.set_prefix(record.prefix);
-    out.set_state(record.removing ? "removing" : "active");
+    out.set_state(record.active() ? "active" : "removing");
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas) {
         v1::TenantQuotas::GetReflection()->SetUInt64(out.mutable_quotas(), field_of(quota),
                                                      record.quotas.*quota.field);

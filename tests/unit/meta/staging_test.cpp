@@ -1,6 +1,8 @@
 // Stages of `meta`: they change nothing until one is switched, and then all of it.
+#include "cluster/meta/queue_table.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_record.h"
 #include "tests/unit/meta/meta_harness.h"
 
@@ -76,6 +78,37 @@ TEST_CASE("A tenant's name and prefix are its own until its record is gone", "[t
     CHECK(put({"globex", "t/acme/"}) == MetaCode::Exists);
     REQUIRE(meta.code(RemoveUser{"#tenant acme"}) == MetaCode::Applied);
     CHECK(put({"globex", "t/acme/"}) == MetaCode::Applied);
+}
+
+TEST_CASE("A closing tenant gets no user or queue, and may become active again", "[tenants]") {
+    const std::string active = mqtt::tenant_text({"acme", "t/"});
+    const std::string closing =
+        mqtt::tenant_text({.name = "acme", .prefix = "t/", .closing = true});
+    const std::string removing = mqtt::tenant_text({"acme", "t/", {}, true});
+    CHECK(closing == "1 closing 0 0 0 0 0 0 t/");
+    CHECK(StagingMeta(17).code(PutUser{"#tenant acme", closing}) == MetaCode::Invalid);
+
+    StagingMeta meta(18);
+    const QueueRecord queue{mqtt::Mount::of_tenant("acme", "t/").share_name("jobs"), "t/jobs"};
+    REQUIRE(meta.code(PutUser{"#tenant acme", active}) == MetaCode::Applied);
+    REQUIRE(meta.code(PutUser{"early", "!:$tenant:acme"}) == MetaCode::Applied);
+    REQUIRE(meta.code(PutUser{"#tenant acme", closing}) == MetaCode::Applied);
+    meta.restart();
+    CHECK(meta.code(PutUser{"late", "!:$tenant:acme"}) == MetaCode::Stale);
+    CHECK(meta.code(PutUser{queue.key(), queue.text()}) == MetaCode::Stale);
+    CHECK(meta.code(PutUser{"early", "!:ops,$tenant:acme"}) == MetaCode::Applied);
+    REQUIRE(meta.code(PutUser{"#tenant acme", active}) == MetaCode::Applied);
+    CHECK(meta.code(RemoveUser{"#tenant acme"}) == MetaCode::Stale);
+    CHECK(meta.code(PutUser{queue.key(), queue.text()}) == MetaCode::Applied);
+
+    REQUIRE(meta.code(PutUser{"#tenant acme", closing}) == MetaCode::Applied);
+    SECTION("it goes") {
+        CHECK(meta.code(RemoveUser{"#tenant acme"}) == MetaCode::Applied);
+    }
+    SECTION("--delete-data cannot be taken back") {
+        REQUIRE(meta.code(PutUser{"#tenant acme", removing}) == MetaCode::Applied);
+        CHECK(meta.code(PutUser{"#tenant acme", closing}) == MetaCode::Exists);
+    }
 }
 
 TEST_CASE("A switch that meets a changed record or a limit changes nothing") {
