@@ -81,6 +81,7 @@ AttachPlan PartitionRunner::attach_plan() const {
     plan.session = definition->driver->plan();
     plan.session.needs_origin = plan.session.needs_origin || settings.where.needs_origin();
     if (paused() || !cycle().empty() || !hold().empty()) plan.session.window = 1;
+    if (record().sealed) plan.session.subscriptions.clear();
     plan.queue = settings.queue;
     plan.queue.messages_max = std::max(1U, settings.queue.messages_max / settings.partitions);
     plan.queue.bytes_max /= settings.partitions;

@@ -10,6 +10,7 @@ constexpr uint8_t kRecordVersion = 1;
 constexpr uint8_t kHeldRecordVersion = 2;
 constexpr uint8_t kCrashPrefix = 3;  // before one of those
 constexpr uint8_t kPrunePrefix = 4;  // before any of those
+constexpr uint8_t kSealed = 2;       // in place of `discards`, from level 18
 
 }  // namespace
 
@@ -19,7 +20,7 @@ std::string encode_record(const Record& record) {
     if (record.pruned_at_ms != 0) {
         out.u8(kPrunePrefix);
         out.u64(record.pruned_at_ms);
-        out.u8(record.discards ? 1 : 0);
+        out.u8(record.sealed ? kSealed : static_cast<uint8_t>(record.discards));
     }
     if (record.crashed_at_ms != 0) {
         out.u8(kCrashPrefix);
@@ -47,8 +48,9 @@ std::optional<Record> decode_record(std::string_view bytes) {
     if (version == kPrunePrefix) {
         record.pruned_at_ms = in.u64();
         const uint8_t discards = in.u8();
-        if (discards > 1 || record.pruned_at_ms == 0) in.fail();
+        if (discards > kSealed || record.pruned_at_ms == 0) in.fail();
         record.discards = discards == 1;
+        record.sealed = discards == kSealed;
         version = in.u8();
     }
     if (version == kCrashPrefix) {

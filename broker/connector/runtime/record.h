@@ -32,6 +32,8 @@ struct Record {
     // When an apply has pruned it; it is removed once the others have subscribed.
     uint64_t pruned_at_ms = 0;
     bool discards = false;  // it is removed even if it holds messages
+    // Otherwise it first gives up its subscriptions, so that it is still empty when it is removed.
+    bool sealed = false;
     static constexpr uint64_t kHoldMaxMs = 60'000;
     static constexpr uint64_t kPinnedMs = 300'000;
 

@@ -66,7 +66,7 @@ Status redefine(std::optional<Record>& record, const Definition& wanted,
     const std::string& name = wanted.settings.name;
     if (record) {
         record->pruned_at_ms = 0;
-        record->discards = false;
+        record->discards = record->sealed = false;
     }
     if (record && !wanted.names_partitions && !wanted.is_history() &&
         record->partitions != wanted.settings.partitions) {
@@ -373,6 +373,7 @@ Result<std::vector<PlannedConnector>> Store::plan(const SwitchOrder& order) cons
         } else {
             after->pruned_at_ms = wall_ms();
             after->discards = order.discards;
+            after->sealed = false;
             after->withdrawn = before->withdrawn || outlives_rights;
         }
         const bool outdated = before && after != before;
@@ -403,20 +404,50 @@ Status Store::hold(const std::vector<std::string>& names, PutResult& held) {
                                                      late[0].name, StartBarrier::kWaitMax.count())};
 }
 
+// A queue that is empty at one moment says nothing of the next. So the look that counts comes when
+// the shards match no message for the connector any more, and no driver can add a dead letter.
+Result<bool> Store::empties_for_good(const std::string& name, const StoredConnector& pruned) {
+    const uint32_t partitions = pruned.record.partitions;
+    const auto is_empty = [&] {
+        return barrier_.await({{name, 0, partitions, StartBarrier::Awaits::EmptyQueues}}).empty();
+    };
+    // One that is stuck keeps its subscriptions.
+    if (!is_empty()) return false;
+    if (!cluster_.has(cluster::Feature::KeptMessages)) return true;
+    bool still_pruned = false;
+    const auto sealed = update(name, [&](std::optional<Record>& record) {
+        still_pruned = record && record->pruned_at_ms == pruned.record.pruned_at_ms;
+        if (still_pruned) record->sealed = true;
+        return Status();
+    });
+    if (!sealed.ok()) return sealed.error();
+    if (!still_pruned || !barrier_.await({{name, sealed->revision, partitions}}).empty() ||
+        !is_empty())
+        return false;
+    if (pruned.definition && pruned.definition->driver->remote_filters().empty() &&
+        pruned.definition->driver->output_filters().empty())
+        return true;
+    PutResult held;
+    return hold({name}, held).ok() && is_empty();
+}
+
 Status Store::finish_prune(const std::string& name) {
-    const Record pruned = read()[name].record;
+    const StoredConnector stored = read()[name];
+    const Record& pruned = stored.record;
     if (pruned.pruned_at_ms == 0 || pruned.state == Record::State::Removing) return {};
-    const StartBarrier::Consumer emptied{name, 0, pruned.partitions,
-                                         StartBarrier::Awaits::EmptyQueues};
-    std::vector<StartBarrier::Consumer> late;
-    if (!pruned.discards) late = barrier_.await({emptied});
-    const bool goes = late.empty();
+    const Result<bool> may_go = pruned.discards ? true : empties_for_good(name, stored);
+    if (!may_go.ok()) return may_go.error();
+    const bool goes = *may_go;
     if (barrier_.stopped()) return Error{ErrorCode::Unavailable, "the node is shutting down"};
     const auto entry = update(name, [&](std::optional<Record>& record) {
         if (!record || record->pruned_at_ms != pruned.pruned_at_ms) return Status();
         record->pruned_at_ms = 0;
-        record->discards = false;
-        if (goes) record->state = Record::State::Removing;
+        record->discards = record->sealed = false;
+        if (goes) {
+            record->state = Record::State::Removing;
+        } else {
+            record->held_until_ms = 0;
+        }
         return Status();
     });
     if (!entry.ok()) return entry.error();

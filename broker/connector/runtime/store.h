@@ -106,6 +106,8 @@ class Store {
 
     [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
                                             const std::string& source, bool dry_run);
+    [[nodiscard]] Result<bool> empties_for_good(const std::string& name,
+                                                const StoredConnector& pruned);
     [[nodiscard]] Status check_levels(const std::vector<Definition>& definitions, bool waits) const;
     [[nodiscard]] Result<PutResult::Entry> update(const std::string& name, const Edit& edit,
                                                   bool dry_run = false);

@@ -14,6 +14,7 @@ from lib.rights_cases import USERS, SiteCase, publishes, rules
 from lib.scram import Scram
 from lib.users import ctl, hashed
 from lib.wait import wait_until
+from lib.webhook import Webhook, reply
 
 CONFLICT, DRIFT = 6, 8
 
@@ -49,6 +50,49 @@ class ApplyCase(SiteCase):
 
 
 class ApplyCases(ApplyCase):
+    def test_a_tenant_that_comes_into_use_after_the_check_of_its_removal_keeps_everything(self):
+        site = self.prepare(USERS)
+        site.start()
+        for name in "acme", "unused":
+            self.ctl("tenant", "create", name)
+        checked = self.call("ApplyStage", {"stage": self.call("ApplyBegin", {}),
+                                           "remove_tenants": ["acme", "unused"]})
+        self.ctl("user", "put", "--tenant", "acme", given=fast_line("pump"))
+        pump = site.connect("pump", "pump", durable=True)
+        self.assertLess(pump.publish("kept", b"value", qos=1, retain=True).code, 0x80)
+        self.call("ApplySwitch", {"stage": checked})
+        wait_until(lambda: [(each["name"], each["state"])
+                            for each in site.ask("tenant", "list").get("tenants", [])]
+                   == [("acme", "active")], "only the unused one goes", 60)
+        site.await_log("event=tenant_kept")
+        pump.subscribe("kept", qos=1)
+        self.assertEqual(pump.message().payload, b"value")
+        self.assertEqual(self.code("pump", name="another"), 0)
+
+    def test_a_connector_that_is_pruned_under_traffic_delivers_all_that_it_has_queued(self):
+        def keep_publishing():
+            writer = site.connect("writer")
+            while not done.wait(0.05):
+                self.assertLess(writer.publish("in", b"x", qos=1).code, 0x80)
+        site, done = self.prepare(USERS), threading.Event()
+        site.start()
+        hook = self.serve(Webhook(lambda _: reply(200)))
+        kept = {"a.users": fast_line("writer"), "rule.yaml": republisher("rule", "a", "b")}
+        self.apply(kept | {"sink.yaml": json.dumps({"connectors": {
+            "sink": {"from": "in", "http": {"url": hook.url}, **QUEUE}}})})
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            publishing = pool.submit(keep_publishing)
+            try:
+                wait_until(lambda: self.connector("sink").get("sent"), "the sink delivers")
+                wait_until(lambda: ctl(site[-1], "apply", "-f", self.folder("wanted", kept),
+                                       "--prune")[0] == 0, "it is found empty", 60)
+            finally:
+                done.set()
+            publishing.result()
+        self.assertEqual(list(self.owners()[2]), ["rule"])
+        self.assertEqual([node.metric("quorate_publish_dropped_total") for node in site.nodes],
+                         [0] * self.count)
+
     def test_an_apply_spares_what_others_wrote_and_what_it_has_not_read(self):
         def files(name, *users):
             return {f"{name}.users": "".join(fast_line(user, groups=name) for user in users),
