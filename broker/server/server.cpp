@@ -190,7 +190,10 @@ int run(StartBroker& start, const char* revision, const ServerSeams& seams) {
 // What went wrong with the backup is 1, with the configuration 2, with the data directory 3.
 int restore(const StartBroker& start) {
     ::umask(077);
-    connector::Restorer connectors(start.resume_connectors);
+    const auto& file = start.config.connectors;
+    connector::Restorer connectors(start.resume_connectors,
+                                   {file.text, file.file, true, file.places},
+                                   node_name(start.config));
     const auto restored =
         cluster::restore_backup(cluster_options(start.config), start.backup,
                                 std::bind_front(&connector::Restorer::restore, &connectors));

@@ -181,7 +181,7 @@ Status Restorer::settle_meta() {
     if (Status loaded = state.load(store); !loaded.ok()) return loaded;
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
-    write_anew(state, options_.cluster_id, options_.node_name, batch, options_.restore_connector);
+    write_anew(state, options_.cluster_id, options_.node_name, batch, options_.restore_connectors);
     return store.write(batch);
 }
 

@@ -33,7 +33,7 @@ struct RestoreOptions {
     std::string node_name;                   // of its only node
     uint64_t wall_ms = 0;                    // now, for the events of the connections that it ends
     uint32_t feature_level = kFeatureLevel;  // the most that the node offers
-    RestoreConnector restore_connector{};    // empty: their records stay as they are
+    RestoreConnectors restore_connectors{};  // empty: their records stay as they are
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

@@ -17,7 +17,7 @@ constexpr NodeId kSelf{1};
 }  // namespace
 
 void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
-                storage::StateBatch& batch, const RestoreConnector& restore_connector) {
+                storage::StateBatch& batch, const RestoreConnectors& restore_connectors) {
     for (const auto& [id, node] : before.nodes())
         batch.remove(node_key(id).view());
 
@@ -43,11 +43,11 @@ void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view n
     for (const auto& [id, placed] : before.groups())
         put(batch, group_key(id), group);
 
-    if (!restore_connector) return;
-    for (const auto& [connector, record] : *before.connectors()) {
-        batch.put(text_key(kConnectorKind, connector).view(),
-                  restore_connector(connector, record, before.cluster_id()));
-    }
+    if (!restore_connectors) return;
+    MetaTexts connectors = *before.connectors();
+    restore_connectors(connectors, before.cluster_id());
+    for (const auto& [connector, record] : connectors)
+        batch.put(text_key(kConnectorKind, connector).view(), record);
 }
 
 bool has_only_run_alone(const MetaState& meta) {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -20,14 +21,15 @@ namespace quorate::cluster {
 
 class MetaState;
 
-// Returns the record that a restored cluster stores for a connector of the cluster `old_cluster`.
-using RestoreConnector = std::function<std::string(
-    const std::string& name, const std::string& record, uint64_t old_cluster)>;
+// Changes the records of the connectors of the cluster `old_cluster`, by name, to those that a
+// restored cluster stores. It may add some, and removes none.
+using RestoreConnectors =
+    std::function<void(std::map<std::string, std::string, std::less<>>&, uint64_t old_cluster)>;
 
 // In the place of all records of `before`, which are in the store of the batch. `name`: of the
 // node.
 void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
-                storage::StateBatch& batch, const RestoreConnector& restore_connector = {});
+                storage::StateBatch& batch, const RestoreConnectors& restore_connectors = {});
 
 // Whether the cluster has never had a second node, and did not begin with a restore or an import.
 [[nodiscard]] bool has_only_run_alone(const MetaState& meta);

@@ -130,7 +130,7 @@ struct ClusterOptions {
 // Begins the data directory of `options`, which must be empty, with a backup: see
 // cluster/backup/restore.h. Thread: main, in place of a Cluster.
 [[nodiscard]] Status restore_backup(const ClusterOptions& options, const std::string& file,
-                                    const RestoreConnector& restore_connector);
+                                    const RestoreConnectors& restore_connectors);
 // The same with what another broker has stored: see cluster/backup/import.h.
 [[nodiscard]] Status import_state(const ClusterOptions& options, const ImportData& data,
                                   const ImportProgress& progress);

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Connectors in the configuration file and in --set: checks, the start and reloads."""
 
+import json
 import os
 import socket
 import tempfile
@@ -9,6 +10,7 @@ import unittest
 from lib.broker import command_line
 from lib.case import quorate_only
 from lib.connectors import Standalone, manual_example
+from lib.recovery import offline_ctl
 from lib.wait import wait_until
 
 HOOK = """log: {{level: info}}
@@ -80,6 +82,24 @@ class ConnectorConfig(unittest.TestCase):
         code, output = self.run_quorate("--check-config", "--set", "connectors={oven: {can: {}}}")
         self.assertEqual(code, 2)
         self.assertRegex(output, r"\A--set connectors: connector oven: it needs one of .*\n\Z")
+
+    def test_a_restore_pauses_a_connector_that_only_the_file_defines(self):
+        old, backup = Standalone(1, {}), os.path.join(self.folder, "backup")
+        self.addCleanup(old.stop)
+        self.assertEqual(old.start().ctl("backup", "create", backup)[0], 0)
+        self.write_hook("1MiB")
+        for flags in [], ["--resume-connectors"]:
+            node = Standalone(1, {})
+            node.arguments += ["--config", self.file]
+            self.addCleanup(node.stop)
+            code, _, said = offline_ctl(node, "backup", "restore", *flags, backup)
+            self.assertEqual((code, "quoratectl connector resume hook\n" in said), (0, not flags),
+                             said)
+            with node.start().client() as writer:
+                writer.connect("writer")
+                writer.publish("plant/7", b'{"t": 21}', qos=1)
+            shown = json.loads(node.ctl("-o", "json", "connector", "show", "hook")[1])["connector"]
+            self.assertEqual((shown["state"] == "paused", int(shown["lag"])), (not flags, 1))
 
     def test_a_reload_applies_a_change_and_keeps_the_connectors_after_a_mistake(self):
         self.write_hook("1MiB")

@@ -1,18 +1,45 @@
 #include "broker/connector/runtime/restorer.h"
 
+#include <algorithm>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
-#include "broker/connector/definition/definition.h"
 #include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/record.h"
-#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker::connector {
 
-std::string Restorer::restore(const std::string& name, const std::string& bytes,
-                              uint64_t old_cluster) {
+Restorer::Restorer(bool resume, const DefinitionSource& file, std::string node)
+    : resume_(resume), node_(std::move(node)) {
+    if (resume || file.bytes.empty()) return;
+    // No node starts with a file that cannot be read.
+    if (auto read = read_definitions(file, all_kinds()); read.ok())
+        of_file_ = std::move(read).value();
+}
+
+void Restorer::restore(cluster::MetaTexts& records, uint64_t old_cluster) {
+    for (auto& [name, bytes] : records)
+        bytes = restored(name, bytes, old_cluster);
+    // The start finds these stored already, and leaves their state as it is.
+    for (const Definition& each : of_file_) {
+        const std::string& name = each.settings.name;
+        if (each.is_rule() || each.is_history() || records.contains(name) ||
+            records.size() >= kConnectorsMax)
+            continue;
+        Record record;
+        record.state = Record::State::Paused;
+        record.source = node_;
+        record.partitions = each.settings.partitions;
+        record.text = each.text;
+        records.emplace(name, encode_record(record));
+        paused_.push_back(name);
+    }
+}
+
+std::string Restorer::restored(const std::string& name, const std::string& bytes,
+                               uint64_t old_cluster) {
     std::optional<Record> record = decode_record(bytes);
     if (!record || record->state == Record::State::Removing) return bytes;
     const Record before = *record;
@@ -27,7 +54,10 @@ std::string Restorer::restore(const std::string& name, const std::string& bytes,
     // A kind that this build lacks has a remote system, which another node may reach.
     const bool local = definition != nullptr && (definition->is_rule() || definition->is_history());
     if (!resume_ && !local) record->state = Record::State::Paused;
-    if (record->state == Record::State::Paused && !record->withdrawn) paused_.push_back(name);
+    const bool defined = !record->withdrawn || std::ranges::any_of(of_file_, [&](const auto& each) {
+        return each.settings.name == name;
+    });
+    if (record->state == Record::State::Paused && defined) paused_.push_back(name);
     if (*record != before) ++record->revision;
     return encode_record(*record);
 }
