@@ -126,8 +126,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(cluster.bootstrap_expect, 1, 64, Restart,
            "Number of nodes with empty data directories that must reach each other to form a new "
            "cluster. With 1, a node forms a cluster if its seeds are empty or name only itself. "
-           "Above 1, a node that has only run alone serves nothing until a second node has joined "
-           "it."),
+           "Above 1, or with other seeds, a node that has only run alone serves nothing until a "
+           "second node has joined it."),
     OPTION(cluster.shards, 1, 512, Bootstrap,
            "Number of shards over which client IDs and topics are distributed. A cluster uses the "
            "value of the node that proposed forming it."),

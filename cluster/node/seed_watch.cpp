@@ -1,5 +1,6 @@
 #include "cluster/node/seed_watch.h"
 
+#include <algorithm>
 #include <future>
 #include <memory>
 
@@ -48,17 +49,27 @@ SeedWatch::~SeedWatch() {
     if (thread_.joinable()) thread_.join();
 }
 
-std::set<std::string> SeedWatch::addresses(bool patient) const {
+SeedWatch::Addresses SeedWatch::resolve(bool patient) const {
     const std::chrono::seconds limit = patient ? std::chrono::seconds(60) : kSeedDeadline;
-    const auto found = collect_replies<std::vector<std::string>>(
+    return collect_replies<std::vector<std::string>>(
         options_.seeds, limit, [this](const std::string& seed, const auto& reply) {
             return links_.resolve({seed}, reply);
         });
-    std::set<std::string> out;
-    for (const auto& [seed, each] : found)
-        out.insert(each.begin(), each.end());
-    out.erase(options_.address);
-    return out;
+}
+
+// A name may also have an address of the IP version on which this node does not listen.
+bool SeedWatch::all_name_self(const Addresses& seeds, const std::set<std::string>& own) const {
+    return std::ranges::all_of(options_.seeds, [&](const std::string& seed) {
+        if (seed == options_.address) return true;
+        const auto found = seeds.find(seed);
+        if (found == seeds.end()) return false;
+        const std::vector<std::string>& all = found->second;
+        const auto self = std::ranges::find_first_of(all, own);
+        return self != all.end() && std::ranges::all_of(all, [&](const std::string& address) {
+                   return own.contains(address) ||
+                          address.starts_with('[') != self->starts_with('[');
+               });
+    });
 }
 
 SeedWatch::Answers SeedWatch::ask(const std::set<std::string>& addresses, link::QuestionKind kind,
@@ -71,12 +82,19 @@ SeedWatch::Answers SeedWatch::ask(const std::set<std::string>& addresses, link::
         });
 }
 
-std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) const {
+std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) {
+    const Addresses seeds = resolve(patient);
+    std::set<std::string> addresses;
+    for (const auto& [seed, each] : seeds)
+        addresses.insert(each.begin(), each.end());
+    addresses.erase(options_.address);
+    std::set<std::string> own_addresses{options_.address};
     std::set<std::string> foreign;
     std::map<std::string, uint64_t> clusters;
     for (const auto& [address, answer] :
-         ask(addresses(patient), kBootstrapQuestion, encode(BootstrapRequest{}))) {
+         ask(addresses, kBootstrapQuestion, encode(BootstrapRequest{}))) {
         const Result<Standing> seed = answer.ok() ? decode_standing(*answer) : answer.error();
+        if (seed.ok() && seed->self.id == self_.candidate) own_addresses.insert(address);
         if (!seed.ok() || seed->cluster_id == 0 || seed->cluster_id == options_.abandoned ||
             seed->self.id == self_.candidate)
             continue;
@@ -85,6 +103,7 @@ std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) const {
         foreign.insert(address);
         clusters[address] = seed->cluster_id;
     }
+    if (all_name_self(seeds, own_addresses)) only_self_.store(true);
     const Answers answers = ask(foreign, kPrecedenceQuestion, {});
     Precedence own = own_();
     own.cluster_id = self_.cluster_id;

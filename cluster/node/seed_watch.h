@@ -4,6 +4,7 @@
 // Owner: ClusterNodes. Errors: none; a silent seed is ignored. Spec: docs/membership.md.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <map>
@@ -45,7 +46,9 @@ class SeedWatch {
     SeedWatch& operator=(const SeedWatch&) = delete;
 
     // Asks every seed once, and returns the highest rival. With `patient`, it waits for slow DNS.
-    [[nodiscard]] std::optional<Rival> look(bool patient) const;
+    [[nodiscard]] std::optional<Rival> look(bool patient);
+    // Whether a look has found that every seed is another name of this node. Thread: any.
+    [[nodiscard]] bool only_self() const { return only_self_.load(); }
     // Repeats look() until this node's stake is Settled, or until a rival outranks this node or
     // fails to yield. In the last two cases it calls `found`.
     void start(std::function<void(const Rival&)> found);
@@ -53,7 +56,11 @@ class SeedWatch {
   private:
     using Answers = std::map<std::string, Result<std::string>>;  // by address
 
-    [[nodiscard]] std::set<std::string> addresses(bool patient) const;
+    using Addresses = std::map<std::string, std::vector<std::string>>;  // by seed
+
+    [[nodiscard]] Addresses resolve(bool patient) const;
+    [[nodiscard]] bool all_name_self(const Addresses& seeds,
+                                     const std::set<std::string>& own) const;
     [[nodiscard]] Answers ask(const std::set<std::string>& addresses, link::QuestionKind kind,
                               const std::string& bytes) const;
     // Waits for one period. Returns false if the SeedWatch is being destroyed.
@@ -63,6 +70,7 @@ class SeedWatch {
     const BootstrapOptions options_;
     const BootstrapRecord self_;
     const std::function<Precedence()> own_;
+    std::atomic<bool> only_self_{false};
     std::mutex mutex_;
     std::condition_variable changed_;
     bool stopped_ = false;

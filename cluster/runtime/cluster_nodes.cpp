@@ -246,7 +246,7 @@ Precedence ClusterNodes::precedence() const {
 
 Status ClusterNodes::check_seeds(const BootstrapRecord& self) {
     if (stake_at_start_ == Stake::Settled) return {};
-    const SeedWatch& watch =
+    SeedWatch& watch =
         seed_watch_.emplace(*links_, bootstrap_of(options_), self, [this] { return precedence(); });
     if (host_->cluster_id().empty()) return {};  // a new node has just heard its seeds
     // A sole member rejoins because it has found that it must yield.
@@ -320,6 +320,7 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     const auto incarnation = control_->start_incarnation();
     if (!incarnation.ok()) return incarnation.error();
     founding_.store(*incarnation == make_incarnation(others_->self, 1));
+    has_founded_.store(founding_.load());
     out_of_touch_at_.store(clock_.now());
     exchange_ = &exchange;
     const auto begin = [&](GroupId group, TableLease& lease) {
@@ -354,8 +355,12 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
 }
 
 bool ClusterNodes::awaits_first_peer() const {
-    return options_.node.expect > 1 && incarnation_.load() != Incarnation() &&
-           has_only_run_alone(*meta_.view().state);
+    if (incarnation_.load() == Incarnation() || !has_only_run_alone(*meta_.view().state))
+        return false;
+    // Seeds say as much as the option, whose default is 1: with an empty data directory, this node
+    // would not have formed a cluster without them. One that has just formed it has heard them all.
+    return options_.node.expect > 1 ||
+           (seed_watch_ && !seed_watch_->only_self() && !has_founded_.load());
 }
 
 void ClusterNodes::judge_disk(const NodeCondition& condition) {
@@ -615,9 +620,10 @@ bool ClusterNodes::all_shards_led(const ShardLayout& layout) const {
 std::string ClusterNodes::waits_for() const {
     if (awaits_first_peer()) {
         return fmt::format(
-            "a second node to join, because this node has only run alone and "
-            "cluster.bootstrap_expect is {}; check that the nodes reach each other's link port "
-            "(seeds: {}). To serve alone, set that option to 1, or with Helm set replicas=1",
+            "a second node to join, because this node has only run alone and expects others "
+            "(cluster.bootstrap_expect: {}, cluster.seeds: [{}]); check that the nodes reach each "
+            "other's link port. To serve alone, set the first option to 1 and empty the second, or "
+            "with Helm set replicas=1",
             options_.node.expect, fmt::join(options_.node.seeds, ", "));
     }
     const NodeControl* control = answers_.load(std::memory_order_acquire);

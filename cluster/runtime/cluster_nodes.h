@@ -174,7 +174,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     std::atomic<bool> damaged_{false};
     std::atomic<bool> leases_open_{false};
     std::atomic<bool> handing_over_{false};
-    std::atomic<bool> wait_ended_{false};  // by a stop, or because this node must yield
+    std::atomic<bool> has_founded_{false};  // this is the first start with its data directory
+    std::atomic<bool> wait_ended_{false};   // by a stop, or because this node must yield
     std::atomic<bool> leaving_{false};
     std::atomic<bool> left_{false};  // the cluster, for good
     // Of the group `meta`, as its worker last saw it; 0: unknown.

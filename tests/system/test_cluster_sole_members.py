@@ -1,6 +1,7 @@
 """Nodes that have each run alone, and then get each other as seeds."""
 
 import json
+import shutil
 import signal
 import socket
 import unittest
@@ -8,6 +9,7 @@ import unittest
 from lib.case import quorate_only
 from lib.default_node import DefaultNode
 from lib.nodes import FORM_DEADLINE, Nodes
+from lib.recovery import offline_ctl
 from lib.users import ctl, hashed
 from lib.wait import wait_until
 
@@ -33,9 +35,16 @@ class SoleMembers(unittest.TestCase):
         for node in self.nodes:
             node.start()
 
-    def configure_seeds(self, expect=3):
+    def configure_seeds(self, expect=3, restored=()):
+        """A node that is restored from its own backup serves without a peer."""
         for node in self.nodes:
+            backup = f"{node.home}/backup"
+            if node in restored:
+                self.assertEqual(node.ctl("backup", "create", backup)[0], 0)
             self.assertEqual(node.terminate(), 0)
+            if node in restored:
+                shutil.rmtree(node.data_dir)
+                self.assertEqual(offline_ctl(node, "backup", "restore", backup)[0], 0)
             node.options["cluster.bootstrap_expect"] = expect
             node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
 
@@ -78,6 +87,18 @@ class SoleMembers(unittest.TestCase):
         self.nodes.await_ready([first, third.launch()])
         self.assertTrue(keep_session(third))
 
+    def test_seeds_alone_make_a_node_wait_unless_they_only_name_itself(self):
+        first, second, third = self.nodes
+        keep_session(first)
+        self.configure_seeds(expect=1)
+        third.seeds = [f"127.0.0.1:{third.link_port}"]
+        third.options["cluster.advertise"] = f"localhost:{third.link_port}"
+        self.assertFalse(keep_session(third.start()))
+        third.kill()
+        self.assert_waits(first.launch())
+        self.nodes.await_ready([first, second.launch()])
+        self.assertTrue(keep_session(second))
+
     def test_nodes_that_cannot_reach_each_other_all_wait_and_then_become_one_cluster(self):
         keep_session(self.nodes[1])
         self.configure_seeds()
@@ -93,8 +114,7 @@ class SoleMembers(unittest.TestCase):
         first, second, _ = self.nodes
         keep_session(first)
         keep_session(second)
-        self.configure_seeds()
-        second.options["cluster.bootstrap_expect"] = 1
+        self.configure_seeds(restored=[second])
         self.assert_waits(first.launch())
         first.freeze()
         second.start()
@@ -120,7 +140,7 @@ class SoleMembers(unittest.TestCase):
 
     def test_an_unused_node_that_serves_joins_a_later_one_with_data(self):
         keep_session(self.nodes[1])
-        self.configure_seeds(expect=1)
+        self.configure_seeds(restored=self.nodes[:1])
         for node in self.nodes:
             node.start()
         self.assert_one_cluster()
@@ -133,7 +153,7 @@ class SoleMembers(unittest.TestCase):
         third.options["auth.cluster_users"] = True
         third.restart_after_kill()
         self.assertEqual(ctl(third, "user", "put", given=hashed("alice", "secret"))[0], 0)
-        self.configure_seeds(expect=1)
+        self.configure_seeds(restored=[first])
         first.start()
         for node in second, third:
             self.assert_stops(node.launch())
@@ -146,7 +166,7 @@ class SoleMembers(unittest.TestCase):
         first, second, _ = self.nodes
         keep_session(first)
         keep_session(second)
-        self.configure_seeds(expect=1)
+        self.configure_seeds(restored=[first, second])
         first.start().freeze()
         second.start()
         first.process.send_signal(signal.SIGCONT)
@@ -160,7 +180,7 @@ class SoleMembers(unittest.TestCase):
     def test_a_node_yields_to_a_seed_that_does_not_know_of_it(self):
         first, second, _ = self.nodes
         keep_session(second)
-        self.configure_seeds(expect=1)
+        self.configure_seeds(restored=[first, second])
         first.seeds.remove(f"127.0.0.1:{second.link_port}")
         first.start()
         self.assert_stops(second.start())
