@@ -19,6 +19,7 @@ namespace {
 constexpr uint32_t kSweepPageEntries = 500;
 constexpr uint32_t kSweptQueueMessages = 1024;  // of another client's queue
 constexpr uint64_t kSweptQueueBytes = 4U << 20U;
+constexpr std::size_t kEndedQueuesMax = 32;  // in one pass, because each is a commit
 constexpr std::chrono::milliseconds kSweepStepTakes{250};
 
 // Null: they are not sorted, or one is not valid.
@@ -93,6 +94,10 @@ class ShardSweep {
             if (const auto cancelled = look.commit(delayed_); !cancelled.ok())
                 return cancelled.error();
         }
+        for (const std::string& group : queues_) {
+            const auto ended = look.commit(cluster::DeclareQueue{group, std::nullopt});
+            if (!ended.ok() && ended.error().code != ErrorCode::NotFound) return ended.error();
+        }
         if (!done_) *found_.part().mutable_next() = place_;
         return found_.part().SerializeAsString();
     }
@@ -163,9 +168,13 @@ class ShardSweep {
     Status read_groups(const cluster::ShardRunner& shard) {
         for (const std::string& group : shard.state().groups()) {
             const std::string filter = "$share/" + group;
-            found_.add(tenants_.of_share_name(group), &v1::TenantHoldings::set_shared_queues,
-                       filter);
+            const Tenant* const tenant = tenants_.of_share_name(group);
+            found_.add(tenant, &v1::TenantHoldings::set_shared_queues, filter);
             const auto queue = shard.state().group_queue(group);
+            // A queue that has only lost its definition keeps its messages.
+            if (tenant != nullptr && question_.remove() && queue.declared != nullptr &&
+                shard.is_undefined_queue(group) && queues_.size() < kEndedQueuesMax)
+                queues_.push_back(group);
             if (!question_.leaving() || queue.messages == 0 ||
                 !mqtt::tenant_of_share_name(group).empty() || first_reached(filter) == nullptr)
                 continue;
@@ -217,6 +226,7 @@ class ShardSweep {
     Findings found_;
     std::vector<std::string> client_ids_;
     std::vector<std::string> topics_;
+    std::vector<std::string> queues_;
     cluster::CancelDelayed delayed_;
 };
 
