@@ -16,6 +16,7 @@ HOARDED_BYTES = 100_000  # of each message for a session that is away
 EDITED = {"edited-rule": "rule", "edited-history": "history", "edited-sink": "connector"}
 SERVERS = ("postgres", "kafka")
 TENANTS = ("acme", "bolt")
+TIGHT_TENANT = "tight"
 REUSED_IDS = 40  # so few that new messages meet the packet identifiers in a backup
 
 # Each table has the weights of its choices.
@@ -57,6 +58,7 @@ class Plan:
     options: dict[str, int | str] = dataclasses.field(default_factory=dict)  # of every node
     tenants: tuple[str, ...] = ()
     foreman: Reader | None = None  # of a declared queue, commands and delayed messages
+    clerk: Reader | None = None  # who keeps small queues full
 
     def __str__(self):
         lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders, "
@@ -64,7 +66,7 @@ class Plan:
                  f"client events {'on' if self.presence else 'off'}, "
                  f"{'a' if self.operator else 'no'} gateway, churn {'on' if self.churn else 'off'}",
                  f"options: {self.options or 'the defaults'}"]
-        lines += [f"{self.foreman}"] * bool(self.foreman)
+        lines += [f"{each}" for each in (self.foreman, self.clerk) if each]
         for each in self.subscriptions:
             lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
         return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
@@ -314,6 +316,14 @@ def with_tenants(plan, dice, homes):
                                options=plan.options | USERS)
 
 
+def with_overflow(plan, dice):
+    """Beside other tenants, the small queues belong to one that has a quota too."""
+    scope = f"{TIGHT_TENANT}~" * bool(plan.tenants)
+    return dataclasses.replace(
+        plan, clerk=Reader(f"{scope}clerk", durable=True, node=dice.randint(1, plan.nodes)),
+        options=plan.options | {"mqtt.delayed_publish": "true"})
+
+
 def draw_options(plan, dice):
     options = {name: dice.choice(values) for name, values in OPTIONS.items()}
     # With fewer than three replicas, a shard stops with one of its nodes.
@@ -393,6 +403,11 @@ def draw(seed, nodes=None):
         plan = dataclasses.replace(
             plan, foreman=Reader("foreman", durable=True, node=waiting_dice.randint(1, nodes)),
             options=plan.options | {"mqtt.delayed_publish": "true"})
+    # A restore would take back what its queues have accepted.
+    restores = any(each.kind == "restore" for each in plan.events)
+    overflow_dice = Dice(f"{seed} overflow")
+    if not (plan.volume or flood or restores) and overflow_dice.chance(2 / 3):
+        plan = with_overflow(plan, overflow_dice)
     if (pipeline_dice := Dice(f"{seed} pipelines")).chance(1 / 4):
         plan = with_dead_letters_and_copies(plan, pipeline_dice, homes)
     return with_rule_and_history(plan, Dice(f"{seed} connectors"), homes)

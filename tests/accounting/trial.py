@@ -10,15 +10,16 @@ from lib.shared_group import group_status, queued_in_parts
 from lib.tenants import create_tenant
 from lib.wait import DEADLINE, wait_until, wait_until_still
 from lib.workload import bystanders, databases, receivers
-from lib.workload.checker import Checker
+from lib.workload.checker import Checker, forbidden_drops
 from lib.workload.churn import add_churn
 from lib.workload.driver import Workload
 from lib.workload.gateway import Operator
+from lib.workload.overflow import Clerk
 from lib.workload.presence import PresenceCheck
 from lib.workload.publishers import Publisher
 from lib.workload.readers import MqttReader
 from lib.workload.waiting import Foreman
-from plan import Dice
+from plan import TIGHT_TENANT, Dice
 
 KINDS = receivers.KINDS | databases.KINDS
 PHASE_DEADLINE = 300  # ends a phase in which messages flow for ever
@@ -37,6 +38,7 @@ class Trial(Workload):
         self.plan, self.presence = plan, PresenceCheck(self.site)
         self.operators = [Operator(plan.operator, self.site)] if plan.operator else []
         self.foremen = [Foreman(plan.foreman, self.site)] if plan.foreman else []
+        self.foremen += [Clerk(plan.clerk, self.site)] if plan.clerk else []
         self.churners = []
         self.in_parts = None  # messages in the parts of the spread group, before the events
 
@@ -49,6 +51,8 @@ class Trial(Workload):
             findings = self.findings()
             for each in self.operators + self.foremen:
                 findings += each.findings(self.patience)
+            self.site.read_counters()
+            findings += forbidden_drops(self.history.dropped, hoards=bool(self.plan.volume))
             if self.plan.presence:
                 findings += self.presence.findings(self.patience)
             return list(dict.fromkeys(self.faults() + findings))
@@ -76,6 +80,8 @@ class Trial(Workload):
         self.site.start().await_health()
         for each in self.plan.tenants:
             create_tenant(self.site, each)
+        if self.plan.clerk and self.plan.tenants:
+            create_tenant(self.site, TIGHT_TENANT, "--max-queued-bytes", "16KiB")
         if self.plan.presence:
             self.presence.monitor.begin()
         for each in self.plan.subscriptions:

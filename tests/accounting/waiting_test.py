@@ -1,7 +1,10 @@
 """The check of jobs, commands and delayed messages on forged histories."""
 
+import collections
 import unittest
 
+from lib.workload.checker import forbidden_drops
+from lib.workload.overflow import overflow_problems
 from lib.workload.waiting import Sent, waiting_problems
 
 SENT = {number: Sent(0, True) for number in range(1, 6)} | {6: Sent(0), 7: Sent(0), 8: Sent(0)}
@@ -21,3 +24,16 @@ class Waiting(unittest.TestCase):
                 (DONE, ARRIVED + [(8, 1.9, None)], "8 is early")):
             found, = waiting_problems(SENT, done, arrived)
             self.assertIn(finding, found)
+
+
+class Overflow(unittest.TestCase):
+    def test_only_an_accepted_message_has_to_arrive(self):
+        found, = overflow_problems(SENT, {1, 2, 3, 5})
+        self.assertIn("4 to", found)
+
+    def test_a_drop_outside_the_rule_is_found_although_it_is_counted(self):
+        dropped = collections.Counter(expired=5, queue_budget=3)
+        self.assertEqual(forbidden_drops(dropped, hoards=True), [])
+        found, = forbidden_drops(dropped, hoards=False)
+        self.assertIn("queue_budget", found)
+        self.assertEqual(len(forbidden_drops(collections.Counter(refused=1), hoards=True)), 1)

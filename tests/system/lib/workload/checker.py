@@ -58,6 +58,14 @@ def losses(ledgers, history, now, listed):
                    f"{' or '.join(sorted(reasons))}: {some(drops)}")
 
 
+def forbidden_drops(dropped, hoards):
+    """No client of the workload has a drop policy, and only a hoard exceeds a limit of its own. So
+    these drops break the rule of G1, also if no subscription misses a message."""
+    reasons = ["refused", "outbox_full", "queue_messages", "queue_bytes"]
+    return [f"discarded: {dropped[each]} messages were dropped as {each}"
+            for each in reasons + ["queue_budget"] * (not hoards) if dropped[each]]
+
+
 def overtaken(messages, key):
     newest = {}
     for message in messages:
