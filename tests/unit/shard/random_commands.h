@@ -341,6 +341,13 @@ class RandomCommands {
     }
 
     void add_waiting_to(CommandBody& body) {
+        if (auto* connect = std::get_if<Attach>(&body)) {
+            // One client is a tenant's, so that accounts of each kind meet in a budget.
+            connect->of_tenant = connect->client_id == "d";
+            if (connect->of_tenant) connect->client_id = "$tenant/acme/d";
+        }
+        if (auto* job = std::get_if<EnqueueGroup>(&body); job != nullptr && job->source)
+            job->source->mark = static_cast<OutboxMark>(below_(4));
         if (auto* back = std::get_if<OutboxReturn>(&body)) {
             back->cause = static_cast<ReturnCause>(below_(6));
             return;
@@ -357,8 +364,9 @@ class RandomCommands {
                                    few(3),
                                    dead ? 0 : few(3),
                                    dead};
-            body = DeclareQueue{dead ? "g:dead/t/+" : group(),
-                                below_(5) == 0 ? std::nullopt : std::optional(terms)};
+            body =
+                DeclareQueue{dead ? "g:dead/t/+" : group(),
+                             below_(5) == 0 ? std::nullopt : std::optional(terms), below_(2) == 0};
         } else if (choice == 2) {
             body = TakeFromGroup{"g:dead/t/+", MessageNumber(below_(9)),
                                  below_(2) == 0 ? "g/t/+" : ""};
@@ -368,7 +376,7 @@ class RandomCommands {
         } else if (choice < 8) {
             body = Delay{message(),
                          few(4),
-                         {"", below_(2)},
+                         below_(3) == 0 ? DelayedHolder{"acme"} : DelayedHolder{"", below_(2)},
                          below_(2) * 100,
                          PacketId(static_cast<uint16_t>(below_(3))),
                          session(),

@@ -25,13 +25,16 @@ namespace {
 
 class WaitingScenario {
   public:
-    explicit WaitingScenario(uint64_t seed) : nodes_(plan_of(seed)) {
+    // `full`: the queue is so small that it is mostly full, and some of its jobs are delayed.
+    explicit WaitingScenario(uint64_t seed, bool full = false)
+        : nodes_(plan_of(seed)), full_(full) {
         for (uint32_t i = 0; i < 3; ++i)
             senders_.emplace_back(stage_, nodes_.lines(), fmt::format("sender-{}", i));
         for (uint32_t i = 0; i < kDevices; ++i)
             devices_.emplace_back(stage_, nodes_.lines(), fmt::format("device-{}", i));
         cluster::QueueRecord queue{"jobs", "jobs/#"};
         queue.terms.deliveries_max = 3;
+        if (full) queue.terms.limits.messages_max = 2;
         const std::string key = queue.key();
         const std::string text = queue.text();
         const uint32_t leader = nodes_.leader(cluster::kMetaGroup);
@@ -59,7 +62,13 @@ class WaitingScenario {
             for (std::size_t i = 0; i < senders_.size(); ++i)
                 send(senders_[i], open_[i]);
             stir_device();
-            stir_workers(random_.chance(1, 6));
+            // A full queue's workers are away for two seconds in every four.
+            if (full_ && step / 40 % 2 == 0) {
+                workers_.clear();
+                seen_.clear();
+            } else {
+                stir_workers(random_.chance(1, 6));
+            }
             nodes_.pass(kStep_us);
         }
         faults.heal();
@@ -128,7 +137,8 @@ class WaitingScenario {
             sent.series = fmt::format("$delayed/{}/late/{}", delay_s, &open - open_.data());
             sender.publish(sent.series, open.payload, 3600);
         } else {
-            sender.publish(fmt::format("jobs/{}", below(8)), open.payload, 3600);
+            const char* const prefix = full_ && below(2) == 0 ? "$delayed/1/" : "";
+            sender.publish(fmt::format("{}jobs/{}", prefix, below(8)), open.payload, 3600);
         }
     }
 
@@ -196,11 +206,16 @@ class WaitingScenario {
                 return fmt::format("{}: {} arrived {} times", rule, payload, count);
             }
         }
+        const auto refused = [](const auto& each) {
+            return each.second.kind == Kind::Job && !each.second.accepted;
+        };
+        if (full_ && std::ranges::count_if(sent_, refused) < 5) return "the queue was never full";
         const auto accepted = [](const auto& each) { return each.second.accepted; };
         return std::ranges::count_if(sent_, accepted) < 20 ? "too little was accepted" : "";
     }
 
     Bystander nodes_;
+    bool full_;
     Stage& stage_ = nodes_.stage();
     Random random_ = stage_.random("waiting");
     Guest reader_{stage_, nodes_.lines(), "reader"};
@@ -219,6 +234,16 @@ TEST_CASE("Jobs, commands and delayed messages keep their guarantees through fau
     for (uint64_t seed = 1; seed <= test::rounds(6); ++seed) {
         INFO("seed " << seed);
         const std::string violation = WaitingScenario(seed).run();
+        INFO(violation);
+        CHECK(violation.empty());
+    }
+}
+
+TEST_CASE("A queue that is full and often has no worker keeps every job through faults",
+          "[G1][G18][R-20]") {
+    for (uint64_t seed = 1; seed <= test::rounds(4); ++seed) {
+        INFO("seed " << seed);
+        const std::string violation = WaitingScenario(seed, true).run();
         INFO(violation);
         CHECK(violation.empty());
     }

@@ -43,7 +43,7 @@ class Packer(MqttActor):
             if name in self.subscribed or (identifier == 2 and not hurries):
                 continue
             if self.client.subscribe(f"$share/{name}/over/jobs/#", qos=1,
-                                     props={"subscription_identifier": [identifier]}).codes == [1]:
+                                     props={"subscription_identifier": identifier}).codes == [1]:
                 self.subscribed.add(name)
         self.held += [*self.client.inbox, *self.packets()]
         self.client.inbox.clear()
