@@ -4,6 +4,7 @@
 #include <vector>
 
 #include <grpcpp/support/status.h>
+#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 

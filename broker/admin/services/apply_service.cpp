@@ -66,8 +66,8 @@ class ApplyService final : public v1::Apply::Service {
         AdminChange audited;
         const auto act = [&] {
             if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
-            std::vector<cluster::QueueRecord> pruned =
-                cluster::QueueTable::read(*target_.users())->all();
+            const auto before = cluster::QueueTable::read(*target_.users());
+            std::vector pruned(before->all().begin(), before->all().end());
             grpc::Status switched =
                 SwitchCall({target_, gate_, log_, *context}, *request, *reply).run(audited);
             if (!switched.ok() || options.dry_run()) return switched;
