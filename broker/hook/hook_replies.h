@@ -2,7 +2,7 @@
 //
 // A response says yes, says no, or is an error: a redirect, a failure of the server, a body that
 // does not fit the format, rights that cannot be honoured. An error is never taken for a no, since
-// a no to a delivery discards the message.
+// a no to a delivery can discard the message.
 //
 // Thread: any; pure functions. Errors: Unavailable, with a cause that quotes nothing of the body,
 // which may repeat the password. Spec: docs/auth-hook.md.
