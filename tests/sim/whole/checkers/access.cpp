@@ -107,9 +107,8 @@ class AccessCheck::Room {
         never(got(Shared, "after"), "a member of a shared group gets a message");
         never(!guests_[Queued].heard().empty(), "a queue is replayed");
         never(got(Retained, "before"), "a retained message is read");
-        // MQTT 3 cannot be told of a denial, and is acknowledged.
-        const bool granted = guests_[Publisher].v5() && guests_[Publisher].granted() > 0;
-        never(got(Witness, "after") || granted, "a publish is taken");
+        // A guest of MQTT 3 is disconnected instead, and resends until the room is over.
+        never(got(Witness, "after") || guests_[Publisher].granted() > 0, "a publish is taken");
         never(will_denied_ && got(Witness, "will"), "a will is published");
     }
     // The paths on which something would have come but for the rules.
