@@ -102,6 +102,8 @@ struct AttachResult {
     std::shared_ptr<GatewayResult> gateway{};  // answers Attach::gateway
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const Timelines> timelines{};  // of a connector; null: it has none
+    // style-exempt(shared_ptr): as above
+    std::shared_ptr<const Suspensions> suspensions{};  // with times from now; null: it has none
     // Added by the leader to NotAuthorized.
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const OfflineSession> offline{};

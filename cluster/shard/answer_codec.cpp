@@ -16,11 +16,12 @@ constexpr uint8_t kWillUnfinished = 2;
 
 // Writing.
 
-constexpr uint8_t kDroppedFollows = 0x51;   // an optional last part of AttachResult
-constexpr uint8_t kGatewayFollows = 0x52;   // and one behind it
-constexpr uint8_t kNotesFollow = 0x53;      // and one behind that
-constexpr uint8_t kTimelinesFollow = 0x54;  // and one behind that
-constexpr uint8_t kOfflineFollows = 0x55;   // and the last
+constexpr uint8_t kDroppedFollows = 0x51;     // an optional last part of AttachResult
+constexpr uint8_t kGatewayFollows = 0x52;     // and one behind it
+constexpr uint8_t kNotesFollow = 0x53;        // and one behind that
+constexpr uint8_t kTimelinesFollow = 0x54;    // and one behind that
+constexpr uint8_t kOfflineFollows = 0x55;     // and the last
+constexpr uint8_t kSuspensionsFollow = 0x56;  // stands before the last
 
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
@@ -79,6 +80,10 @@ struct Writer {
         if (r.timelines) {
             out.u8(kTimelinesFollow);
             r.timelines->write(out);
+        }
+        if (r.suspensions) {
+            out.u8(kSuspensionsFollow);
+            r.suspensions->write(out);
         }
         if (!r.offline) return;
         out.u8(kOfflineFollows);
@@ -222,6 +227,11 @@ AttachResult read(RecordReader& in) {
         (void)in.u8();
         // style-exempt(shared_ptr): see AttachResult::timelines
         r.timelines = std::make_shared<const Timelines>(Timelines::read(in));
+    }
+    if (in.rest().starts_with(static_cast<char>(kSuspensionsFollow))) {
+        (void)in.u8();
+        // style-exempt(shared_ptr): see AttachResult::suspensions
+        r.suspensions = std::make_shared<const Suspensions>(Suspensions::read(in));
     }
     if (in.rest().starts_with(static_cast<char>(kOfflineFollows))) {
         (void)in.u8();

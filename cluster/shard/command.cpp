@@ -62,6 +62,8 @@ enum class Kind : uint8_t {
     Delay = 46,
     ReleaseDelayed = 47,
     CancelDelayed = 48,
+    Suspend = 49,
+    SetAside = 50,
 };
 
 template <typename Enum>
@@ -437,6 +439,24 @@ void write(RecordWriter& out, const ReleaseDelayed& body) {
 
 void write(RecordWriter& out, const CancelDelayed& body) {
     write_keys(out, body.keys);
+}
+
+void write(RecordWriter& out, const Suspend& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.u8(static_cast<uint8_t>(body.change));
+    out.id(body.next);
+    body.rights.write(out);
+}
+
+void write(RecordWriter& out, const SetAside& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.id(body.number);
+    out.text(body.message);
+    out.u32(static_cast<uint32_t>(body.subscription_ids.size()));
+    for (const uint32_t id : body.subscription_ids)
+        out.u32(id);
 }
 
 void write(RecordWriter& out, const RecallShared& body) {
@@ -910,6 +930,20 @@ HoldRule read_hold_rule(RecordReader& in) {
     return body;
 }
 
+CommandBody read_suspension_body(RecordReader& in, Kind kind) {
+    if (kind == Kind::Suspend) {
+        return Suspend{in.id<SessionId>(), in.id<Epoch>(),
+                       read_enum<SuspendChange>(in, static_cast<uint8_t>(SuspendChange::Lapse)),
+                       in.id<MessageNumber>(), Suspensions::read(in)};
+    }
+    SetAside body{in.id<SessionId>(), in.id<Epoch>(), in.id<MessageNumber>(), in.text()};
+    body.subscription_ids.resize(read_count(in, 4));
+    if (body.subscription_ids.size() > UINT16_MAX) in.fail();
+    for (uint32_t& id : body.subscription_ids)
+        id = in.u32();
+    return body;
+}
+
 CommandBody read_waiting_body(RecordReader& in, Kind kind) {
     if (kind == Kind::DeclareQueue) return read_declare_queue(in);
     if (kind == Kind::TakeFromGroup)
@@ -922,6 +956,7 @@ CommandBody read_waiting_body(RecordReader& in, Kind kind) {
                      in.id<Epoch>()};
     }
     if (kind == Kind::ReleaseDelayed) return read_release_delayed(in);
+    if (kind == Kind::Suspend || kind == Kind::SetAside) return read_suspension_body(in, kind);
     if (kind != Kind::CancelDelayed) in.fail();
     return CancelDelayed{read_keys(in)};
 }
@@ -1174,7 +1209,9 @@ const char* command_name(const CommandBody& body) {
                                              "send-command",
                                              "delay",
                                              "release-delayed",
-                                             "cancel-delayed"};
+                                             "cancel-delayed",
+                                             "suspend",
+                                             "set-aside"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -24,6 +24,7 @@
 #include "cluster/sessions/open_commands.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/sessions/queue_terms.h"
+#include "cluster/sessions/suspensions.h"
 #include "cluster/shard/message_clock.h"
 #include "cluster/shard/shard_limits.h"
 #include "cluster/shard/topic_hold.h"
@@ -597,6 +598,31 @@ struct CancelDelayed {
     std::vector<DelayedKey> keys;
 };
 
+// The next two are for subscriptions that have lost their right.
+
+// Stored format. Widen releases no message. The others return to the queue, or drop as denied, the
+// messages that are no longer withheld.
+enum class SuspendChange : uint8_t { Widen, Restore, Lapse };
+
+// Replaces the session's suspensions; the shard dates them. NotFound: nothing is released yet,
+// because the connection has more to hand back from `next` on.
+struct Suspend {
+    SessionId session;
+    Epoch epoch;
+    SuspendChange change = SuspendChange::Widen;
+    MessageNumber next;  // the first that the connection has not handled
+    Suspensions rights{};
+};
+
+// Hands back a message that was not sent, instead of an Ack. The result is an AckResult.
+struct SetAside {
+    SessionId session;
+    Epoch epoch;
+    MessageNumber number;
+    std::string_view message;  // flat, as it was to be delivered
+    std::vector<uint32_t> subscription_ids{};
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
@@ -604,7 +630,8 @@ using CommandBody =
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
                  SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue,
                  RecallShared, DropDenied, BeginTimeline, TrimGroup, HoldRule, DeclareQueue,
-                 TakeFromGroup, SendCommand, Delay, ReleaseDelayed, CancelDelayed>;
+                 TakeFromGroup, SendCommand, Delay, ReleaseDelayed, CancelDelayed, Suspend,
+                 SetAside>;
 
 struct Command {
     CommandHeader header;

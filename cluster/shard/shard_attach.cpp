@@ -378,6 +378,9 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         DurableState& durable = *session.durable;
         release_held(session);
         holds_.erase(session.id, *batch_);
+        end_suspensions(session);
+        // Queueing the held messages may have set it again.
+        timers_.set(session.purge_at, ClusterTime(), TimerKind::QueuePurge, id);
         dead_letters_.erase(session.id, bodies_, *batch_);
         histories_.erase(session.id, *batch_);
         timelines_.erase(session.id, *batch_);

@@ -95,7 +95,7 @@ MemberTerms ShardState::Impl::terms_of(const Session& session) {
 
 bool ShardState::Impl::is_long(const Session& session, const QueueLimits& limits) const {
     const SessionQueue& queue = session.durable->queue;
-    if (!session.attached() || session.durable->flow.evicted) return false;
+    if (!session.attached() || session.durable->flow.evicted || hands_back(session)) return false;
     const uint64_t window = session.attachment->receive_maximum;
     return queue.messages() > std::min<uint64_t>(2 * window, limits.messages_max / 4) ||
            queue.bytes() > limits.bytes_max / 4 ||
@@ -229,6 +229,7 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, const Incomin
         return false;
     };
 
+    if (const auto limit = full_with_suspended(session, bytes)) return refuse(*limit);
     // A connected client with `pace` loses nothing: its queue may exceed the limits by a quarter,
     // and beyond that the client is evicted before any message is dropped (G11).
     if (paces && session.attached() && !flow.evicted && !mutated(RuleMutant::DropWithoutEviction)) {
@@ -497,6 +498,7 @@ void ShardState::Impl::on(const TrimQueue& body) {
     if ((session->epoch != body.epoch || owed) && !mutated(RuleMutant::TrimWhileConnected))
         return answer(AnswerCode::StaleEpoch);
     for (uint32_t step = 0; step < TrimQueue::kStep; ++step) {
+        if (drop_suspended(*session, body.before, limit_of(body.budget))) continue;
         if (!drop_oldest(*session, limit_of(body.budget), body.before)) break;
     }
     tail_.trim(sessions_);
@@ -563,12 +565,19 @@ TopicHold ShardState::topics_of(SessionId id) const {
 
 ShardState::GroupQueue ShardState::Impl::queue_of(const Session& session) const {
     const DurableState& durable = *session.durable;
-    return {durable.queue.messages(), durable.queue.bytes(), limits_of(session), durable.flow.cap};
+    GroupQueue queue{durable.queue.messages(), durable.queue.bytes(), limits_of(session),
+                     durable.flow.cap};
+    if (const SuspendedMessages::Backlog* aside = suspended_.find(session.id)) {
+        queue.messages += aside->messages.size();
+        queue.bytes += aside->bytes;
+    }
+    return queue;
 }
 
 MessageNumber ShardState::trim_point(SessionId id, uint64_t keep) const {
     const Session* found = impl_->sessions_.find(id);
     if (found == nullptr || !found->durable) return {};
+    if (impl_->suspended_.messages_of(id) > 0) return impl_->suspended_trim_point(*found, keep);
     const SessionQueue& queue = found->durable->queue;
     MessageNumber before;
     uint64_t left = queue.messages();
@@ -641,7 +650,7 @@ QueueUsage ShardState::usage() const {
     QueueUsage used;
     used.disk = impl.inline_bytes_ + impl.bodies_.bytes();
     used.index = impl.sessions_.queue_slots() * QueueUsage::kIndexBytes +
-                 impl.bodies_.size() * QueueUsage::kBodyIndexBytes +
+                 impl.suspended_.index_bytes() + impl.bodies_.size() * QueueUsage::kBodyIndexBytes +
                  impl.dead_letters_.size() * QueueUsage::kLetterIndexBytes +
                  impl.groups_.messages() * QueueUsage::kGroupIndexBytes +
                  (impl.holds_.held() + impl.holds_.marks()) * QueueUsage::kHoldIndexBytes;

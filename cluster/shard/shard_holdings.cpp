@@ -139,12 +139,22 @@ std::size_t ShardState::Impl::add_holdings(const Session& session,
     std::size_t steps = 1;
     if (!session.durable) return steps;
     const SessionQueue& queue = session.durable->queue;
-    if (queue.span() > 0 || session.durable->flow.cap != 0) {
+    const SuspendedMessages::Backlog* const aside = suspended_.find(session.id);
+    if (queue.span() > 0 || session.durable->flow.cap != 0 ||
+        (aside != nullptr && !aside->messages.empty())) {
         Holding& holding = add(Holding::Kind::Queue, queue.messages(), queue.bytes());
         holding.disk = queue.bytes() - queue.body_bytes();
         holding.index = queue.span() * QueueUsage::kIndexBytes;
         BodyShares shares(bodies_);
         steps += shares.add_queue(queue) / kEntriesPerStep;
+        if (aside != nullptr) {
+            holding.messages += aside->messages.size();
+            holding.bytes += aside->bytes;
+            holding.index += aside->index_bytes;
+            shares.add_all(aside->messages, aside->bytes, [](const SuspendedMessages::Kept& each) {
+                return std::pair(each.entry.body, each.entry.bytes);
+            });
+        }
         shares.charge(holding);
         const QueueLimits limits = limits_of(session);
         holding.account = limits.account;

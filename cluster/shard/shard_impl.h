@@ -22,6 +22,7 @@
 #include "cluster/sessions/session_table.h"
 #include "cluster/sessions/shared_groups.h"
 #include "cluster/sessions/subscription_index.h"
+#include "cluster/sessions/suspended_messages.h"
 #include "cluster/sessions/timeline_table.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/shard/client_events.h"
@@ -78,6 +79,7 @@ class ShardState::Impl {
     QueueAges offline_ages_;
     ClusterTime flow_control_since_;
     ReplayHolds holds_;
+    SuspendedMessages suspended_;
     DeadLetters dead_letters_;
     DelayedMessages delayed_{bodies_};
     OpenCommands commands_;
@@ -128,6 +130,13 @@ class ShardState::Impl {
     std::size_t add_holdings(const Session& session, std::vector<Holding>& out) const;
     void add_holdings(const SharedGroup& group, std::vector<Holding>& out) const;
     std::size_t add_untrimmed_holdings(std::vector<Holding>& out) const;
+
+    // In shard_suspension.cpp.
+    [[nodiscard]] bool is_suspended(SessionId session, std::string_view filter) const;
+    // Whether its connection is still handing back a backlog. Requires: it is attached.
+    [[nodiscard]] bool hands_back(const Session& session) const;
+    // ShardState::trim_point() of a session that has suspended messages.
+    [[nodiscard]] MessageNumber suspended_trim_point(const Session& session, uint64_t keep) const;
 
     // In shard_events.cpp.
     [[nodiscard]] bool has_room_for_events() const;
@@ -263,6 +272,30 @@ class ShardState::Impl {
     void on(const Delay& body);
     void on(const ReleaseDelayed& body);
     void on(const CancelDelayed& body);
+    void on(const Suspend& body);
+    void on(const SetAside& body);
+
+    // In shard_suspension.cpp.
+    void duplicate_suspend(const Suspend& body);
+    void describe_suspensions(const Session& session, AttachResult& result) const;
+    // The limit at which suspended messages leave no room, if the policy drops no older message.
+    [[nodiscard]] std::optional<QueueLimit> full_with_suspended(const Session& session,
+                                                                uint64_t bytes) const;
+    // After each append(): moves the entry aside if it is withheld, and applies the limits.
+    void divert(Session& session, MessageNumber number, const EntryRecord& entry,
+                const Incoming& incoming);
+    void set_aside(Session& session, MessageNumber number, EntryRecord entry,
+                   const Incoming& message);
+    // Goes on with a release, if one is under way.
+    void release_suspended(Session& session, uint64_t steps);
+    void restore_suspended(Session& session, MessageNumber number);
+    void end_suspended(Session& session, MessageNumber number, Ending why);
+    // Drops the oldest for a limit, or else as purged. False: none is below `before`.
+    [[nodiscard]] bool drop_suspended(Session& session, MessageNumber before,
+                                      std::optional<QueueLimit> limit);
+    // At the purge timer, which it sets again if needed.
+    void tend_suspended(Session& session);
+    void end_suspensions(Session& session);
 
     // In shard_queues.cpp.
     void set_terms(SharedGroup& group, const std::optional<QueueTerms>& terms);
@@ -526,6 +559,7 @@ class ShardState::Impl {
     storage::StateBatch* batch_ = nullptr;
     Actions* actions_ = nullptr;
     const CommandHeader* header_ = nullptr;
+    bool restoring_ = false;  // inside release_suspended()
     // Scratch, kept for its memory.
     std::vector<Hit> hits_;
     std::vector<Delivery> deliveries_;

@@ -27,6 +27,7 @@ class ShardInvariants {
         check_groups();
         check_outbox();
         check_holds();
+        check_suspended();
         check_dead_letters();
         check_histories();
         check_delayed();
@@ -473,6 +474,24 @@ class ShardInvariants {
         }
         require(held == shard_.holds_.held() && marks == shard_.holds_.marks(),
                 "they are miscounted");
+    }
+
+    void check_suspended() {
+        about("suspended messages");
+        if (const char* miscount = shard_.suspended_.miscount()) fail(miscount);
+        for (const auto& [id, backlog] : shard_.suspended_.all()) {
+            if (durable_of(id) == nullptr) return fail("they have outlived their session");
+            const Session& session = *shard_.sessions_.find(id);
+            const SessionQueue& queue = session.durable->queue;
+            const bool releasing = backlog.progress.release != SuspendedMessages::Release::None;
+            require((!releasing && backlog.expiring == 0) || session.purge_at != ClusterTime(),
+                    "no timer would release or expire them");
+            for (const auto& [number, message] : backlog.messages) {
+                references_.push_back(message.entry.body);
+                require(number < queue.next() && queue.find(number) == nullptr,
+                        "one is in the queue as well");
+            }
+        }
     }
 
     void check_dead_letters() {

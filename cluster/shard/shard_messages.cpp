@@ -272,6 +272,8 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
 
 MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entry,
                                        const Incoming& incoming, EnqueueResult& result) {
+    // Without its topic, a message has to follow all that return to the queue.
+    if (incoming.flat.empty()) release_suspended(session, UINT64_MAX);
     SessionQueue& queue = session.durable->queue;
     const uint32_t bytes = entry.bytes;
     const BodyId body = entry.body;
@@ -320,12 +322,14 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     if (session.attached() && (fresh.empty() || fresh.back() != session.id)) {
         fresh.push_back(session.id);
     }
+    if (!suspended_.all().empty()) [[unlikely]]
+        divert(session, number, entry, incoming);
     return number;
 }
 
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number, Ending why) {
     QueuedMessage entry = session.durable->queue.settle(number);
-    if (!commands_.empty()) [[unlikely]]
+    if (!commands_.empty() && !suspended_.has(session.id, number)) [[unlikely]]
         end_command(entry.body, why.reason());
     --queued_messages_;
     if (entry.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
@@ -451,6 +455,7 @@ void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
         arm_purge(session, queue.next_expiry());
     }
     trim_evicted(session, TrimQueue::kStep);
+    tend_suspended(session);
 }
 
 void ShardState::Impl::on(const PurgeQueue& body) {
@@ -458,6 +463,7 @@ void ShardState::Impl::on(const PurgeQueue& body) {
     if (session == nullptr || !session->durable) return answer(AnswerCode::NotFound);
     SessionQueue& queue = session->durable->queue;
     for (uint32_t dropped = 0; dropped < PurgeQueue::kStep; ++dropped) {
+        if (drop_suspended(*session, body.before, std::nullopt)) continue;
         const auto oldest = queue.oldest_droppable();
         if (!oldest || *oldest >= body.before) break;
         settle(*session, *oldest, drop(DropReason::Purged, discarded(session->client_id.view())));

@@ -107,6 +107,10 @@ SessionView view_of(const Session& session, const State& state) {
             view.queued += hold->held.size();
             view.queued_bytes += hold->bytes;
         }
+        if (const SuspendedMessages::Backlog* aside = state.suspended_.find(session.id)) {
+            view.queued += aside->messages.size();
+            view.queued_bytes += aside->bytes;
+        }
         view.queue_limits = state.limits_of(session);
         view.dropped = session.durable->flow.dropped;
         view.dead_letters = state.dead_letter_counts(session.id);
@@ -285,7 +289,7 @@ uint64_t ShardState::purgeable(SessionId id) const {
     const Session* session = impl_->sessions_.find(id);
     if (session == nullptr || !session->durable) return 0;
     const SessionQueue& queue = session->durable->queue;
-    uint64_t count = 0;
+    uint64_t count = impl_->suspended_.messages_of(id);
     queue.for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& entry) {
         if (queue.droppable(number, entry)) ++count;
         return true;
@@ -320,9 +324,10 @@ SessionId ShardState::tenant_sessions(SessionId after, uint32_t max,
                                       const VisitTenantSession& visit) const {
     const std::vector<const Session*> page = impl_->sessions_.ordered(after, max);
     for (const Session* session : page) {
-        if (session->of_tenant)
-            visit(session->own_name().tenant,
-                  session->durable ? session->durable->queue.bytes() : 0);
+        if (!session->of_tenant) continue;
+        const SuspendedMessages::Backlog* aside = impl_->suspended_.find(session->id);
+        visit(session->own_name().tenant, (session->durable ? session->durable->queue.bytes() : 0) +
+                                              (aside != nullptr ? aside->bytes : 0));
     }
     return page.size() == max ? page.back()->id : SessionId();
 }

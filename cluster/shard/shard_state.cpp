@@ -170,6 +170,7 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
     if (const auto* forward = std::get_if<Forward>(&body)) return duplicate_forward(*forward);
     if (const auto* command = std::get_if<SendCommand>(&body)) return duplicate_command(*command);
     if (const auto* delay = std::get_if<Delay>(&body)) return duplicate_delay(*delay);
+    if (const auto* suspend = std::get_if<Suspend>(&body)) return duplicate_suspend(*suspend);
     // A refusal in the place of what was applied meanwhile: what that was, and so what it is
     // answered, only the command itself can say, when it is sent again.
     if (const auto* empty = std::get_if<Void>(&body); empty != nullptr && empty->refused) return;
@@ -282,6 +283,7 @@ void ShardState::Impl::describe(const Session& session, AttachResult& result) co
     result.next = durable.queue.next();
     result.mark = durable.queue.mark();
     result.dropped = durable.flow.reported;
+    describe_suspensions(session, result);
     if (const Timelines& list = timelines_.of(session.id); !list.empty()) {
         // style-exempt(shared_ptr): see AttachResult::timelines
         result.timelines = std::make_shared<const Timelines>(list);
@@ -510,6 +512,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = sessions_.load(store, bodies_, subscriptions_, timers_);
     if (status.ok()) status = outbox_.load(store, bodies_);
     if (status.ok()) status = holds_.load(store, bodies_);
+    if (status.ok()) status = suspended_.load(store, bodies_);
     if (status.ok()) status = dead_letters_.load(store, bodies_);
     if (status.ok()) status = load_histories(store);
     if (status.ok()) status = timelines_.load(store);
@@ -542,6 +545,7 @@ uint64_t ShardState::Impl::digest() const {
     out.u64(groups_.digest());
     out.u64(retained_.digest());
     if (!holds_.empty()) out.u64(holds_.digest());
+    if (!suspended_.all().empty()) out.u64(suspended_.digest());
     if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
     if (!histories_.all().empty()) out.u64(histories_.digest());
     if (!delayed_.all().empty()) out.u64(delayed_.digest());
@@ -564,8 +568,8 @@ ShardCounts ShardState::Impl::counts() const {
     counts.durable_sessions = sessions_.durable();
     counts.attached = sessions_.attached();
     counts.subscriptions = subscription_count_;
-    counts.queued_messages = queued_messages_ + holds_.held();
-    counts.queued_bytes = queued_bytes_;
+    counts.queued_messages = queued_messages_ + holds_.held() + suspended_.messages();
+    counts.queued_bytes = queued_bytes_ + suspended_.bytes();
     counts.wills_pending = wills_pending_;
     counts.routes = routes_.size();
     counts.retained = retained_.size();

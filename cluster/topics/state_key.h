@@ -47,6 +47,7 @@ enum class Family : uint8_t {
     Delayed = 38,         // due, body -> the shard of its topic, and its holder
     OpenCommand = 39,     // body -> its session, and who is told of its end
     Meta = 40,            // -> the cluster; 1, node; 2, group; 3, user
+    Suspended = 48,       // session, part, number -> see suspended_messages.h
 };
 
 // Builds a key in place; one with a topic of usual length needs no allocation.

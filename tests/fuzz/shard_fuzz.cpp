@@ -33,10 +33,11 @@ using namespace quorate::cluster;  // NOLINT
 
 // Of the first byte's upper five bits: the commands of spread groups are among the plausible ones.
 constexpr uint8_t kSpreadChoice = 20;
-constexpr uint8_t kEventsChoice = 21;   // the same for those of client events
-constexpr uint8_t kRulesChoice = 22;    // and of rules and histories
-constexpr uint8_t kWaitingChoice = 24;  // and of queues, commands and delayed messages
-constexpr uint8_t kBudgetsChoice = 29;  // and of flow control
+constexpr uint8_t kEventsChoice = 21;       // the same for those of client events
+constexpr uint8_t kRulesChoice = 22;        // and of rules and histories
+constexpr uint8_t kWaitingChoice = 24;      // and of queues, commands and delayed messages
+constexpr uint8_t kSuspensionsChoice = 28;  // and of suspended subscriptions
+constexpr uint8_t kBudgetsChoice = 29;      // and of flow control
 // The shard begins as one of 0.1.0, and the bytes choose the rules of each SetLimits.
 constexpr uint8_t kOldRulesChoice = 30;
 
@@ -166,6 +167,7 @@ testing::RandomCommands plausible_commands(RecordReader& in, uint8_t extras) {
     if (extras == kRulesChoice) commands.add_rules();
     if (extras == kWaitingChoice) commands.add_waiting();
     if (extras == kBudgetsChoice) commands.add_budgets();
+    if (extras == kSuspensionsChoice) commands.add_suspensions();
     return commands;
 }
 

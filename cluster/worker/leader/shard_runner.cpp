@@ -961,12 +961,14 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
         home_reports_.forget(id);
         return rooms_.forget(id);
     }
-    const bool connected = queue->connection && !queue->evicted;
     const uint64_t allowed = rooms_.allowed(*queue, feed_.window(id), group_->time());
     const auto room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
     std::optional<std::optional<uint32_t>> home_room;  // asked for once
     for (const std::string_view filter : filters) {
         const std::string_view group = *shared_group_of(filter);
+        // A group keeps its backlog for a suspended member, as for an absent one.
+        const bool connected =
+            queue->connection && !queue->evicted && !state_->is_suspended(id, filter);
         SharedPresence presence{shard_of_group(group, services_.layout()),
                                 std::string(group),
                                 Destination::to_session(shard_, id),

@@ -103,6 +103,12 @@ std::vector<CommandBody> examples() {
                            SendCommand{"c", true, "message", {"", 7, {}}},
                            Delay{"message", 1, {"tenant"}, 2, PacketId(3), SessionId(4), Epoch(5)},
                            ReleaseDelayed{3}, CancelDelayed{{{ClusterTime(1), BodyId(2)}}}});
+    all.emplace_back(Suspend{SessionId(1),
+                             Epoch(2),
+                             SuspendChange::Lapse,
+                             MessageNumber(3),
+                             {{{"a/#", {}}}, {{"b", {Suspensions::State::Lapsed}}}}});
+    all.emplace_back(SetAside{SessionId(1), Epoch(2), MessageNumber(3), "message", {4, 5}});
     return all;
 }
 

@@ -427,11 +427,13 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
         if (seed % 3 == 0) commands.add_waiting();
         if (seed % 4 == 2) commands.add_events();
         if (options.rules == kShardRules) commands.add_budgets();
+        if (options.rules == kShardRules && seed % 2 == 0) commands.add_suspensions();
         for (int i = 0; i < 500; ++i) {
             if (i == 250 && options.rules != kShardRules) {
                 harness.apply(Harness::leader_header(), upgrade_of(harness.state().limits()));
                 commands.set_shard_rules(kShardRules);
                 commands.add_budgets();
+                commands.add_suspensions();
             }
             harness.now = ClusterTime(harness.now.value() + random.below(500));
             commands.aim_at(harness.state().sessions(SessionId(), 100));
@@ -452,7 +454,8 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
                     return true;
                 });
             REQUIRE(status.ok());
-            CHECK(count == session.queued);
+            CHECK(count ==
+                  (session.durable ? harness.state().queue_status(session.id)->messages : 0));
         }
     }
 }

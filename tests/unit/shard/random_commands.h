@@ -37,6 +37,9 @@ class RandomCommands {
     // And those of flow control and the message clock.
     void add_budgets() { budgets_ = true; }
 
+    // And those of subscriptions that have lost their right.
+    void add_suspensions() { suspensions_ = true; }
+
     // Most commands then name one of these sessions and its epoch, and so take effect.
     void aim_at(std::vector<SessionView> sessions) { aims_ = std::move(sessions); }
 
@@ -50,6 +53,7 @@ class RandomCommands {
         if (rules_) add_rules_to(body);
         if (waiting_) add_waiting_to(body);
         if (budgets_) add_budgets_to(body);
+        if (suspensions_) add_suspensions_to(body);
         if (auto* set = std::get_if<SetLimits>(&body)) set->limits.rules = shard_rules_;
         CommandHeader header;
         const bool leader =
@@ -414,6 +418,22 @@ class RandomCommands {
         }
     }
 
+    void add_suspensions_to(CommandBody& body) {
+        const uint64_t choice = below_(12);
+        if (choice == 0) {
+            Suspend out{session(), epoch(), static_cast<SuspendChange>(below_(3)),
+                        MessageNumber(below_(20))};
+            for (const char* name : {"#", "t/+", "$share/g/t/+"}) {
+                if (below_(2) == 0)
+                    out.rights.filters[name] = {static_cast<Suspensions::State>(below_(3))};
+            }
+            if (below_(2) == 0) out.rights.topics["t"] = {Suspensions::State::Suspended};
+            body = std::move(out);
+        } else if (choice == 1) {
+            body = SetAside{session(), epoch(), MessageNumber(1 + below_(8)), message(), {1}};
+        }
+    }
+
     [[nodiscard]] CommandBody rare() {
         switch (below_(7)) {
             case 0: {
@@ -447,6 +467,7 @@ class RandomCommands {
     bool rules_ = false;
     bool waiting_ = false;
     bool budgets_ = false;
+    bool suspensions_ = false;
     ShardRules shard_rules_ = kShardRules;
     uint64_t downtime_ms_ = 0;
     std::vector<SessionView> aims_;
