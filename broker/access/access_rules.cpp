@@ -310,6 +310,27 @@ AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string
     return {true, true, verdict.rule};
 }
 
+bool AccessRules::reads_any(const Principal& who, std::string_view filter) const {
+    if (who.tenant != nullptr) {
+        filter = who.tenant->own_topic(filter);
+        if (filter.empty() || leaves_free(who)) return !filter.empty();
+    }
+    const OwnNames names(who);
+    std::optional<bool> found;
+    each(who, filter, kAllSubscribe, [&](const AccessRule& rule) {
+        if (decides_filters_only(rule) || !fits(rule, who, names)) return true;
+        const bool denies_all = !rule.yields && rule.share_names.empty() &&
+                                (rule.kinds & kAllSubscribe) == kAllSubscribe;
+        for (const TopicPattern& pattern : rule.topics) {
+            const auto own = pattern.filter_for(names, !rule.allow);
+            const auto common = own ? common_filter(filter, *own) : std::nullopt;
+            if (common && (rule.allow || (denies_all && *common == filter))) found = rule.allow;
+        }
+        return !found;
+    });
+    return found ? *found : allows_undecided(who, filter);
+}
+
 bool AccessRules::allows_messages_alone(const Principal& who, std::string_view filter) const {
     const OwnNames names(who);
     bool found = false;

@@ -152,6 +152,10 @@ class AccessRules {
                                                     AccessKinds kind,
                                                     std::string_view share_name = {}) const;
 
+    // Whether some rule lets the client read a topic that the filter matches. If several rules deny
+    // all of those together, it is true as well. Requires: no listeners().
+    [[nodiscard]] bool reads_any(const Principal& who, std::string_view filter) const;
+
     // To send a command to the client ID `target`, as the caller knows it. A rule that denies the
     // `publish` also denies the command. Requires: no listeners().
     [[nodiscard]] AccessVerdict decide_command(const Principal& who, std::string_view topic,

@@ -440,6 +440,7 @@ struct AuthConfig {
     std::string client_ids;
     bool allow_empty_client_id = true;
     bool ignore_denied_will = false;
+    Milliseconds suspend_for{3'600'000};
     bool replace_anonymous_sessions = false;
     std::vector<std::string> stored_groups_allow;  // names of login methods
 

@@ -281,6 +281,7 @@ PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
     if (loop_.tracing()) loop_.outcomes().denied_by_acl(client, publish.message);
     if (!loop_.options.denied_ends || !client.policy().has_session)
         return refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
+    loop_.note_refused(RefusalReason::Denied);
     loop_.ending.push_back(
         {client.key(), mqtt::ReasonCode::NotAuthorized, "the ACL denies a PUBLISH"});
     return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
@@ -299,6 +300,10 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
     if (client.channel().version() != mqtt::ProtocolVersion::V5 &&
         (loop_.options.acknowledges_denied || reports_state))
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
+    if (mqtt::is_failure(reason)) {
+        loop_.note_refused(reason == mqtt::ReasonCode::NotAuthorized ? RefusalReason::Denied
+                                                                     : RefusalReason::Content);
+    }
     // For the publish API and for connectors, 0x83 means that the outcome is unknown.
     if (client.policy().relays && reason == mqtt::ReasonCode::ImplementationSpecificError)
         reason = mqtt::ReasonCode::PayloadFormatInvalid;
@@ -386,12 +391,22 @@ bool AccessDesk::may_leave_will(Client& client, const mqtt::MessageView& will) {
 }
 
 void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version) {
+    constexpr std::size_t kReplacedMax = 4;
+    if (replaced_.size() == kReplacedMax) replaced_.erase(replaced_.begin());
+    if (rules_ != nullptr) replaced_.push_back({rules_, loop_.now});
     rules_ = std::move(rules);
     cache_.forget();
     loop_.channels.rights_changed = loop_.now;
     look_at_ = 0;
     if (!std::exchange(looks_again_, true)) look_again();
     rules_version_.store(version, std::memory_order_release);
+}
+
+void AccessDesk::tick() {
+    hook_.tick();
+    std::erase_if(replaced_, [this](const ReplacedRules& each) {
+        return loop_.now - each.at >= loop_.options.suspend_for;
+    });
 }
 
 void AccessDesk::on_tenants_changed() {

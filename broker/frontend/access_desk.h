@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/access/access_rules.h"
 #include "broker/access/verdict_cache.h"
@@ -123,11 +124,22 @@ class AccessDesk {
                                   bool next);
     // See ChannelHost::check_fails().
     [[nodiscard]] bool check_fails(const Client& client, std::string_view topic) {
-        return hook_.fails(client, topic);
+        return asks_hook(client) && hook_.fails(client, topic);
     }
     // After the options have changed.
     void reconfigure();
-    void tick() { hook_.tick(); }
+    void tick();
+
+    // These four are for SuspensionDesk, and count nothing. Unknown: the hook has not answered.
+    // Denied: the subscription is refused, or none of its messages may be read. `asks`: the hook is
+    // asked if it has room, and does not resume the client.
+    [[nodiscard]] Clearance right_to(const Client& client, const SubscribeEntry& entry, bool asks);
+    [[nodiscard]] Clearance right_to_topic(const Client& client, std::string_view topic);
+    // As right_to(), after a message of the subscription was denied. An answer resumes the client.
+    [[nodiscard]] Clearance right_despite_denial(const Client& client, const SubscribeEntry& entry,
+                                                 std::string_view topic);
+    // Whether rules or the hook allowed this session the topic within auth.suspend_for.
+    [[nodiscard]] bool was_allowed(const Client& client, std::string_view topic);
 
     // Its topic may be another one afterwards, whose text is in `place`.
     [[nodiscard]] ContentOutcome judge_content(Client& client, mqtt::MessageView& message,
@@ -196,6 +208,11 @@ class AccessDesk {
     SessionDesk& sessions_;
     SubscriptionDesk& subscriptions_;
     std::shared_ptr<const AccessRules> rules_;
+    struct ReplacedRules {
+        std::shared_ptr<const AccessRules> rules;
+        LoopTime at{0};
+    };
+    std::vector<ReplacedRules> replaced_;  // the last few, oldest first; see was_allowed()
     VerdictCache cache_;
     HookAcl hook_{loop_, [this](Client& client) { resume(client); }};
     std::atomic<uint64_t> rules_version_{0};

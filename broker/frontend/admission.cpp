@@ -80,7 +80,7 @@ PublishVerdict Admission::without_lease(Client& client, const InboundPublish& pu
         throttle(client, busy_, LimitLabel::PublishCredit);
         return {PublishVerdict::Kind::Busy, {}};
     }
-    loop_.metrics.add<Metric::PublishDropped>(DropReason::NoQuorum);
+    loop_.note_refused(RefusalReason::NoQuorum);
     log_unanswered(loop_, client);
     if (client.session.durable && publish.message.qos == mqtt::QoS::ExactlyOnce) {
         // An earlier connection may have had it accepted: see SessionDesk::refuse_late_puts.

@@ -308,6 +308,17 @@ Clearance Client::clear(const mqtt::MessageView& message, bool next) {
     return front_end_.access().clear(*this, message, next);
 }
 
+Clearance Client::clear_parked(const mqtt::MessageView& message) {
+    if (!session.durable || message.qos == mqtt::QoS::AtMostOnce) return clear(message, true);
+    SuspensionDesk& suspensions = front_end_.suspensions();
+    if (suspensions.withholds(*this, message.topic)) return Clearance::Unknown;
+    const Clearance clearance = clear(message, true);
+    const bool stays =
+        clearance == Clearance::Denied &&
+        suspensions.judge_denied(*this, message.topic, true) != SuspensionDesk::Verdict::Passes;
+    return stays ? Clearance::Unknown : clearance;
+}
+
 bool Client::awaits_will(const mqtt::MessageView& will) {
     AccessDesk& access = front_end_.access();
     return access.asks_hook(*this) && access.awaits_publish(*this, will);

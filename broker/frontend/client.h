@@ -85,6 +85,7 @@ struct SessionState {
     bool gap_asked : 1 = false;   // numbers are missing and were asked for
     bool detaching : 1 = false;   // Detached is on its way to the shard
     bool woken : 1 = false;       // by GatewayAttach::Wake
+    bool resumed : 1 = false;     // the session had subscriptions at CONNECT
 };
 
 // Written by PayloadScheduler.
@@ -298,6 +299,7 @@ class Client : public ChannelHost {
     void on_direct(const DirectMessage& message) override;
     bool may_receive(const mqtt::MessageView& message) override;
     Clearance clear(const mqtt::MessageView& message, bool next) override;
+    [[nodiscard]] Clearance clear_parked(const mqtt::MessageView& message) override;
     bool check_fails(std::string_view topic) override;
     void on_crowded(ShardId rule_shard, uint64_t publisher) override;
     bool awaits_will(const mqtt::MessageView& will) override;

@@ -708,6 +708,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     admission_.tick();
     authenticator_.tick();
     access_.tick();
+    suspensions_.tick();
     shared_.tell_room();
     windows_.tick();
     loop_.channels.payloads.sweep();

@@ -38,6 +38,7 @@
 #include "broker/frontend/shared_deliveries.h"
 #include "broker/frontend/sparkplug/sparkplug_handler.h"
 #include "broker/frontend/subscription_desk.h"
+#include "broker/frontend/suspension_desk.h"
 #include "broker/frontend/sys_topic_handler.h"
 #include "broker/frontend/time_wheel.h"
 #include "broker/frontend/traffic_sampler.h"
@@ -106,6 +107,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] SessionDesk& sessions() { return sessions_; }
     [[nodiscard]] MqttSnHandler& gateways() { return gateways_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
+    [[nodiscard]] SuspensionDesk& suspensions() { return suspensions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
     [[nodiscard]] HistoryReplayer& histories() { return histories_; }
     [[nodiscard]] SparkplugHandler& sparkplug() { return sparkplug_; }
@@ -258,6 +260,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     MemoryQueues memory_queues_{loop_, loop_.status.queue_memory, pacer_};
     PayloadScheduler payload_scheduler_{loop_, memory_queues_};
     SessionDesk sessions_{loop_, *this};
+    SuspensionDesk suspensions_{loop_, *this};
     MqttSnHandler gateways_{loop_, *this};
     OrderBarrier order_{loop_, sessions_};
     AccessDesk access_{loop_, sessions_, subscriptions_};
@@ -272,8 +275,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
                                [this](HistoryReplayer::Waiter waiter, mqtt::ReasonCode code) {
                                    subscriptions_.on_history_answer(waiter, code);
                                }};
-    SubscriptionDesk subscriptions_{loop_, local_,    retained_, histories_,
-                                    sys_,  sessions_, access_,   notices_};
+    SubscriptionDesk subscriptions_{loop_,     local_,  retained_, histories_,  sys_,
+                                    sessions_, access_, notices_,  suspensions_};
     EnvelopeSender envelopes_{loop_, *this};
     SharedDeliveries shared_{loop_, access_, subscriptions_, envelopes_};
     SparkplugHandler sparkplug_{loop_, admission_};

@@ -144,6 +144,7 @@ struct FrontEndOptions {
     bool denied_ends = false;           // a denied publish ends its client's connection
     bool acknowledges_denied = false;   // MQTT 3 gets an acknowledgement for a refused publish
     bool ignores_denied_will = false;
+    LoopTime suspend_for{3'600'000};  // see SuspensionDesk
     bool replaces_anonymous = false;  // see auth.replace_anonymous_sessions
     // If true, an unreachable client is ended by its keep-alive instead of by write_stall_timeout.
     bool spares_unreachable = false;

@@ -12,7 +12,7 @@ namespace {
 
 // A client can wait for a PUBLISH, a SUBSCRIBE, and the heads of its queues in memory and shard.
 constexpr std::size_t kOpenPerClient = 4;
-constexpr std::size_t kAnswerOverheadBytes = 160;  // its nodes in the list and in the map
+constexpr std::size_t kAnswerOverheadBytes = 200;  // its nodes in the list and in the map
 
 bool has_parked(const Client& client) {
     const SubscriberFlow* flow = client.channel().flow();
@@ -108,7 +108,42 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
         }
     }
     if (need == Need::Soon && has_room) open(client, act, topic, kind);
-    if (need != Need::Now) return Clearance::Unknown;
+    if (need == Need::Now) await(client, act, topic, kind);
+    return Clearance::Unknown;
+}
+
+HookAcl::Answer* HookAcl::cached() {
+    const auto found = by_key_.find(key_);
+    return found != by_key_.end() ? &*found->second : nullptr;
+}
+
+Clearance HookAcl::ask_despite_denial(const Client& client, std::string_view topic,
+                                      std::string_view filter, AccessKinds kind) {
+    set_key(client, HookAct::Receive, topic, 0);
+    Answer* const denial = cached();
+    if (denial == nullptr || denial->allowed || denial->steady) return Clearance::Allowed;
+    const Clearance right = ask(client, HookAct::Subscribe, filter, Need::Now, kind);
+    if (right != Clearance::Allowed) return right;
+    const uint64_t allowed_at = cached()->serial;
+    if (allowed_at < denial->denied_since) {
+        await(client, HookAct::Subscribe, filter, kind);
+    } else if (denial->serial < allowed_at) {
+        set_key(client, HookAct::Receive, topic, 0);
+        await(client, HookAct::Receive, topic, 0);
+    } else {
+        denial->steady = true;
+    }
+    return denial->steady ? Clearance::Allowed : Clearance::Unknown;
+}
+
+bool HookAcl::was_allowed(const Client& client, std::string_view topic) {
+    set_key(client, HookAct::Receive, topic, 0);
+    const Answer* const denial = cached();
+    return denial != nullptr && denial->allowed_until &&
+           loop_.now - *denial->allowed_until < loop_.options.suspend_for;
+}
+
+void HookAcl::await(const Client& client, HookAct act, std::string_view topic, AccessKinds kind) {
     awaited_ = key_;
     awaited_by_ = client.key();
     // A queue that drops its oldest messages leaves an open check behind for each. Beyond the
@@ -116,12 +151,11 @@ Clearance HookAcl::ask(const Client& client, HookAct act, std::string_view topic
     if (open_.size() - parked_ >= kUnderWayMax + kOpenPerClient * loop_.clients.size() &&
         !open_.contains(key_) && act == HookAct::Receive) {
         if (open_.try_emplace("").second) retries_.emplace_back(loop_.now + kRetryAfter, "");
-        return Clearance::Unknown;
+        return;
     }
     std::vector<Waiter>& waiters = open(client, act, topic, kind).waiters;
     if (std::ranges::find(waiters, client.key(), &Waiter::client) == waiters.end())
         waiters.push_back({client.key(), loop_.now});
-    return Clearance::Unknown;
 }
 
 HookAcl::Open& HookAcl::open(const Client& client, HookAct act, std::string_view topic,
@@ -213,11 +247,23 @@ void HookAcl::on_answer(const std::string& key, uint64_t generation, HookAclAnsw
 }
 
 void HookAcl::keep(const std::string& key, uint64_t generation, bool allowed) {
-    if (const auto older = by_key_.find(key); older != by_key_.end()) forget(older->second);
+    ++answers_taken_;
+    Answer answer{key, loop_.now, generation, allowed, answers_taken_, answers_taken_};
+    if (const auto found = by_key_.find(key); found != by_key_.end()) {
+        const Answer& older = *found->second;
+        if (!allowed && older.allowed) {
+            answer.allowed_until = loop_.now;
+        } else if (!allowed) {
+            answer.denied_since = older.denied_since;
+            answer.allowed_until = older.allowed_until;
+            answer.steady = older.steady;
+        }
+        forget(found->second);
+    }
     const std::size_t bytes = key.size() + kAnswerOverheadBytes;
     while (!answers_.empty() && bytes_ + bytes > loop_.options.hook->options().acl_cache_bytes)
         forget(std::prev(answers_.end()));
-    answers_.push_front({key, loop_.now, generation, allowed});
+    answers_.push_front(std::move(answer));
     by_key_.emplace(answers_.front().key, answers_.begin());
     bytes_ += bytes;
 }

@@ -21,6 +21,7 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -50,6 +51,13 @@ class HookAcl {
     // `kind` describes the PUBLISH or the subscription. Requires: FrontEndOptions::hook is set.
     [[nodiscard]] Clearance ask(const Client& client, HookAct act, std::string_view topic,
                                 Need need, AccessKinds kind = 0);
+    // Asks about a subscription after the hook has denied its message on `topic`. Allowed needs the
+    // answers no, yes and no in this order, so a short spell of denials never passes for a steady
+    // denial of the topic. Unknown: the next answer resumes the client.
+    [[nodiscard]] Clearance ask_despite_denial(const Client& client, std::string_view topic,
+                                               std::string_view filter, AccessKinds kind);
+    // Whether a cached denial has replaced a permission within auth.suspend_for.
+    [[nodiscard]] bool was_allowed(const Client& client, std::string_view topic);
     // Returns true if the endpoint authorizes subscriptions instead of their messages, as in EMQX.
     [[nodiscard]] bool judges_filters() const;
     // Returns true if the check of a delivery has failed so often that its topic is to be parked.
@@ -63,6 +71,11 @@ class HookAcl {
         LoopTime at{0};
         uint64_t generation = 0;  // see AuthHook::generation()
         bool allowed = false;
+        uint64_t serial = 0;  // counts the answers of this loop
+        // The rest describes an unbroken run of denials.
+        uint64_t denied_since = 0;  // a serial
+        std::optional<LoopTime> allowed_until{};
+        bool steady = false;  // see ask_despite_denial()
     };
     struct Waiter {
         ClientKey client;
@@ -77,6 +90,10 @@ class HookAcl {
 
     [[nodiscard]] bool may_be_asked_about(const Client& client);
     void set_key(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
+    // Returns the cached answer for key_, however old, or null.
+    [[nodiscard]] Answer* cached();
+    // Has the client resumed by a new answer for key_.
+    void await(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
     void on_failure(const std::string& key);
     // Returns the open check for key_, and starts it if there is none.
     Open& open(const Client& client, HookAct act, std::string_view topic, AccessKinds kind);
@@ -95,6 +112,7 @@ class HookAcl {
     std::list<Answer> answers_;  // most recently used first
     std::unordered_map<std::string_view, std::list<Answer>::iterator> by_key_;
     std::size_t bytes_ = 0;
+    uint64_t answers_taken_ = 0;
     // Each open check is in line_, in repeats_, in retries_, or in flight.
     std::unordered_map<std::string, Open> open_;
     std::deque<std::string> line_;

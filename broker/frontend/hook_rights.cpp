@@ -3,6 +3,7 @@
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
+#include "broker/hook/auth_hook.h"
 #include "broker/mqtt/pending_queue.h"
 
 namespace quorate::broker {
@@ -166,6 +167,62 @@ Clearance AccessDesk::clear(const Client& client, const mqtt::MessageView& messa
     if (clearance == Clearance::Denied && next && loop_.tracing())
         loop_.outcomes().delivery_denied(client, topic);
     return clearance;
+}
+
+Clearance AccessDesk::right_to(const Client& client, const SubscribeEntry& entry, bool asks) {
+    if (loop_.options.tenants != nullptr && client.tenant() == nullptr &&
+        loop_.options.tenants->of_share_name(entry.share_name) != nullptr)
+        return Clearance::Denied;
+    if (free(client, entry.filter)) return Clearance::Allowed;
+    const AccessRules& acl = rules(client);
+    const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
+    const auto allows = [&](const Principal& who, const Principal& reader) {
+        const AccessVerdict verdict =
+            acl.decide_subscription(who, entry.filter, kind, entry.share_name);
+        return verdict.allowed && (!verdict.partly || acl.reads_any(reader, entry.filter));
+    };
+    const Principal who = client.principal();
+    if (!asks_hook(client)) return allows(who, who) ? Clearance::Allowed : Clearance::Denied;
+    // go-auth's format is not asked about a subscription that the rules accept.
+    const Principal open = as_if_hook_allows(client);
+    if (allows(who, hook_.judges_filters() ? who : open)) return Clearance::Allowed;
+    if (!allows(open, open)) return Clearance::Denied;
+    const HookAcl::Need need = asks ? HookAcl::Need::Soon : HookAcl::Need::None;
+    return hook_.judges_filters() ? hook_.ask(client, HookAct::Receive, entry.filter, need,
+                                              subscribe_kind(entry.qos, false))
+                                  : ask_hook(client, entry, need);
+}
+
+Clearance AccessDesk::right_to_topic(const Client& client, std::string_view topic) {
+    if (asks_hook(client)) return clear_topic(client, topic, false);
+    return free(client, topic) || ask(client, kAllSubscribe, topic) ? Clearance::Allowed
+                                                                    : Clearance::Denied;
+}
+
+Clearance AccessDesk::right_despite_denial(const Client& client, const SubscribeEntry& entry,
+                                           std::string_view topic) {
+    const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
+    const auto allows = [&](const Principal& who) {
+        return rules(client).decide_subscription(who, entry.filter, kind, entry.share_name).allowed;
+    };
+    if (asks_hook(client) && !hook_.judges_filters() &&
+        by_rules(client, kAllSubscribe, topic) == Clearance::Unknown &&
+        allows(as_if_hook_allows(client))) {
+        if (allows(client.principal())) return Clearance::Allowed;
+        return hook_.ask_despite_denial(client, topic, filter_as_sent(entry),
+                                        subscribe_kind(entry.qos, false));
+    }
+    return right_to(client, entry, false) == Clearance::Denied ? Clearance::Denied
+                                                               : Clearance::Allowed;
+}
+
+bool AccessDesk::was_allowed(const Client& client, std::string_view topic) {
+    if (asks_hook(client) && hook_.was_allowed(client, topic)) return true;
+    return std::ranges::any_of(replaced_, [&](const ReplacedRules& each) {
+        const AccessRules* const acl = acl_of(client, each.rules.get());
+        return acl != nullptr && (client.session.resumed || client.opened_at() < each.at) &&
+               acl->decide(client.principal(), topic, kAllSubscribe).allowed;
+    });
 }
 
 void AccessDesk::resume(Client& client) {

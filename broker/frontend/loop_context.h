@@ -97,8 +97,10 @@ class LoopContext {
         metrics.observe<Metric::PublishAck>(static_cast<QosLabel>(qos),
                                             std::chrono::nanoseconds(now - since));
     }
-    // Counts a publish that is refused because no answer came within mqtt.publish_timeout.
-    void note_unanswered() { metrics.add<Metric::PublishDropped>(DropReason::Timeout); }
+    // Counts a publish that is not acknowledged. Its publisher is told, so it is no loss.
+    void note_refused(RefusalReason reason) { metrics.add<Metric::PublishRefused>(reason); }
+    // The same because no answer came within mqtt.publish_timeout.
+    void note_unanswered() { note_refused(RefusalReason::Timeout); }
 
     const ClientTable& clients;
     LoopTime now;

@@ -57,6 +57,11 @@ Clearance clearance_of(AccessDesk& access, const Client& client, const cluster::
     return access.clear(client, view.message, next);
 }
 
+// The client may have its packet ID from an earlier connection, and only that ID tells it a repeat.
+bool keeps_packet_id(const cluster::DeliveryView& view) {
+    return view.dup && view.message.qos == mqtt::QoS::ExactlyOnce;
+}
+
 }  // namespace
 
 // Half the room is left at the least when more is asked for, so that deliveries do not pause; with
@@ -103,6 +108,7 @@ inline void SessionDesk::on_qos0(Client& client, const cluster::DeliveryView& vi
     offer.subscription_ids = view.subscription_ids;
     if (view.replayed) return front_end_.holds().offer_retained(client, offer);
     if (!front_end_.access().may_deliver(client, view.message)) return;
+    if (front_end_.suspensions().withholds(client, view.message.topic)) return;
     if (!front_end_.holds().keep(client, offer, view.published_retained))
         client.channel().offer(loop_.now, offer);
 }
@@ -116,6 +122,72 @@ inline bool SessionDesk::output_takes(Client& client, const cluster::DeliveryVie
     if (!front_end_.copies_scarce() || !client.output_load().congested()) return true;
     client.await_drain();
     return false;
+}
+
+inline SessionDesk::Access SessionDesk::access_to(Client& client,
+                                                  const cluster::DeliveryView& view) {
+    using Verdict = SuspensionDesk::Verdict;
+    if (view.pubrec_known) return Access::Allowed;
+    SuspensionDesk& suspensions = front_end_.suspensions();
+    Verdict verdict = suspensions.watches(client)
+                          ? suspensions.judge(client, view.message.topic, keeps_packet_id(view))
+                          : Verdict::Passes;
+    if (verdict == Verdict::Passes) [[likely]] {
+        const Clearance clearance = clearance_of(front_end_.access(), client, view, true);
+        if (clearance == Clearance::Unknown) return Access::Unknown;
+        if (clearance == Clearance::Allowed &&
+            front_end_.access().may_deliver(client, view.message))
+            return Access::Allowed;
+        verdict = suspensions.judge_denied(client, view.message.topic, keeps_packet_id(view));
+    }
+    if (verdict == Verdict::Passes) return Access::Denied;
+    return verdict == Verdict::Kept ? Access::Suspended : Access::Waits;
+}
+
+bool SessionDesk::hand_back(Client& client, const cluster::DeliveryView& view) {
+    std::string flat;
+    mqtt::encode_message(flat, view.message);
+    const cluster::SetAside body{client.session.id,
+                                 client.session.epoch,
+                                 view.number,
+                                 flat,
+                                 {view.subscription_ids.begin(), view.subscription_ids.end()}};
+    const uint64_t token = begin(client, Acking{});
+    if (send_unhurried_command(client.session.shard, token, body)) return true;
+    operations_.erase(token);
+    return false;
+}
+
+bool SessionDesk::send_suspend(Client& client, cluster::SuspendChange change,
+                               const cluster::Suspensions& rights) {
+    const uint64_t token = begin(client, Suspending{change != cluster::SuspendChange::Widen});
+    const cluster::Suspend body{client.session.id, client.session.epoch, change,
+                                client.channel().next_number(), rights};
+    if (send_unhurried_command(client.session.shard, token, body)) return true;
+    operations_.erase(token);
+    return false;
+}
+
+inline bool SessionDesk::prepare(Client& client, const cluster::DeliveryView& view, Access access,
+                                 bool& parks) {
+    Channel& channel = client.channel();
+    if (access == Access::Waits) return false;
+    if (access == Access::Suspended) [[unlikely]] {
+        parks = keeps_packet_id(view);
+        if (parks) channel.check_deliveries();
+        const bool taken = parks ? channel.may_park(view.message) : hand_back(client, view);
+        // Parked messages make room only when a suspension ends, which resumes the client anyway.
+        if (!taken && !parks) front_end_.suspensions().retry_later(client);
+        return taken;
+    }
+    const Clearance clearance = access == Access::Unknown ? Clearance::Unknown : Clearance::Allowed;
+    parks = channel.checks_deliveries() && !view.pubrec_known && !channel.retained_waits() &&
+            channel.must_park(view.message, clearance);
+    if (!parks) return access != Access::Unknown && output_takes(client, view);
+    // It would count as sent, and a group takes no such message of QoS 2 back.
+    const bool stays = view.message.qos == mqtt::QoS::ExactlyOnce &&
+                       front_end_.subscriptions().holds_shared(client);
+    return !stays && channel.may_park(view.message);
 }
 
 inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView& view) {
@@ -137,15 +209,9 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
         client.session.gap_asked = false;
         return;
     }
-    const Clearance clearance = clearance_of(front_end_.access(), client, view, true);
-    const bool parks = client.channel().checks_deliveries() && !view.pubrec_known &&
-                       !client.channel().retained_waits() &&
-                       client.channel().must_park(view.message, clearance);
-    // It would count as sent, and a group takes no such message of QoS 2 back.
-    const bool stays = parks && view.message.qos == mqtt::QoS::ExactlyOnce &&
-                       front_end_.subscriptions().holds_shared(client);
-    if (parks ? stays || !client.channel().may_park(view.message)
-              : clearance == Clearance::Unknown || !output_takes(client, view)) [[unlikely]] {
+    const Access access = access_to(client, view);
+    bool parks = false;
+    if (!prepare(client, view, access, parks)) [[unlikely]] {
         // Those that follow leave a gap, and must not ask before there is an answer, or room.
         client.session.want_again = true;
         client.session.gap_asked = true;
@@ -159,9 +225,8 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     delivery.packet_id = view.packet_id;
     delivery.dup = view.dup;
     delivery.pubrec_known = view.pubrec_known;
-    delivery.denied =
-        clearance == Clearance::Denied ||
-        (!view.pubrec_known && !front_end_.access().may_deliver(client, view.message));
+    delivery.denied = access == Access::Denied;
+    delivery.set_aside = access == Access::Suspended && !parks;
     delivery.subscription_ids = view.subscription_ids;
     // Settled unsent: its number is free without a packet from the client.
     const DeliverResult result =
@@ -176,6 +241,7 @@ inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView
     extras.largest = std::max(extras.largest, cluster::delivery_bytes(view));
     const uint64_t reserve = loop_.channels.limits.max_output_bytes / 2;
     if (client.replay.holds) front_end_.holds().advance(client);
+    if (delivery.set_aside && client.session.woken) front_end_.gateways().check_caught_up(client);
     // The shard takes skipped numbers from the credit of a reduced window.
     const bool skipped = view.number > expected && client.channel().window_reduced();
     if (result == DeliverResult::Settled || skipped ||

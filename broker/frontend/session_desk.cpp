@@ -370,7 +370,8 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer, const 
             loop_.metrics.observe<Metric::SessionResume>(
                 std::chrono::nanoseconds(loop_.now - client.opened_at()));
         }
-        front_end_.subscriptions().resumed(client, result->subscriptions);
+        client.session.resumed = !result->subscriptions.empty();
+        front_end_.subscriptions().resumed(client, *result);
         front_end_.sys().resumed(client, result->subscriptions);
         window_open(client);
         // Retained messages that an earlier connection of the session did not see queued.
@@ -626,6 +627,8 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
     if (const auto* putting = std::get_if<Putting>(&operation.kind)) {
         on_put(*client, *putting, operation.since, answer);
         if (putting->told) return true;
+    } else if (const auto* suspending = std::get_if<Suspending>(&operation.kind)) {
+        if (suspending->releases) front_end_.suspensions().on_answer(*client, applied(answer.code));
     } else if (!applied(answer.code)) {
         // Refused, as by a later epoch: the session goes on as it was before. A client that had its
         // PUBREL would take the message again, one that had its PUBCOMP would use the identifier
@@ -635,9 +638,8 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         const auto* released = std::get_if<cluster::ReleaseResult>(&answer.result);
         client->channel().on_released(releasing->packet_id, released != nullptr && released->found);
     } else if (const auto* acking = std::get_if<Acking>(&operation.kind)) {
-        for (const MessageNumber number : acking->pubrecs) {
+        for (const MessageNumber number : acking->pubrecs)
             client->channel().on_ack_committed(number);
-        }
         if (client->session.woken) front_end_.gateways().on_acknowledged(*client, answer);
     }
     loop_.after_event(*client);

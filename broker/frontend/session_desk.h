@@ -40,6 +40,9 @@ class SessionDesk {
     // Sends a command of MqttSnHandler or of an InternalClient, and returns the number by which it
     // is answered there. Nothing: the lane is full.
     [[nodiscard]] std::optional<uint64_t> store(Client& client, const cluster::CommandBody& body);
+    // For SuspensionDesk, which gets the answer to a release. False: the lane is full.
+    [[nodiscard]] bool send_suspend(Client& client, cluster::SuspendChange change,
+                                    const cluster::Suspensions& rights);
     // Frees places in the window of an InternalClient without telling the shard, where a Forward
     // settles these messages.
     void settle_locally(Client& client, std::span<const mqtt::Ack> acks);
@@ -119,11 +122,22 @@ class SessionDesk {
         uint64_t fence = 0;
     };
     struct Storing {};
+    struct Suspending {
+        bool releases = false;
+    };
+    // What the rights of the client make of a numbered delivery.
+    enum class Access : uint8_t {
+        Allowed,
+        Denied,
+        Unknown,    // The auth hook has not answered.
+        Suspended,  // It is handed back to the shard, or parked if it has to keep its packet ID.
+        Waits,      // for SuspensionDesk
+    };
     struct Operation {
         ClientKey client;
         ShardId shard;
         LoopTime since{0};
-        std::variant<Detaching, Attaching, Putting, Releasing, Acking, Storing> kind;
+        std::variant<Detaching, Attaching, Putting, Releasing, Acking, Storing, Suspending> kind;
     };
     // A command that its lane had no room for and that cannot be refused: a good-bye, or a PUBREL,
     // of which a client may have Receive Maximum unanswered.
@@ -170,6 +184,12 @@ class SessionDesk {
     void send_want(Client& client);
     void on_qos0(Client& client, const cluster::DeliveryView& view);
     void on_numbered(Client& client, const cluster::DeliveryView& view);
+    [[nodiscard]] Access access_to(Client& client, const cluster::DeliveryView& view);
+    // False: it cannot be taken now. `parks`: the channel is to park it.
+    [[nodiscard]] bool prepare(Client& client, const cluster::DeliveryView& view, Access access,
+                               bool& parks);
+    // False: the lane has no room.
+    [[nodiscard]] bool hand_back(Client& client, const cluster::DeliveryView& view);
     // False: the output has no memory for it now, and it is asked for again when there is.
     [[nodiscard]] bool output_takes(Client& client, const cluster::DeliveryView& view);
     void stage(Client& client);

@@ -10,6 +10,7 @@
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
+#include "broker/frontend/suspension_desk.h"
 #include "broker/frontend/sys_topic_handler.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/hash.h"
@@ -544,6 +545,7 @@ void SubscriptionDesk::drop_all(Client& client) {
     histories_.drop(client);
     sys_.drop(client);
     held_.erase(client.slot());
+    suspensions_.drop(client);
     untold_.erase(client.key());
     reviews_.erase(client.slot());
     asking_.erase(client.slot());

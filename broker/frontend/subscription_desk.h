@@ -32,13 +32,14 @@ namespace quorate::broker {
 
 class EventNotices;
 class RetainedDesk;
+class SuspensionDesk;
 class SysTopicHandler;
 
 class SubscriptionDesk {
   public:
     SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
                      HistoryReplayer& histories, SysTopicHandler& sys, SessionDesk& sessions,
-                     AccessDesk& access, EventNotices& notices)
+                     AccessDesk& access, EventNotices& notices, SuspensionDesk& suspensions)
         : loop_(loop),
           local_(local),
           retained_(retained),
@@ -46,7 +47,8 @@ class SubscriptionDesk {
           sys_(sys),
           sessions_(sessions),
           access_(access),
-          notices_(notices) {}
+          notices_(notices),
+          suspensions_(suspensions) {}
 
     void subscribe(Client& client, SubscribeRequest&& request);
     void unsubscribe(Client& client, UnsubscribeRequest packet);
@@ -59,11 +61,16 @@ class SubscriptionDesk {
     void tell_window(Client& client);
     // Of a durable session.
     [[nodiscard]] bool holds_shared(const Client& client) const;
-    // A durable session is here again with these. What access rules have taken away meanwhile ends;
-    // the client is told when it subscribes again.
-    void resumed(Client& client, const std::vector<cluster::HeldSubscription>& held);
-    // Access rules may have changed: ends what the client may not have any more, and disconnects it
-    // if there was any of it. More subscriptions than a slice are reviewed over the next turns.
+    // The subscriptions of a durable session, by their whole filters.
+    [[nodiscard]] const std::map<std::string, mqtt::QoS>& held_by(const Client& client) const;
+    // Requires: the filter is valid.
+    [[nodiscard]] static SubscribeEntry entry_of(const std::string& whole_filter, mqtt::QoS qos);
+    // A durable session is here again. What access rules have taken away meanwhile is suspended or
+    // ends; the client is told when it subscribes again.
+    void resumed(Client& client, const cluster::AttachResult& session);
+    // Access rules may have changed: suspends or ends what the client may not have any more, and
+    // disconnects it if any has ended. More subscriptions than a slice are reviewed over the next
+    // turns.
     void look_again(Client& client);
     [[nodiscard]] bool reviewing() const { return !reviews_.empty(); }
     [[nodiscard]] std::size_t count_of(const Client& client) const;
@@ -225,6 +232,7 @@ class SubscriptionDesk {
     SessionDesk& sessions_;
     AccessDesk& access_;
     EventNotices& notices_;
+    SuspensionDesk& suspensions_;
     const SubscriptionLimits& limits_ = loop_.options.subscriptions;
     uint64_t next_token_ = 2;  // even: this desk's
     std::unordered_map<uint64_t, Request> requests_;

@@ -5,6 +5,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
+#include "broker/frontend/suspension_desk.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/topic.h"
@@ -12,16 +13,6 @@
 namespace quorate::broker {
 
 namespace {
-
-SubscribeEntry entry_of(const std::string& whole_filter, mqtt::QoS qos) {
-    SubscribeEntry entry;
-    entry.qos = qos;
-    const auto parsed = mqtt::parse_filter(whole_filter);
-    ASSERT(parsed.has_value(), "what was subscribed to is valid");
-    entry.filter = parsed->filter;
-    entry.share_name = parsed->share_name;
-    return entry;
-}
 
 // The only trace if the client resumes its session and does not subscribe again.
 void log_revoked(const Log& log, const Client& client, std::string_view filter) {
@@ -42,6 +33,22 @@ bool refuses_qos0(LoopContext& loop, Client& client, const SubscribeEntry& entry
 }
 
 }  // namespace
+
+SubscribeEntry SubscriptionDesk::entry_of(const std::string& whole_filter, mqtt::QoS qos) {
+    SubscribeEntry entry;
+    entry.qos = qos;
+    const auto parsed = mqtt::parse_filter(whole_filter);
+    ASSERT(parsed.has_value(), "what was subscribed to is valid");
+    entry.filter = parsed->filter;
+    entry.share_name = parsed->share_name;
+    return entry;
+}
+
+const std::map<std::string, mqtt::QoS>& SubscriptionDesk::held_by(const Client& client) const {
+    static const std::map<std::string, mqtt::QoS> kNoFilters;
+    const auto found = held_.find(client.slot());
+    return found != held_.end() ? found->second : kNoFilters;
+}
 
 bool SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
     // Each verdict is kept as it comes, since the first may leave the cache before the last is in.
@@ -92,12 +99,13 @@ void SubscriptionDesk::on_cleared(const Client& client) {
     plan_work();
 }
 
-void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {
-    for (const cluster::HeldSubscription& each : held) {
+void SubscriptionDesk::resumed(Client& client, const cluster::AttachResult& session) {
+    for (const cluster::HeldSubscription& each : session.subscriptions) {
         held_[client.slot()].emplace(each.filter, each.qos);
         if (access_.asks_hook(client))
             access_.on_subscribed(client, entry_of(std::string(each.filter), each.qos), nullptr);
     }
+    if (session.suspensions) suspensions_.resumed(client, *session.suspensions);
     (void)begin_review(client, false);
 }
 
@@ -219,7 +227,8 @@ bool SubscriptionDesk::review_held(Client& client, std::span<const std::string> 
     for (const std::string& filter : filters) {
         const auto found = held.find(filter);
         if (found == held.end()) continue;
-        if (!access_.may_subscribe(client, entry_of(filter, found->second)).allowed) {
+        if (!access_.may_subscribe(client, entry_of(filter, found->second)).allowed &&
+            !suspensions_.suspend(client, filter, found->second)) {
             body.filters.push_back(filter);
         }
     }
@@ -246,6 +255,7 @@ void SubscriptionDesk::note_held(Client& client, const Request& request) {
             held.erase(filter);
         }
     }
+    suspensions_.on_subscriptions_changed(client);
     // It was on its way to the shard when the rules changed.
     if (request.subscribe && request.rules != access_.rules_version()) {
         look_again(client);

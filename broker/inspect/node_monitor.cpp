@@ -164,7 +164,8 @@ EventCounts NodeMonitor::events() const {
     out.queue_drops = dropped(DropReason::QueueMessages) + dropped(DropReason::QueueBytes) +
                       dropped(DropReason::OutboxFull);
     out.budget_drops = dropped(DropReason::QueueBudget);
-    out.unanswered = dropped(DropReason::NoQuorum) + dropped(DropReason::Timeout);
+    out.unanswered = metrics.value<Metric::PublishRefused>(RefusalReason::NoQuorum) +
+                     metrics.value<Metric::PublishRefused>(RefusalReason::Timeout);
     out.paced = metrics.total(Metric::PublishPaced);
     out.evictions = metrics.total(Metric::Evictions);
     out.failed_logins = refused_logins(metrics);

@@ -73,6 +73,7 @@ struct Delivery {
     std::span<const uint32_t> subscription_ids;
     uint64_t shared_ticket = 0;  // handed back in acknowledge(); 0: none
     PacketId packet_id{};        // 0: 1 + (number mod 65,535)
+    bool set_aside = false;      // the host has handed it back: not sent, and not acknowledged
 };
 
 enum class DeliverResult : uint8_t {

@@ -143,7 +143,7 @@ void Channel::release_parked(LoopTime now) {
         if (!durable_ && !window_.open()) return;
         if (output_full()) return host_.await_drain();
         const Clearance clearance =
-            host_.clear(topics.find(topic)->second.front().message.view(), true);
+            host_.clear_parked(topics.find(topic)->second.front().message.view());
         if (clearance == Clearance::Unknown) continue;
         send_parked(now, topic, clearance);
         if (const auto line = topics.find(topic); line != topics.end())

@@ -72,6 +72,10 @@ DeliverResult Channel::transmit(const Delivery& delivery) {
         send_ack(PacketType::Pubrel, id, ReasonCode::Success);
         return DeliverResult::Sent;
     }
+    if (delivery.set_aside) [[unlikely]] {
+        place(delivery, Slot::Settled);
+        return DeliverResult::Settled;
+    }
     ASSERT(delivery.message != nullptr, "a PUBLISH has a message");
     if (delivery.denied || (mounted_ && beyond_mount(*delivery.message)))
         return withhold(delivery, AckKind::Denied);

@@ -303,6 +303,10 @@ class ChannelHost {
     [[nodiscard]] virtual Clearance clear(const mqtt::MessageView& /*message*/, bool /*next*/) {
         return Clearance::Allowed;
     }
+    // The same for the oldest parked message of its topic.
+    [[nodiscard]] virtual Clearance clear_parked(const mqtt::MessageView& message) {
+        return clear(message, true);
+    }
     // True: attach() is put off until Channel::on_cleared(), since the right to it is unknown.
     [[nodiscard]] virtual bool awaits_will(const mqtt::MessageView& /*will*/) { return false; }
     // Why a PUBLISH is refused with 0x97 now, as a static text; null if the host cannot say.

@@ -1,5 +1,5 @@
-// Messages of topics whose ACL check keeps failing. They wait here in order, so that other topics
-// pass.
+// Messages of topics whose ACL check keeps failing, and suspended QoS 2 messages that must keep
+// their packet IDs. They wait here in order, so that other topics pass.
 //
 // Thread: the loop's. Owner: Channel, which bounds its bytes. Errors: none. Spec: G9, G17.
 #pragma once

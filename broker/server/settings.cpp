@@ -250,6 +250,7 @@ FrontEndOptions front_end_options(const Config& config, const MemoryPlan& plan) 
     options.denied_ends = config.auth.deny_action == DenyAction::Disconnect;
     options.acknowledges_denied = config.auth.deny_action == DenyAction::Ignore;
     options.ignores_denied_will = config.auth.ignore_denied_will;
+    options.suspend_for = config.auth.suspend_for;
     options.replaces_anonymous = config.auth.replace_anonymous_sessions;
     options.log_connections = config.log.connections;
     options.log_subscriptions = config.log.subscriptions;

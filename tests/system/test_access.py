@@ -132,7 +132,7 @@ class Paths(AccessCase):
         self.assertEqual(reader.message().payload, b"gone")
 
     def test_a_rule_that_is_taken_back_counts_for_what_is_queued_and_retained(self):
-        broker = self.start()
+        broker = self.start(options={"auth.suspend_for": "0s"})
         reader = self.durable(broker, "r")
         without_retained = 0x21  # QoS 1
         reader.subscribe(("open/a", without_retained), ("open/b", without_retained))
@@ -169,7 +169,7 @@ class Paths(AccessCase):
 @quorate_only
 class Reload(AccessCase):
     def test_a_subscription_that_was_taken_back_does_not_come_back_with_the_right(self):
-        broker = self.start()
+        broker = self.start(options={"auth.suspend_for": "0s"})
         reader = self.durable(broker, "r")
         reader.subscribe("open/a", "open/b", "$share/g/open/a", qos=1)
         reader.disconnect()

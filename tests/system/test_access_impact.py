@@ -16,7 +16,7 @@ class Cases:
     """In a cluster, the clients are on another node than the one that is asked."""
 
     own = True
-    options = {"cluster.shards": 4}
+    options = {"cluster.shards": 4, "auth.suspend_for": "0s"}
 
     def test_a_dry_run_lists_the_subscriptions_that_would_end_and_changes_nothing(self):
         first, middle, last = self.nodes[0], self.nodes[len(self.nodes) // 2], self.nodes[-1]

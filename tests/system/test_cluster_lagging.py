@@ -68,7 +68,7 @@ class Lagging(ClusterCase):
             last = durable.receive()
             self.assertEqual((last.kind, last.code), (wire.DISCONNECT, 0x83))
         self.assertGreaterEqual(
-            self.nodes[2].metric("quorate_publish_dropped_total", reason="no_quorum"), 100)
+            self.nodes[2].metric("quorate_publish_refused_total", reason="no_quorum"), 100)
 
     def test_a_will_that_is_due_there_waits_for_the_new_rules(self):
         self.start("2m")

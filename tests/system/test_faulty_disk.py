@@ -269,7 +269,7 @@ class Fuller(FullCase):
         self.fill(98)
         self.assertEqual(self.writers[5].publish("t", b"x", qos=1).code, QUOTA_EXCEEDED)
         self.assertEqual(
-            self.broker.metric("quorate_publish_dropped_total", reason="publish_timeout"), 1)
+            self.broker.metric("quorate_publish_refused_total", reason="publish_timeout"), 1)
         self.free()
         self.wait_for(lambda: self.writers[5].publish("t", b"after", qos=1).code == 0, "success")
 

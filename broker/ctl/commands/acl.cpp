@@ -36,12 +36,14 @@ Answer<ExitCode> change_list(AdminClient& client, const Request& request, const 
     const uint64_t ended = reply.subscriptions_ended();
     if (request.quiet || (ended == 0 && !request.dry_run)) return ExitCode::Ok;
     if (request.dry_run) list_ended(request, reply);
-    remark(fmt::format("this {} {}{} of {}{}", request.dry_run ? "would end" : "ended",
-                       reply.counted_all() ? "" : "at least ", counted(ended, "subscription"),
-                       counted(reply.clients_affected(), "connected client"),
-                       ended == 0 ? ""
-                                  : ". Such clients are disconnected and must subscribe again; "
-                                    "undoing the change does not restore their subscriptions"));
+    remark(fmt::format(
+        "this {} {}{} of {}{}", request.dry_run ? "would end" : "ended",
+        reply.counted_all() ? "" : "at least ", counted(ended, "subscription"),
+        counted(reply.clients_affected(), "connected client"),
+        ended == 0
+            ? ""
+            : ". A durable session's are suspended first, and return if the change is undone "
+              "within auth.suspend_for; other clients are disconnected and must subscribe again"));
     return ExitCode::Ok;
 }
 
@@ -117,7 +119,7 @@ void add_acl_commands(CommandTable& table) {
     table.add("acl get", get_acl, "Print the rules of an ACL.", "plant", name);
     table.add("acl put", put_acl,
               "Create or replace an ACL. It takes YAML rules as in auth.acl. Subscriptions that "
-              "the new rules deny are ended.",
+              "the new rules deny are ended; durable ones are suspended first.",
               "plant -f acl.yaml --dry-run\nplant <acl.yaml", name,
               Flag{"-f,--file", &to.file, "FILE", "The rules (default: -, standard input)",
                    check_not_empty},

@@ -27,6 +27,13 @@ std::shared_ptr<const AccessRules> only(const std::string& topic) {
     return rules("rules:\n  - {allow: all, topic: \"" + topic + "\"}\n");
 }
 
+// A right that is lost ends its subscription at once, as it does when a suspension has lapsed.
+FrontEndOptions without_suspension() {
+    FrontEndOptions options = FrontEndRig::anonymous();
+    options.suspend_for = LoopTime(0);
+    return options;
+}
+
 void deliver(FrontEndRig& rig, uint64_t number, mqtt::QoS qos, bool dup) {
     cluster::DeliveryBatch batch;
     cluster::DeliveryView view;
@@ -170,7 +177,7 @@ TEST_CASE("A will whose right was taken away is deleted when the connection is l
 }
 
 TEST_CASE("A queued message that is denied is settled and does not block the window", "[G9][R-6]") {
-    FrontEndRig rig;
+    FrontEndRig rig(without_suspension());
     const auto reader = rig.durable_client("d", "rm=1");
     rig.front_end.set_rules(only("open/#"), 2);
     deliver(rig, 1, mqtt::QoS::AtLeastOnce, false);
@@ -185,7 +192,7 @@ TEST_CASE("A queued message that is denied is settled and does not block the win
 
 TEST_CASE("A QoS 2 message that the client may have had is completed without being shown again",
           "[G9][R-6]") {
-    FrontEndRig rig;
+    FrontEndRig rig(without_suspension());
     const auto reader = rig.durable_client("d");
     rig.front_end.set_rules(only("open/#"), 2);
     deliver(rig, 1, mqtt::QoS::ExactlyOnce, true);
@@ -220,7 +227,7 @@ TEST_CASE("New rules end subscriptions at once; whoever loses one is disconnecte
 
 TEST_CASE("A durable version 3 client is disconnected once, and keeps its session and its will",
           "[G9]") {
-    FrontEndRig rig;
+    FrontEndRig rig(without_suspension());
     cluster::AttachResult held = FrontEndRig::attached(true);
     held.session_present = true;
     held.subscriptions = {{"t", {}}, {"open/1", {}}};
@@ -252,7 +259,7 @@ TEST_CASE("A durable version 3 client is disconnected once, and keeps its sessio
 
 TEST_CASE("A durable session loses what it may not have: when rules change, and when it returns",
           "[G9]") {
-    FrontEndRig rig;
+    FrontEndRig rig(without_suspension());
     const auto revoked = [&] {
         const FakePort::Sent sent = rig.command("unsubscribe");
         const cluster::CommandBody body = sent.body();
@@ -275,7 +282,7 @@ TEST_CASE("A durable session loses what it may not have: when rules change, and 
 
 TEST_CASE("A durable subscription that is made while the rules change is judged by the new ones",
           "[G9]") {
-    FrontEndRig rig;
+    FrontEndRig rig(without_suspension());
     const auto client = rig.durable_client("d");
     client->send("SUBSCRIBE 7 t:1");
     const FakePort::Sent sent = rig.command("subscribe");

@@ -53,7 +53,7 @@ function impact(reply) {
     : notice("warning", `Dry run: this would end ${ended(reply)}. ` +
       (reply.counted_all ? "" : "The count is incomplete: a node did not answer in time or has " +
         "too many clients to check. ") +
-      "Such clients are disconnected and must subscribe again.");
+      "A durable session's are suspended first; other clients are disconnected.");
   return [summary, rows.length > 0 && h("div", { class: "acl-ended" }, table({
     rows, empty: "", key: (row) => JSON.stringify([row.client_id, row.filter]),
     columns: [

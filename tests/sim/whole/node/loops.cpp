@@ -15,7 +15,6 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     broker::FrontEndOptions options;
     options.anonymous_at = {true};
     options.limits.delayed_publish = true;
-    options.acknowledges_denied = true;  // or a denied guest of MQTT 3 would resend for ever
     options.queue_rules = flow_rules(place_.stage.plan);
     const Plan& plan = place_.stage.plan;
     options.limits.max_inflight_out = plan.limits.max_inflight;
@@ -83,7 +82,7 @@ void Loops::turn(uint32_t loop) {
     if (stopped_) return;
     loops_[loop]->due = false;
     loops_[loop]->loop.run_once({});
-    const uint64_t timeouts = metrics_.value<Metric::PublishDropped>(DropReason::Timeout);
+    const uint64_t timeouts = metrics_.value<Metric::PublishRefused>(RefusalReason::Timeout);
     if (std::exchange(timeouts_, timeouts) != timeouts) place_.stage.timed_out(place_.node);
     const uint64_t surveys = metrics_.value(Metric::RetainedSurveys);
     place_.stage.counts[Count::RetainedSurveys] += surveys - std::exchange(surveys_, surveys);
