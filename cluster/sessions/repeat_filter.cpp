@@ -13,11 +13,22 @@ namespace quorate::cluster {
 namespace {
 constexpr uint8_t kVersion = 1;        // every place is kSessions
 constexpr uint8_t kVersionPlaces = 2;  // with the place of each number
+constexpr uint8_t kVersionWrites = 3;  // and with the audiences of retained writes
+
+// The stream under which a shard remembers the retained writes of that source.
+OutboxStream writes_of(const OutboxSource& source) {
+    OutboxStream name = source.stream;
+    if (name.target.kind != OutboxTargetKind::Publisher)
+        name.target.kind = OutboxTargetKind::Retained;
+    return name;
+}
+
 }  // namespace
 
 void RepeatFilters::Stream::learn(const OutboxSource& source) {
     if (source.high < high) return;
-    std::set<OutboxNumber> listed(source.unfinished.begin(), source.unfinished.end());
+    std::set<OutboxNumber> listed;
+    if (!is_check(source)) listed.insert(source.unfinished.begin(), source.unfinished.end());
     if (source.high == high) {
         std::erase_if(open, [&listed](OutboxNumber n) { return !listed.contains(n); });
     } else {
@@ -28,6 +39,23 @@ void RepeatFilters::Stream::learn(const OutboxSource& source) {
     for (auto at = seen.begin(); at != seen.end() && at->first <= high;) {
         at = open.contains(at->first) ? std::next(at) : seen.erase(at);
     }
+    for (auto at = writes.begin(); at != writes.end() && at->first <= high;) {
+        at = open.contains(at->first) ? std::next(at) : writes.erase(at);
+    }
+}
+
+void RepeatFilters::Stream::write_audiences(RecordWriter& out) const {
+    if (writes.empty()) return;
+    out.u32(static_cast<uint32_t>(writes.size()));
+    for (const auto& [n, write] : writes) {
+        out.id(n);
+        out.u64(write.topic);
+        out.text(write.audience);
+    }
+}
+
+void RepeatFilters::mark(const OutboxStream& name, Stream& stream) {
+    if (!std::exchange(stream.dirty, true)) dirty_.push_back(name);
 }
 
 RepeatFilters::Place RepeatFilters::place_of(std::string_view group) {
@@ -43,15 +71,56 @@ RepeatVerdict RepeatFilters::take(const OutboxSource& source, Place place) {
     if (capped_ && found == streams_.end() && streams_.size() >= kStreamsMax)
         return RepeatVerdict::Refused;
     Stream& stream = found == streams_.end() ? add(source.stream) : found->second;
-    if (!stream.dirty) dirty_.push_back(source.stream);
-    stream.dirty = true;
+    mark(source.stream, stream);
     stream.learn(source);
     if (stream.taken(source.number, place) && !mutated(RuleMutant::RepeatsIgnored)) {
         return RepeatVerdict::Repeat;
     }
     if (capped_ && stream.seen.size() >= kSeenMax) return RepeatVerdict::Refused;
-    stream.seen.insert({source.number, place});
-    return RepeatVerdict::First;
+    stream.seen.emplace_hint(stream.seen.end(), source.number, place);
+    if (place != kSessions || !is_check(source)) return RepeatVerdict::First;
+    stream.seen.emplace(source.number, kRefused);
+    return RepeatVerdict::Repeat;
+}
+
+void RepeatFilters::refuse(const OutboxSource& source) {
+    const auto found = streams_.find(source.stream);
+    if (found == streams_.end() || source.stream.target.kind != OutboxTargetKind::Publisher ||
+        !found->second.seen.contains({source.number, kSessions})) {
+        return;
+    }
+    found->second.seen.emplace(source.number, kRefused);
+    mark(source.stream, found->second);
+}
+
+bool RepeatFilters::refuses(const OutboxSource& source) const {
+    if (is_check(source) && !taken(source)) return true;
+    const auto found = streams_.find(source.stream);
+    return found != streams_.end() && found->second.seen.contains({source.number, kRefused});
+}
+
+void RepeatFilters::keep_audience(const OutboxSource& source, uint64_t topic,
+                                  std::string_view audience) {
+    const auto found = streams_.find(writes_of(source));
+    if (found != streams_.end())
+        found->second.writes.try_emplace(source.number, topic, std::string(audience));
+}
+
+const std::string* RepeatFilters::audience_of(const OutboxSource& source) const {
+    const auto stream = streams_.find(writes_of(source));
+    if (stream == streams_.end()) return nullptr;
+    const auto found = stream->second.writes.find(source.number);
+    return found == stream->second.writes.end() ? nullptr : &found->second.audience;
+}
+
+const std::string* RepeatFilters::audience_after(const OutboxSource& source, uint64_t topic) const {
+    const auto stream = streams_.find(writes_of(source));
+    if (stream == streams_.end()) return nullptr;
+    const auto& writes = stream->second.writes;
+    const auto found =
+        std::find_if(writes.upper_bound(source.number), writes.end(),
+                     [topic](const auto& each) { return each.second.topic == topic; });
+    return found == writes.end() ? nullptr : &found->second.audience;
 }
 
 bool RepeatFilters::taken(const OutboxSource& source, Place place) const {
@@ -111,10 +180,11 @@ void RepeatFilters::end_entry(storage::StateBatch& batch) {
         if (found == streams_.end()) continue;
         Stream& stream = found->second;
         stream.dirty = false;
-        const bool places = std::ranges::any_of(
-            stream.seen, [](const auto& each) { return each.second != kSessions; });
+        const auto elsewhere = [](const auto& each) { return each.second != kSessions; };
+        const bool places = !stream.writes.empty() || std::ranges::any_of(stream.seen, elsewhere);
+        const uint8_t version = places ? kVersionPlaces : kVersion;
         batch.put_with(key_of(name), [&](RecordWriter& out) {
-            out.u8(places ? kVersionPlaces : kVersion);
+            out.u8(stream.writes.empty() ? version : kVersionWrites);
             out.id(name.source);
             out.id(name.generation);
             name.target.write(out);
@@ -127,6 +197,7 @@ void RepeatFilters::end_entry(storage::StateBatch& batch) {
             out.u32(static_cast<uint32_t>(stream.open.size()));
             for (const OutboxNumber n : stream.open)
                 out.id(n);
+            stream.write_audiences(out);
         });
     }
     dirty_.clear();
@@ -144,14 +215,20 @@ Status RepeatFilters::load_record(std::string_view key, std::string_view value) 
     const uint32_t seen = in.u32();
     for (uint32_t i = 0; i < seen && !in.failed(); ++i) {
         const auto n = in.id<OutboxNumber>();
-        stream.seen.insert({n, version == kVersionPlaces ? in.u64() : kSessions});
+        stream.seen.insert({n, version == kVersion ? kSessions : in.u64()});
     }
     const uint32_t open = in.u32();
     for (uint32_t i = 0; i < open && !in.failed(); ++i)
         stream.open.insert(in.id<OutboxNumber>());
-    const bool known = version == kVersion || version == kVersionPlaces;
+    const uint32_t writes = version == kVersionWrites ? in.u32() : 0;
+    for (uint32_t i = 0; i < writes && !in.failed(); ++i) {
+        Write& write = stream.writes[in.id<OutboxNumber>()];
+        write.topic = in.u64();
+        write.audience = in.text();
+    }
+    const bool known = version == kVersion || version == kVersionPlaces || writes > 0;
     if (!in.finished() || !known || stream.seen.size() != seen || stream.open.size() != open ||
-        key != key_of(name)) {
+        stream.writes.size() != writes || key != key_of(name)) {
         return corrupt_record("duplicate filter", key);
     }
     if (!mutated(RuleMutant::RepeatsNotLoaded)) add(name) = std::move(stream);
@@ -186,6 +263,7 @@ uint64_t RepeatFilters::digest() const {
         }
         for (const OutboxNumber n : stream.open)
             out.id(n);
+        stream.write_audiences(out);
     }
     return hash64(bytes);
 }

@@ -5,8 +5,8 @@
 // so that the set stays within the driver's window. The highest (H, list) heard is kept: a late
 // repeat with an older H cannot bring back a number that was pruned, and one that is still
 // unfinished is not taken for done. A shard keeps its filters in replicated state; a node keeps
-// them in memory. A loop's publishes of QoS 2 are filtered in the same way, with nothing unfinished
-// up to H: every number up to it is settled.
+// them in memory. A loop's publishes are filtered in the same way, with nothing unfinished up to H:
+// every number up to it is settled. Their publisher still waits, so a refusal is remembered too.
 //
 // One hand-over may have several places in one shard: its sessions, its retained messages, and each
 // of its shared groups.
@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -37,6 +38,17 @@ class StateStore;
 namespace quorate::cluster {
 
 enum class RepeatVerdict : uint8_t { First, Repeat, Refused };
+
+// Turns a loop's publish into a *check*: sessions never get it, and unless they have had it, it is
+// refused. It lists its own number as unfinished, which a loop does for no other reason.
+inline void make_check(OutboxSource& source) {
+    source.unfinished = {source.number};
+}
+[[nodiscard]] inline bool is_check(const OutboxSource& source) {
+    return source.stream.target.kind == OutboxTargetKind::Publisher &&
+           source.unfinished.size() == 1 && source.unfinished.front() == source.number &&
+           source.number > source.high;
+}
 
 class RepeatFilters {
   public:
@@ -56,6 +68,21 @@ class RepeatFilters {
     [[nodiscard]] RepeatVerdict take(const OutboxSource& source, Place place = kSessions);
     // Whether take() would answer Repeat.
     [[nodiscard]] bool taken(const OutboxSource& source, Place place = kSessions) const;
+    // Notes that a session has refused a loop's publish which was taken here.
+    void refuse(const OutboxSource& source);
+    // Whether the sessions' answer to a repeat is a refusal: as the first time, or as a check.
+    [[nodiscard]] bool refuses(const OutboxSource& source) const;
+
+    // The next three take the source as it travels, and are about the shard's retained messages.
+    // An audience is kept until its number is settled. Only owners read it, see resend_order.h.
+    // Requires: the write was taken in this entry.
+    void keep_audience(const OutboxSource& source, uint64_t topic, std::string_view audience);
+    // Null unless this write was made with one.
+    [[nodiscard]] const std::string* audience_of(const OutboxSource& source) const;
+    // That of the stream's next write to the topic with this hash64, or null.
+    [[nodiscard]] const std::string* audience_after(const OutboxSource& source,
+                                                    uint64_t topic) const;
+
     // Whether its sender waits for it no more, whoever has taken it.
     [[nodiscard]] bool settled(const OutboxSource& source) const;
     // Forgets the publishes of an incarnation that is down, and of earlier ones of its node. No
@@ -85,12 +112,20 @@ class RepeatFilters {
     [[nodiscard]] uint64_t digest() const;
 
   private:
+    static constexpr Place kRefused = UINT64_MAX;
+
+    struct Write {
+        uint64_t topic = 0;  // hash64
+        std::string audience;
+    };
     struct Stream {
         OutboxNumber high;                              // the highest H heard
         std::set<OutboxNumber> open;                    // unfinished up to `high`
         std::set<std::pair<OutboxNumber, Place>> seen;  // taken, and not known to be done
+        std::map<OutboxNumber, Write> writes;           // of those, the retained ones
         bool dirty = false;
 
+        void write_audiences(RecordWriter& out) const;
         void learn(const OutboxSource& source);
         [[nodiscard]] bool settled(OutboxNumber n) const { return n <= high && !open.contains(n); }
         [[nodiscard]] bool taken(OutboxNumber n, Place place) const {
@@ -98,6 +133,7 @@ class RepeatFilters {
         }
     };
     Stream& add(const OutboxStream& name);
+    void mark(const OutboxStream& name, Stream& stream);
     static std::string key_of(const OutboxStream& stream);
 
     std::map<OutboxStream, Stream> streams_;

@@ -126,6 +126,58 @@ TEST_CASE("Sessions and groups of one shard take the same hand-over, each once",
     CHECK(again.seen(source.stream) == 1);
 }
 
+OutboxSource of_loop(uint64_t number, uint64_t high = 0) {
+    const OutboxTarget loop{OutboxTargetKind::Publisher, ShardId(2), Incarnation(9), LoopId(1)};
+    return {{ShardId(2), {}, loop}, OutboxNumber(number), OutboxNumber(high), {}};
+}
+
+RepeatFilters reloaded(RepeatFilters& filter) {
+    storage::MemoryStateStore store;
+    storage::StateBatch batch;
+    filter.end_entry(batch);
+    REQUIRE(store.write(batch).ok());
+    RepeatFilters again;
+    REQUIRE(again.load(store).ok());
+    CHECK(again.digest() == filter.digest());
+    return again;
+}
+
+TEST_CASE("A refused publish stays refused, and so does a check of a missed one", "[R-2]") {
+    RepeatFilters filter;
+    CHECK(filter.take(of_loop(1)) == RepeatVerdict::First);
+    CHECK(filter.take(of_loop(2)) == RepeatVerdict::First);
+    filter.refuse(of_loop(2));
+    for (const uint64_t number : {1U, 2U, 3U}) {
+        OutboxSource check = of_loop(number);
+        make_check(check);
+        CHECK(filter.refuses(check) == (number != 1));
+        CHECK(filter.take(check) == RepeatVerdict::Repeat);
+    }
+    RepeatFilters again = reloaded(filter);
+    for (const uint64_t number : {1U, 2U, 3U}) {
+        CHECK(again.take(of_loop(number)) == RepeatVerdict::Repeat);
+        CHECK(again.refuses(of_loop(number)) == (number != 1));
+    }
+    CHECK(again.take(of_loop(4, 3)) == RepeatVerdict::First);
+    CHECK(again.seen(of_loop(4).stream) == 1);
+}
+
+TEST_CASE("The audience of a retained write is stored until its number is settled", "[R-2]") {
+    constexpr uint64_t kTopic = 77;
+    RepeatFilters filter;
+    CHECK(filter.take(of_loop(2), RepeatFilters::kRetained) == RepeatVerdict::First);
+    filter.keep_audience(of_loop(2), kTopic, "who");
+    RepeatFilters again = reloaded(filter);
+    REQUIRE(again.audience_of(of_loop(2)) != nullptr);
+    CHECK(*again.audience_of(of_loop(2)) == "who");
+    CHECK(again.audience_of(of_loop(1)) == nullptr);
+    CHECK(again.audience_after(of_loop(1), kTopic) == again.audience_of(of_loop(2)));
+    CHECK(again.audience_after(of_loop(1), kTopic + 1) == nullptr);
+    CHECK(again.audience_after(of_loop(2), kTopic) == nullptr);
+    CHECK(again.take(of_loop(3, 2)) == RepeatVerdict::First);
+    CHECK(reloaded(again).audience_of(of_loop(2)) == nullptr);
+}
+
 TEST_CASE("A stream that claims too many open numbers is refused") {
     RepeatFilters filter;
     OutboxSource source;
