@@ -217,8 +217,9 @@ void write(RecordWriter& out, const Retain& body) {
     out.raw(std::string(kRetainReserved, '\0'));
     out.text(body.message);
     if (body.source) body.source->write(out);
-    if (body.source && body.refusal != Retain::Refusal::Forgotten)
+    if (body.source && (body.refusal != Retain::Refusal::Forgotten || !body.audience.empty()))
         out.u8(static_cast<uint8_t>(body.refusal));
+    if (body.source && !body.audience.empty()) out.text(body.audience);
 }
 
 void write_entries(RecordWriter& out, const OutboxTarget& target,
@@ -699,7 +700,9 @@ Retain read_retain(RecordReader& in) {
     if (!in.failed() && !in.rest().empty()) body.source = OutboxSource::read(in);
     if (in.failed() || in.rest().empty()) return body;
     body.refusal = read_enum<Retain::Refusal>(in, 2);
-    if (body.refusal == Retain::Refusal::Forgotten) in.fail();
+    const bool more = !in.failed() && !in.rest().empty();
+    if (more) body.audience = in.text();
+    if (more ? body.audience.empty() : body.refusal == Retain::Refusal::Forgotten) in.fail();
     return body;
 }
 

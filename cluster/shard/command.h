@@ -243,6 +243,8 @@ struct Retain {
     //
     std::optional<OutboxSource> source{};
     Refusal refusal = Refusal::Forgotten;  // others: of loops
+    // With a source, from level 18: kept for the owner that gets the message again. See Audience.
+    std::string_view audience{};
 };
 
 struct OutboxDone {

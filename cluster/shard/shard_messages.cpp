@@ -54,12 +54,18 @@ void ShardState::Impl::on(const Enqueue& body) {
     }
     EnqueueResult repeat;
     repeat.repeat = true;
+    // A loop's publisher still waits, so what the sessions lack must not pass for a repeat. Owners
+    // number QoS 1 from level 18, perhaps before this shard has its rules.
     const bool awaited =
         body.source && body.source->stream.target.kind == OutboxTargetKind::Publisher;
-    // If the refusal is lost with a leader, the publisher's repeat must not be acknowledged.
-    const auto refused = [] { return RepeatFilters::place_of("/"); };  // No group has that name.
-    if (awaited && repeats_.taken(*body.source, refused()) && !repeats_.settled(*body.source))
+    const bool refusals_last =
+        awaited &&
+        (keeps_messages() || view->qos == mqtt::QoS::AtLeastOnce || is_check(*body.source));
+    if (refusals_last &&
+        (producers_.down(body.source->stream.target.node) || repeats_.refuses(*body.source))) {
         repeat.rejected = 1;
+        producers_.note_refused(*header_);
+    }
     if (!take_from_outbox(body.source, repeat)) return;
     Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted,
                       body.sleepers};
@@ -81,8 +87,7 @@ void ShardState::Impl::on(const Enqueue& body) {
     }
     deliver(incoming, result);
     if (result.rejected > 0) producers_.note_refused(*header_);
-    if (result.rejected > 0 && awaited && keeps_messages())
-        (void)repeats_.take(*body.source, refused());
+    if (result.rejected > 0 && refusals_last) repeats_.refuse(*body.source);
     answer(AnswerCode::Applied, result);
 }
 

@@ -7,6 +7,7 @@
 #include "cluster/sessions/denials.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
+#include "proto/base/hash.h"
 #include "proto/mqtt/event_format.h"
 #include "proto/mqtt/origin.h"
 #include "storage/state_store.h"
@@ -158,6 +159,8 @@ void ShardState::Impl::on(const Retain& body) {
     if (body.source && !take_retained(*body.source, refused)) return;
     if (refused)
         return answer(AnswerCode::LimitExceeded, RetainResult{mqtt::ReasonCode::QuotaExceeded});
+    if (body.source && !body.audience.empty())
+        repeats_.keep_audience(*body.source, hash64(view->topic), body.audience);
     // An online value is written once for a connection, so nobody else may change it (G12).
     if (!view->exempt && view->topic.starts_with(mqtt::kOnlineEventPrefix) &&
         retained_.holds_exempt(view->topic))

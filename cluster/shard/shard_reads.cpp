@@ -574,6 +574,10 @@ Status ShardState::outbox_window(const OutboxTarget& target, OutboxNumber after,
 
 // Topics and groups.
 
+const RepeatFilters& ShardState::repeats() const {
+    return impl_->repeats_;
+}
+
 Result<bool> ShardState::retained_get(std::string_view topic, ClusterTime leader_now,
                                       const std::function<void(const RetainedView&)>& visit) const {
     ASSERT(impl_->store_ != nullptr, "read before load");

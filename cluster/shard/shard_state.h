@@ -48,6 +48,7 @@ namespace quorate::cluster {
 
 class Histories;
 class Outbox;
+class RepeatFilters;
 
 // The limits are those that hold until a SetLimits is applied. All replicas must begin with equal
 // values: they decide what commands do. See with_initial_limits().
@@ -551,6 +552,7 @@ class ShardState {
 
     // Topics.
     [[nodiscard]] const RouteTable& routes() const;
+    [[nodiscard]] const RepeatFilters& repeats() const;
     // False when there is none or the leader's clock says it is expired.
     Result<bool> retained_get(std::string_view topic, ClusterTime leader_now,
                               const std::function<void(const RetainedView&)>& visit) const;

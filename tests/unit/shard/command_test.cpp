@@ -142,6 +142,10 @@ TEST_CASE("What an outbox has retained is read with its name") {
     encode_command(lasting, header(), Retain{"message", source, Retain::Refusal::Decided});
     CHECK(std::get<Retain>(decode_command(lasting).value().body).refusal ==
           Retain::Refusal::Decided);
+    std::string matched;
+    encode_command(matched, header(), Retain{"message", source, Retain::Refusal::Forgotten, "who"});
+    CHECK(std::get<Retain>(decode_command(matched).value().body).audience == "who");
+    CHECK_FALSE(decode_command(matched.substr(0, bytes.size() + 1)).ok());
 }
 
 TEST_CASE("Facts of any length give a command that every replica reads") {
