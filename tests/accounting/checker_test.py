@@ -71,16 +71,17 @@ class Forged(unittest.TestCase):
             self.history.strict_order = False
             self.expect("durable")
 
-    def test_only_qos_1_that_an_outage_kept_open_may_follow_its_expired_copy(self):
-        def overtaken(qos=1, expiry=ARRIVED - SENT - 1, answered=SENT + 2):
+    def test_only_qos_1_that_its_publisher_sent_again_may_follow_its_expired_copy(self):
+        def overtaken(qos=1, expiry=ARRIVED - SENT - 1, answered=SENT + 2, sent_again=True):
             self.setUp()
             self.history.outages.append(Outage(1, SENT + 1, EVENT))
-            messages = self.publish(2, qos, expiry=expiry, answered=answered)
+            messages = self.publish(2, qos, expiry=expiry, answered=answered, sent_again=sent_again)
             self.deliver(self.reader(durable=True), messages[::-1])
 
         overtaken()
         self.expect("durable")
-        for other in ({"qos": 2}, {"expiry": 0}, {"expiry": END}, {"answered": SENT}):
+        for other in ({"qos": 2}, {"expiry": 0}, {"expiry": END}, {"answered": SENT},
+                      {"sent_again": False}):
             overtaken(**other)
             self.expect("durable", "order")
 

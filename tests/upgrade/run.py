@@ -62,7 +62,7 @@ class Upgrade:
         self.began = time.monotonic()
         self.site = Site(list(self.nodes))
         # After a restart, a new session may get repeats of what was sent before it began.
-        self.site.history.strict_order = False
+        self.site.history.strict_order, self.site.history.upgraded = False, True
         self.load = Workload(self.site, DEADLINE)
         self.workers = Group(self.nodes, "workers", ctl=self.ctl)
         self.monitor = Monitor(self.site.serving)

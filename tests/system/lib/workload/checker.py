@@ -80,10 +80,11 @@ def stream_in_session(message):
 
 
 def repeats_expired_copy(delivery, history):
-    """An outage makes the broker resend open QoS 1 messages, which then expire anew. If the first
-    copy has expired in a queue, the repeat looks like a late first delivery."""
+    """A QoS 1 message that its publisher sends again expires anew. If the first copy has expired in
+    a queue, the repeat looks like a late first delivery. Below level 18, so do a node's resends."""
     message = delivery.message
     return (message.qos == 1 and 0 < message.expiry < delivery.at - message.sent
+            and (message.sent_again or history.upgraded)
             and history.disturbed(message.sent, message.answered))
 
 

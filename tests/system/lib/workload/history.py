@@ -35,6 +35,7 @@ class Message:
     expiry: int = 0
     padding: int = 0
     stay: "Stay | None" = dataclasses.field(default=None, repr=False)  # that sent it first
+    sent_again: bool = False  # by its publisher
     answered: float = NEVER  # when its PUBACK or PUBREC was read,
     code: int = 0  # with this reason,
     node: int = 0  # from this node
@@ -108,6 +109,7 @@ class History:
 
     def __init__(self):
         self.overloaded = False  # the load builds backlogs and reaches limits on purpose
+        self.upgraded = False  # the cluster began at an earlier feature level
         self.strict_order = True  # also for messages that a subscription is not owed
         self.closed = False  # the run is over, so the end of a session cancels no debt
         self.subscriptions, self.requests = [], []

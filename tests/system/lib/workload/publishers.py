@@ -119,6 +119,8 @@ class Publisher(MqttActor):
         # A refusal may have been lost with the connection, and G5 gives that message no place.
         unanswered = [each for each in self.open.values() if not each.acknowledged]
         overdue = unanswered and time.monotonic() - unanswered[0].sent >= PUBLISH_TIMEOUT
+        for message in unanswered:
+            message.sent_again = self.spec.durable
         for message in unanswered if self.history.overloaded else ():
             # If the first copy expires, the repeat looks like a late first delivery.
             if overdue or self.site.small_volumes or (message.expiry and message.qos == 1):
