@@ -140,6 +140,9 @@ enum class RuleMutant : uint8_t {
     DelayedEarly,          // G20: a delayed message leaves with an earlier one
     NoTombstones,          // a resent message follows a newer one to a new subscriber
     TombstoneUnconfirmed,  // a deposed owner sends tombstones
+    Qos1Unnumbered,        // destinations cannot recognize a resent QoS 1 message
+    ReplacedToAll,         // a resent value that was replaced goes to new subscribers too
+    ReplacedUnchecked,     // it follows the newer value to a destination that has missed it
 };
 
 inline RuleMutant rule_mutant = RuleMutant::None;

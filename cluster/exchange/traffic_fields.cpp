@@ -14,6 +14,8 @@ namespace {
 constexpr uint32_t kEvictedBit = 1U << 31U;      // beside the shard of a LetGoRequest
 constexpr uint32_t kAssociationBit = 1U << 30U;  // the same
 
+constexpr uint64_t kOvertakenBit = uint64_t{1} << 63U;  // beside StreamItem::done
+
 // A batch's bytes are judged by reading it as its receiver will.
 template <typename Batch, typename Check>
 void read_batch(RecordReader& in, Batch& batch, Check&& check) {
@@ -426,7 +428,7 @@ void write_field(RecordWriter& out, const StreamParcel& stream) {
         out.u32(item.attempt);
         out.u64(item.number);
         out.u64(item.prev);
-        out.u64(item.done);
+        out.u64(item.done | (item.overtaken ? kOvertakenBit : 0));
         out.text(item.message.text());
     }
 }
@@ -447,7 +449,9 @@ void read_field(RecordReader& in, StreamParcel& stream) {
         item.attempt = in.u32();
         item.number = in.u64();
         item.prev = in.u64();
-        item.done = in.u64();
+        const uint64_t done = in.u64();
+        item.done = done & ~kOvertakenBit;
+        item.overtaken = (done & kOvertakenBit) != 0;
         item.message = item.number == 0 ? read_run(in, false) : read_message(in);
     }
 }

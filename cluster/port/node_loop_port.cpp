@@ -86,7 +86,7 @@ void NodeLoopPort::begin(ShardId shard, Stream& stream) {
     if (place.node == NodeId() || others_.clock.now() < stream.begin_at) return;
     stream.begun_at = place;
     count_lost(stream.items.take());
-    stream.items.begin(others_.leaders.term(group));
+    stream.items.begin(others_.leaders.term(group), has(Feature::KeptMessages));
     stage(shard, stream);
 }
 
@@ -97,7 +97,7 @@ void NodeLoopPort::on_stream_answer(const StreamAnswer& answer) {
     if (!answer.refused) {
         found->items.answered(answer.attempt, answer.number, answer.code, answer.receivers,
                               answer.hold_ms);
-    } else if (found->items.refused(answer.attempt)) {
+    } else if (found->items.refused(answer.attempt, answer.number)) {
         found->begin_at = others_.clock.now() + kAgain;
     }
 }

@@ -1,6 +1,9 @@
 #include "cluster/stream/publish_stream.h"
 
 #include <algorithm>
+#include <ranges>
+#include <set>
+#include <string_view>
 #include <utility>
 
 #include "cluster/mutants.h"
@@ -42,29 +45,43 @@ void PublishStream::stage_run() {
 
 void PublishStream::stage(uint64_t number, Item& item) {
     stage_run();
-    out_.items.push_back(
-        {attempt_, number, last_sent_, first_unanswered() - 1, item.publish.message});
+    out_.items.push_back({attempt_, number, last_sent_, first_unanswered() - 1,
+                          item.publish.message, item.overtaken});
     item.sent_in = attempt_;
     last_sent_ = number;
 }
 
-void PublishStream::begin(Term term) {
+// The topics of items that have left are not kept, so each of them counts for all topics.
+void PublishStream::mark_overtaken() {
+    std::set<std::string_view> later;
+    for (auto& [number, item] : items_ | std::views::reverse) {
+        item.reached = item.reached || (item.sent_in == attempt_ && number < refused_from_);
+        if (!item.reached) continue;
+        const auto message = mqtt::decode_message(item.publish.message.text());
+        item.overtaken = (message && !later.insert(message->topic).second) || number < last_left_;
+    }
+}
+
+void PublishStream::begin(Term term, bool marks) {
     out_ = {};
     run_.clear();
-    ++attempt_;
     open_ = true;
     for (auto at = items_.begin(); at != items_.end();) {
         const auto next = std::next(at);
         if (at->second.gone) forget(at);
         at = next;
     }
+    if (marks && attempt_ != 0) mark_overtaken();
+    ++attempt_;
+    refused_from_ = UINT64_MAX;
     out_.begin = StreamBegin{attempt_, term, first_unanswered()};
     last_sent_ = first_unanswered() - 1;
     for (auto& [number, item] : items_)
         stage(number, item);
 }
 
-bool PublishStream::refused(uint32_t attempt) {
+bool PublishStream::refused(uint32_t attempt, uint64_t from) {
+    if (attempt == attempt_ && from != 0) refused_from_ = std::min(refused_from_, from);
     if (attempt != attempt_ || !open_) return false;
     open_ = false;
     return true;
@@ -109,6 +126,7 @@ void PublishStream::forget(std::map<uint64_t, Item>::iterator at) {
     bytes_ -= charge(at->second.publish.message.size());
     const uint64_t connection = at->second.publish.connection;
     if (at->second.gone && --gone_[connection] == 0) gone_.erase(connection);
+    if (at->second.sent_in != 0) last_left_ = std::max(last_left_, at->first);
     items_.erase(at);
 }
 

@@ -54,13 +54,14 @@ class PublishStream {
     // QoS 0 that is not retained. False: dropped, because no owner is known now.
     bool add_qos0(const mqtt::MessageView& message);
 
-    // The owner of the shard leads with this term.
-    void begin(Term term);
+    // The owner of the shard leads with this term. `marks`: it knows StreamItem::overtaken.
+    void begin(Term term, bool marks = false);
     // The link broke, or the owner is not known any more.
     void broken() { open_ = false; }
     // The owner refused an item or the Begin of `attempt`. True when that is news: find out who
-    // owns the shard and begin() again, after a pause when it is still the same.
-    bool refused(uint32_t attempt);
+    // owns the shard and begin() again, after a pause when it is still the same. `from` is the
+    // first number that it has not taken, or 0 if it does not say.
+    bool refused(uint32_t attempt, uint64_t from = 0);
     void answered(uint32_t attempt, uint64_t number, mqtt::ReasonCode code, uint32_t receivers,
                   uint16_t hold_ms = 0);
     // Items whose deadline has passed are settled as timed out and leave the stream, oldest first:
@@ -109,6 +110,8 @@ class PublishStream {
         Publish publish;
         uint32_t sent_in = 0;  // the attempt that sent it last; 0: not sent
         bool gone = false;     // its connection is
+        bool reached = false;  // an owner may have taken it in an earlier attempt
+        bool overtaken = false;
     };
     // What waits for an earlier one of the same connection.
     struct Answer {
@@ -122,13 +125,16 @@ class PublishStream {
     void release(std::deque<Answer>& answers);
     void stage(uint64_t number, Item& item);
     void stage_run();
+    void mark_overtaken();
     [[nodiscard]] uint64_t first_unanswered() const;
 
     StreamWindow window_;
     bool open_ = false;
     uint32_t attempt_ = 0;
     uint64_t next_ = 1;
-    uint64_t last_sent_ = 0;  // in this attempt, or `first` - 1
+    uint64_t last_sent_ = 0;              // in this attempt, or `first` - 1
+    uint64_t refused_from_ = UINT64_MAX;  // in this attempt
+    uint64_t last_left_ = 0;              // the highest number that is not in `items_` any more
     uint64_t bytes_ = 0;
     std::map<uint64_t, Item> items_;               // by number
     std::map<uint64_t, std::deque<Answer>> owed_;  // by connection, in n order

@@ -36,10 +36,12 @@ struct StreamItem {
     uint64_t prev = 0;    // the number before it in this attempt
     uint64_t done = 0;    // every number up to it is settled: H of R-5, with nothing unfinished
     SharedBytes message;  // flat; of QoS 0 a run of them: flat_run.h
+    // From level 18: an owner may have distributed this, and a later message of its topic too.
+    bool overtaken = false;
 };
 
-// By which the destinations of a publish of QoS 2 know it again, whoever brings it, and the
-// topic's shard what it has retained. `shard` is the topic's.
+// By which the destinations of a publish of QoS 1 or 2 know it again, whoever brings it, and
+// the topic's shard what it has retained. `shard` is the topic's.
 [[nodiscard]] inline OutboxSource source_of(const StreamName& name, ShardId shard,
                                             const StreamItem& item) {
     OutboxSource out;

@@ -86,6 +86,7 @@ bool RetainedReplayer::cut_page(const RetainedQuery& query, RetainedPage& page) 
         if (!owner_.holds(message->topic) ||
             !owner_.will_distribute(message->topic, hash64(message->payload))) {
             previous = message->topic;
+            owner_.paged(previous);
         } else if (at == 0) {
             scans_.push_back({query, std::string(message->topic), hash64(message->payload)});
             return false;

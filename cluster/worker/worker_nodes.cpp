@@ -5,6 +5,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "cluster/mutants.h"
+#include "cluster/sessions/repeat_filter.h"
 #include "cluster/stream/flat_run.h"
 #include "proto/base/hash.h"
 #include "proto/base/metrics.h"
@@ -214,7 +215,30 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
 
 void WorkerNodes::distribute(const StreamPublish& publish) {
     const OutboxSource* source = publish.source ? &*publish.source : nullptr;
-    owner_.publish(kStreams, publish.token, publish.message, false, source, publish.from);
+    owner_.publish(kStreams, publish.token, publish.message, false, source, publish.from,
+                   publish.overtaken);
+}
+
+// The topic's earlier writes are applied: those of former owners before this one led, and its own
+// because they hold the topic.
+std::optional<EarlierWrite> WorkerNodes::earlier_write(const OutboxSource& source,
+                                                       const mqtt::MessageView& message,
+                                                       bool stored) {
+    const ShardRunner* runner = runners_.leading_shard(source.stream.target.shard);
+    if (runner == nullptr) return std::nullopt;
+    const ShardState& state = runner->state();
+    const std::string* audience =
+        stored ? state.repeats().audience_of(source)
+               : state.repeats().audience_after(source, hash64(message.topic));
+    if (audience == nullptr) return std::nullopt;
+    if (!stored) return EarlierWrite{Audience::decode(*audience), true};
+    bool same = message.payload.empty();
+    const auto read = state.retained_get(message.topic, runner->time(), [&](const auto& held) {
+        same =
+            held.message.payload == message.payload && held.message.publisher == message.publisher;
+    });
+    // After a failed read it counts as replaced, which loses nothing that is acknowledged.
+    return EarlierWrite{Audience::decode(*audience), !read.ok() || !same};
 }
 
 bool WorkerNodes::fenced(ShardId shard, Incarnation node) {

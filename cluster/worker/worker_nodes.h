@@ -97,6 +97,15 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     void pass_on(Incarnation node, std::string_view run, ShardId of) override;
     bool owns(ShardId shard) override;
     bool first_time(const OutboxSource& source) override { return copies_.first_time(source); }
+    void note_refused(const OutboxSource& source) override { copies_.refuse(source); }
+    bool refuses(const OutboxSource& source) override { return copies_.refuses(source); }
+    bool orders_resends() const override { return has(Feature::KeptMessages); }
+    Tenure tenure(ShardId shard) const override {
+        return {services_.incarnation(), term_of(shard)};
+    }
+    std::optional<EarlierWrite> earlier_write(const OutboxSource& source,
+                                              const mqtt::MessageView& message,
+                                              bool stored) override;
     bool may_be_deposed() const override { return true; }
     bool begin_round(ShardId of, const std::function<void(bool)>& done) override {
         return rounds_.confirm(of, done);

@@ -94,19 +94,41 @@ void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy)
     waiting.owner = from;
     waiting.answer.fence = copy.fence;
     waiting.answer.number = copy.number;
+    if (copy.source && copy.source->stream.target.kind == OutboxTargetKind::Publisher)
+        waiting.source = copy.source;
     waiting.answer.verdict = receiver_.receive({owner, copy.fence.source, copy.fence.term}, copy);
     if (waiting.answer.verdict == CopyVerdict::Queue) {
         waiting.answer.verdict = CopyVerdict::Taken;
         const uint64_t ticket = kTicketBit | next_ticket_++;
         waiting.awaited = host_.to_loops(ticket, *message);
         if (waiting.awaited > 0) {
-            waiting_.emplace(ticket, std::move(waiting));
+            waiting_.emplace_hint(waiting_.end(), ticket, std::move(waiting));
             return;
         }
     } else if (waiting.answer.verdict == CopyVerdict::Taken) {
         waiting.answer.receivers = 1;  // who took it is not known any more: somebody may have
+        if (waiting.source) {
+            repeats_waiting_.emplace_back(kTicketBit | next_ticket_, std::move(waiting));
+            return answer_repeats();
+        }
     }
     host_.answer(from, waiting.answer);
+}
+
+// What was taken of a loop whose node is down is forgotten, so its publishes are taken no more.
+bool CopyDesk::refuses(const OutboxSource& source) const {
+    const OutboxTarget& stream = source.stream.target;
+    return stream.kind == OutboxTargetKind::Publisher &&
+           (!fence_.up(stream.node) || repeats_.refuses(source));
+}
+
+void CopyDesk::answer_repeats() {
+    for (; !repeats_waiting_.empty(); repeats_waiting_.pop_front()) {
+        auto& [ticket, repeat] = repeats_waiting_.front();
+        if (!waiting_.empty() && waiting_.begin()->first < ticket) return;
+        repeat.answer.rejected = refuses(*repeat.source);
+        host_.answer(repeat.owner, repeat.answer);
+    }
 }
 
 void CopyDesk::taken(const TakenBatch::Taken& taken) {
@@ -117,7 +139,9 @@ void CopyDesk::taken(const TakenBatch::Taken& taken) {
     if (taken.code != mqtt::ReasonCode::Success) found->second.answer.rejected = true;
     if (--found->second.awaited > 0) return;
     host_.answer(found->second.owner, found->second.answer);
+    if (found->second.answer.rejected && found->second.source) refuse(*found->second.source);
     waiting_.erase(found);
+    answer_repeats();
 }
 
 void CopyDesk::peers_changed(const PeerMap& before, const PeerMap& now) {

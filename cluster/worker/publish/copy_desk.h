@@ -13,9 +13,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
+#include <optional>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "cluster/exchange/fan_out_limits.h"
@@ -72,6 +73,10 @@ class CopyDesk {
         return verdict == RepeatVerdict::First;
     }
 
+    // As in RepeatFilters.
+    void refuse(const OutboxSource& source) { repeats_.refuse(source); }
+    [[nodiscard]] bool refuses(const OutboxSource& source) const;
+
     // `before` and `now` differ: incarnations went down, links began anew.
     void peers_changed(const PeerMap& before, const PeerMap& now);
 
@@ -92,7 +97,9 @@ class CopyDesk {
         PortRef owner;
         NodeCopyAnswer answer;
         uint32_t awaited = 0;
+        std::optional<OutboxSource> source;  // of a loop's publish
     };
+    void answer_repeats();
     void flush(const SenderName& name, CopySender& sender);
     void tell(const std::vector<CopySender::Done>& done, const NodeCopyAnswer& answer);
     [[nodiscard]] bool over(const SenderName& name, const CopySender& sender) const;
@@ -106,7 +113,9 @@ class CopyDesk {
     NodeFence fence_;
     RepeatFilters repeats_;
     CopyReceiver receiver_{fence_, repeats_};
-    std::unordered_map<uint64_t, Waiting> waiting_;  // by ticket
+    std::map<uint64_t, Waiting> waiting_;  // by ticket
+    // The loops may still refuse the first copy, so a repeat waits for the tickets below its own.
+    std::deque<std::pair<uint64_t, Waiting>> repeats_waiting_;
     uint64_t next_ticket_ = 1;
     uint64_t refused_ = 0;
 };

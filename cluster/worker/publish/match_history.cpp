@@ -9,20 +9,21 @@ namespace {
 // These estimates include the nodes of the maps.
 constexpr uint64_t kStreamBytes = 192;
 constexpr uint64_t kMessageBytes = 192;
+constexpr std::size_t kSpareMax = 1024;
 
 uint64_t size_of(const Receivers& receivers) {
     return receivers.shards.size() * sizeof(ShardId) + receivers.nodes.size() * sizeof(Incarnation);
 }
 
-Receivers receivers_of(mqtt::QoS qos, const Destinations& matched) {
-    Receivers out{.loops = matched.loops != 0, .shards = {}, .nodes = matched.nodes};
-    out.shards.reserve(matched.shards.size());
+void set_receivers(Receivers& out, mqtt::QoS qos, const Destinations& matched) {
+    out.loops = matched.loops != 0;
+    out.nodes = matched.nodes;
+    out.shards.clear();
     for (const ShardRoute& route : matched.shards) {
         if (is_enqueued(qos, route)) out.shards.push_back(route.shard);
     }
     std::ranges::sort(out.shards);
     std::ranges::sort(out.nodes);
-    return out;
 }
 
 // Adds to `held` what it lacks of `wanted`, and returns that. All are ascending.
@@ -50,11 +51,26 @@ bool is_settled(OutboxNumber number, const OutboxSource& source) {
 
 }  // namespace
 
-void MatchHistory::Stream::erase(OutboxNumber number) {
-    const auto topic = topics.extract(number);
-    if (!topic) return;
-    const auto message = sent.extract({topic.mapped(), number});
-    bytes -= kMessageBytes + size_of(message.mapped());
+void MatchHistory::erase(Stream& stream, Topics::iterator at) {
+    auto topic = stream.topics.extract(at);
+    auto message = stream.sent.extract({topic.mapped(), topic.key()});
+    stream.bytes -= kMessageBytes + size_of(message.mapped());
+    if (spare_.size() < kSpareMax) spare_.emplace_back(std::move(topic), std::move(message));
+}
+
+MatchHistory::Sent::iterator MatchHistory::insert(Stream& stream, OutboxNumber number,
+                                                  uint64_t topic) {
+    if (spare_.empty()) {
+        stream.topics.emplace(number, topic);
+        return stream.sent.try_emplace({topic, number}).first;
+    }
+    auto [by_number, by_topic] = std::move(spare_.back());
+    spare_.pop_back();
+    by_number.key() = number;
+    by_number.mapped() = topic;
+    by_topic.key() = {topic, number};
+    stream.topics.insert(stream.topics.end(), std::move(by_number));
+    return stream.sent.insert(stream.sent.end(), std::move(by_topic));
 }
 
 std::vector<Tombstone> MatchHistory::add(const OutboxSource& source, uint64_t topic, mqtt::QoS qos,
@@ -64,14 +80,14 @@ std::vector<Tombstone> MatchHistory::add(const OutboxSource& source, uint64_t to
     stream.bytes = std::max(stream.bytes, kStreamBytes);
     stream.used = ++uses_;
     while (!stream.topics.empty() && is_settled(stream.topics.begin()->first, source))
-        stream.erase(stream.topics.begin()->first);
+        erase(stream, stream.topics.begin());
 
     // Any match of a resent message finds all to whom it is owed, so the newest one counts.
-    stream.erase(source.number);
-    stream.topics.emplace(source.number, topic);
-    auto at =
-        stream.sent.emplace(std::pair(topic, source.number), receivers_of(qos, matched)).first;
-    const Receivers& receivers = at->second;
+    if (const auto known = stream.topics.find(source.number); known != stream.topics.end())
+        erase(stream, known);
+    auto at = insert(stream, source.number, topic);
+    Receivers& receivers = at->second;
+    set_receivers(receivers, qos, matched);
     stream.bytes += kMessageBytes + size_of(receivers);
 
     std::vector<Tombstone> tombstones;

@@ -58,22 +58,26 @@ class MatchHistory {
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
 
   private:
+    using Sent = std::map<std::pair<uint64_t, OutboxNumber>, Receivers>;
+    using Topics = std::map<OutboxNumber, uint64_t>;
     struct Stream {
         // By topic and number. Each has at least the receivers of the next one of its topic.
-        std::map<std::pair<uint64_t, OutboxNumber>, Receivers> sent;
-        std::map<OutboxNumber, uint64_t> topics;
+        Sent sent;
+        Topics topics;
         uint64_t bytes = 0;
         uint64_t used = 0;  // `uses_` at its last message
-
-        void erase(OutboxNumber number);
     };
 
+    void erase(Stream& stream, Topics::iterator at);
+    [[nodiscard]] Sent::iterator insert(Stream& stream, OutboxNumber number, uint64_t topic);
     void evict();
 
     uint64_t bytes_max_;
     uint64_t bytes_ = 0;
     uint64_t uses_ = 0;
     std::map<OutboxStream, Stream> streams_;
+    // The memory of settled messages. Every QoS 1 message passes here, and should allocate none.
+    std::vector<std::pair<Topics::node_type, Sent::node_type>> spare_;
 };
 
 }  // namespace quorate::cluster

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "cluster/mutants.h"
+#include "cluster/sessions/repeat_filter.h"
 #include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
@@ -38,8 +39,9 @@ mqtt::ReasonCode reason_of(AnswerCode code) {
 }  // namespace
 
 void Owner::publish(PortRef asker, Ticket ticket, const mqtt::MessageView& message, bool skip_loops,
-                    const OutboxSource* source, Incarnation from) {
+                    const OutboxSource* source, Incarnation from, bool overtaken) {
     Waiting item;
+    item.overtaken = overtaken;
     item.from = from;
     item.asker = LoopAsker{asker, ticket};
     item.skip_loops = skip_loops;
@@ -174,7 +176,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     operation.shard = shard_of_topic(message.topic, layout_);
     operation.skip_loops = item.skip_loops;
     operation.from_outbox = item.from_outbox;
-    if (item.from_outbox || message.qos == mqtt::QoS::ExactlyOnce) operation.source = item.source;
+    if (item.source) recall(operation, item, message);
     operation.job = item.job;
     if (mqtt::is_traced(message) && (item.from_outbox || message.qos == mqtt::QoS::AtMostOnce))
         [[unlikely]]
@@ -221,8 +223,65 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         nothing = flatten(without);
         command.message = nothing.text();
     }
+    const std::string audience = audience_of(operation, message);
+    command.audience = audience;
     host_.retain(operation.shard, token, command);
     return true;
+}
+
+void Owner::recall(Operation& operation, const Waiting& item, const mqtt::MessageView& message) {
+    const bool orders = host_.orders_resends();
+    const bool qos1 =
+        orders && message.qos == mqtt::QoS::AtLeastOnce && !mutated(RuleMutant::Qos1Unnumbered);
+    if (!item.from_outbox && !qos1 && message.qos != mqtt::QoS::ExactlyOnce) return;
+    operation.source = item.source;
+    operation.overtaken = item.overtaken;
+    const bool stored = message.retain && !mqtt::is_unstored(message);
+    if (orders && (stored || item.overtaken || item.from_outbox))
+        operation.earlier = host_.earlier_write(*item.source, message, stored);
+}
+
+// The commit of the write confirms this owner, so the match has all to whom the message is owed.
+std::string Owner::audience_of(const Operation& operation, const mqtt::MessageView& message) {
+    if (!operation.source || !host_.orders_resends()) return {};
+    destinations_.clear();
+    (void)host_.match(message.topic, destinations_, operation.from_outbox);
+    avoid_live_path(operation);
+    return Audience::of(message.qos, destinations_, host_.tenure(operation.shard)).encode();
+}
+
+// No filter of repeats lies on that path, and an outbox does not say what it sends again.
+void Owner::avoid_live_path(const Operation& operation) {
+    if (!operation.from_outbox || !host_.orders_resends()) return;
+    for (ShardRoute& route : destinations_.shards)
+        route.best_qos = std::max(route.best_qos, mqtt::QoS::AtLeastOnce);
+}
+
+void Owner::paged(std::string_view topic) {
+    if (host_.may_be_deposed()) shown_.show(shard_of_topic(topic, layout_), hash64(topic));
+}
+
+void Owner::narrow(Operation& operation, const mqtt::MessageView& message) {
+    if (!operation.earlier) {
+        if (message.retain) paged(message.topic);
+        // No filter of repeats lies on the live path, and a subscription of QoS 0 is owed nothing.
+        // A retained message gets here only if this is its first write.
+        if (!operation.overtaken || message.retain) return;
+        std::erase_if(destinations_.shards,
+                      [&](const ShardRoute& route) { return !is_enqueued(message.qos, route); });
+        return;
+    }
+    const bool first =
+        shown_.resend(operation.shard, hash64(message.topic), operation.source->stream);
+    if (!operation.earlier->replaced || mutated(RuleMutant::ReplacedToAll)) return;
+    if (message.qos == mqtt::QoS::AtMostOnce) return destinations_.clear();
+    const Audience& audience = operation.earlier->audience;
+    const Tenure tenure = host_.tenure(operation.shard);
+    audience.narrow(destinations_, message.qos, tenure.node);
+    const bool in_time = first && tenure.term == audience.term.next();
+    // An outbox entry has been acknowledged, so it is rather late than lost.
+    if (!in_time && !operation.from_outbox && !mutated(RuleMutant::ReplacedUnchecked))
+        make_check(*operation.source);
 }
 
 bool Owner::start_unstored(uint64_t token, const mqtt::MessageView& message) {
@@ -262,7 +321,6 @@ bool Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
         abandon(token);
         return false;
     }
-    const OutboxSource* source = operation.source ? &*operation.source : nullptr;
     const bool committed = message.qos != mqtt::QoS::AtMostOnce;
     // Of QoS 0, who the match did not reach before it was cut off goes without.
     if (!match(message, operation.from_outbox)) {
@@ -272,13 +330,26 @@ bool Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
             return false;
         }
     }
-    if (source != nullptr && committed && !send_tombstones(token, message)) return true;
+    avoid_live_path(operation);
+    narrow(operation, message);
+    if (operation.source && committed && !send_tombstones(token, message)) return true;
+    if (to_loops(token, message) && destinations_.replicated())
+        to_sessions(token, message, committed);
+    arrived(token, 0, mqtt::ReasonCode::Success);
+    return false;
+}
+
+bool Owner::to_loops(uint64_t token, const mqtt::MessageView& message) {
+    Operation& operation = *find(token);
+    const OutboxSource* source = operation.source ? &*operation.source : nullptr;
+    const bool committed = message.qos != mqtt::QoS::AtMostOnce;
     const bool here = !operation.skip_loops && destinations_.loops != 0;
     const bool repeat = source != nullptr && (here || !committed) && !host_.first_time(*source);
     // A QoS 0 will travels on without its source, so no destination would know it again.
-    if (repeat && !committed) {
-        arrived(token, 0, mqtt::ReasonCode::Success);
-        return false;
+    if (repeat && !committed) return false;
+    if (repeat && !operation.from_outbox) {
+        ++operation.receivers;  // somebody may have taken it
+        if (host_.refuses(*source)) operation.code = mqtt::ReasonCode::QuotaExceeded;
     }
     if (mqtt::is_traced(message)) [[unlikely]]
         report_route(message, here && !repeat ? destinations_.loops : 0, !operation.skip_loops);
@@ -289,9 +360,7 @@ bool Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
                           committed ? token : 0, message, source);
         }
     }
-    if (destinations_.replicated()) to_sessions(token, message, committed);
-    arrived(token, 0, mqtt::ReasonCode::Success);
-    return false;
+    return true;
 }
 
 // A deposed owner may have missed a subscriber to whom the earlier message is owed, and a tombstone
@@ -408,10 +477,12 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
     }
     if (destinations_.groups.empty() && destinations_.nodes.empty()) return;
     if (!paced) shared = SharedBytes(as_bytes(flat));
+    // A group promises no order through a failover, and with a source it could not be spread.
+    const bool once = operation.from_outbox || message.qos == mqtt::QoS::ExactlyOnce;
     for (const GroupRoute& group : destinations_.groups) {
         if (committed && refuse(group.shard)) continue;
         if (committed) ++operation.awaited;
-        host_.to_group(group, committed ? token : 0, shared, source);
+        host_.to_group(group, committed ? token : 0, shared, once ? source : nullptr);
     }
     if (!committed) return;
     for (const Incarnation node : destinations_.nodes) {
@@ -477,8 +548,11 @@ void Owner::on_command(uint64_t token, const Answer& answer, bool led_here) {
 }
 
 void Owner::on_taken(const TakenBatch::Taken& taken) {
-    if (Operation* operation = taken.hold_ms != 0 ? find(taken.ticket) : nullptr)
+    if (Operation* operation = find(taken.ticket)) {
         operation->hold_ms = std::max(operation->hold_ms, taken.hold_ms);
+        if (operation->source && taken.code != mqtt::ReasonCode::Success)
+            host_.note_refused(*operation->source);
+    }
     arrived(taken.ticket, taken.receivers, taken.code);
 }
 
@@ -504,6 +578,7 @@ uint64_t Owner::count_unanswered(const std::deque<Waiting>& items) {
 
 void Owner::follow(ShardId shard) {
     history_.forget(shard);
+    shown_.forget(shard);
     for (Operation& operation : operations_) {
         if (operation.open && operation.shard == shard) operation.abandoned = true;
     }
@@ -533,6 +608,9 @@ void Owner::arrived(uint64_t token, uint32_t receivers, mqtt::ReasonCode code) {
 
 void Owner::finish(Operation& operation) {
     if (operation.abandoned) return;
+    // A destination has missed it, and no quota is the cause.
+    if (operation.source && is_check(*operation.source) && mqtt::is_failure(operation.code))
+        operation.code = mqtt::ReasonCode::ImplementationSpecificError;
     if (operation.untold && mqtt::is_failure(operation.code)) [[unlikely]]
         host_.report({.mark = operation.untold, .code = operation.code});
     if (const auto* loop = std::get_if<LoopAsker>(&operation.asker)) {
@@ -610,6 +688,7 @@ void Owner::close(uint64_t token) {
     operations_[index].message = {};
     operations_[index].source = {};
     operations_[index].tombstones.clear();
+    operations_[index].earlier.reset();
     free_.push_back(index);
 }
 

@@ -31,6 +31,7 @@
 #include "cluster/routes/directory.h"
 #include "cluster/shard/command.h"
 #include "cluster/worker/publish/match_history.h"
+#include "cluster/worker/publish/resend_order.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/message.h"
 #include "proto/mqtt/trace_mark.h"
@@ -41,6 +42,12 @@ class MetricsShard;
 }  // namespace quorate
 
 namespace quorate::cluster {
+
+// What a topic's shard knows of a message that comes again.
+struct EarlierWrite {
+    Audience audience;      // of its own retained write, or of its stream's next one to the topic
+    bool replaced = false;  // the topic has a newer retained value
+};
 
 // What the owner needs of its worker; implemented by the WorkerMode.
 class OwnerHost {
@@ -98,6 +105,17 @@ class OwnerHost {
     [[nodiscard]] virtual bool owns(ShardId /*of*/) { return true; }
     // Whether this node's loops have not had this hand-over. On a single node nothing is repeated.
     [[nodiscard]] virtual bool first_time(const OutboxSource& /*source*/) { return true; }
+    // A destination has refused it, and whether this node's loops therefore refuse its repeat.
+    virtual void note_refused(const OutboxSource& /*source*/) {}
+    [[nodiscard]] virtual bool refuses(const OutboxSource& /*source*/) { return false; }
+    // Whether resends keep their order at QoS 1 too, and writes store their audience (level 18).
+    [[nodiscard]] virtual bool orders_resends() const { return false; }
+    // The next two are asked only then. `stored`: the message is to be retained itself.
+    [[nodiscard]] virtual Tenure tenure(ShardId /*shard*/) const { return {}; }
+    [[nodiscard]] virtual std::optional<EarlierWrite> earlier_write(
+        const OutboxSource& /*source*/, const mqtt::MessageView& /*message*/, bool /*stored*/) {
+        return std::nullopt;
+    }
     // Whether another node may have become the owner without this one knowing it.
     [[nodiscard]] virtual bool may_be_deposed() const { return false; }
     // Begins a round. Unless it returns false, `done` later says if a quorum confirmed it.
@@ -153,10 +171,11 @@ class Owner {
           history_(limits.history_bytes_max) {}
 
     // From a loop. `ticket` 0: nobody waits. With `source` the topic's shard retains it once, and
-    // of QoS 2 (for a session that ends with its connection) the destinations filter repeats, since
-    // the loop may have to come again.
+    // the destinations filter repeats, since the loop may have to come again. `overtaken` is as in
+    // StreamItem.
     void publish(PortRef asker, Ticket ticket, const mqtt::MessageView& message, bool skip_loops,
-                 const OutboxSource* source = nullptr, Incarnation from = {});
+                 const OutboxSource* source = nullptr, Incarnation from = {},
+                 bool overtaken = false);
     // QoS 0 that is not retained: to everybody, answered to nobody.
     void pass_on(const Series& series);
     // From the outbox of a shard. Answered to `asker` when one is given, else to the outbox.
@@ -172,6 +191,8 @@ class Owner {
     [[nodiscard]] bool holds(std::string_view topic) const { return held_.contains(topic); }
     // Whether the value with this hash64 may be in the shard already, but not yet distributed.
     [[nodiscard]] bool will_distribute(std::string_view topic, uint64_t payload) const;
+    // A page has the topic's retained value, so no older one may be sent from now on.
+    void paged(std::string_view topic);
     // A write is never applied in the turn in which it begins.
     void end_turn() { ++turn_; }
     // Begins the rounds that messages with tombstones wait for. Call it once per iteration.
@@ -240,6 +261,8 @@ class Owner {
         mqtt::TraceMark untold;  // of a traced message whose publisher hears of no refusal
         std::vector<Tombstone> tombstones;  // that wait with it for a round
         bool confirmed = false;             // by that round
+        bool overtaken = false;
+        std::optional<EarlierWrite> earlier;
     };
     struct Waiting {
         Asker asker;
@@ -249,6 +272,7 @@ class Owner {
         SharedBytes message;
         Job job = Job::Publish;
         Incarnation from{};  // of a stream
+        bool overtaken = false;
 
         // QoS 0 without a ticket, or a request for its receipt. No credit bounds these.
         [[nodiscard]] bool droppable() const;
@@ -265,6 +289,17 @@ class Owner {
     void accept(Waiting&& item, const mqtt::MessageView& message);
     // True when it holds its topic from now on.
     bool start(const Waiting& item, const mqtt::MessageView& message);
+    // Sets what the operation needs to keep its order if it is a resend, or becomes one.
+    void recall(Operation& operation, const Waiting& item, const mqtt::MessageView& message);
+    // What its retained write stores; may be empty.
+    [[nodiscard]] std::string audience_of(const Operation& operation,
+                                          const mqtt::MessageView& message);
+    // Changes destinations_ so that an outbox entry of QoS 1 takes no live path.
+    void avoid_live_path(const Operation& operation);
+    // Removes from destinations_ those where the message would follow a newer one.
+    void narrow(Operation& operation, const mqtt::MessageView& message);
+    // To destinations_.loops. False: it is a repeat of QoS 0, which goes nowhere.
+    [[nodiscard]] bool to_loops(uint64_t token, const mqtt::MessageView& message);
     // As start(), for a message that is not stored.
     bool start_unstored(uint64_t token, const mqtt::MessageView& message);
     // True when the message waits for a round, and holds its topic until then.
@@ -304,6 +339,7 @@ class Owner {
     uint64_t not_retained_qos0_ = 0;
     Destinations destinations_;
     MatchHistory history_;
+    ShownTopics shown_;
     // The tokens of messages that wait for a round which has not begun.
     std::map<ShardId, std::vector<uint64_t>> unconfirmed_;
     const Log* log_ = nullptr;  // null: nobody watches

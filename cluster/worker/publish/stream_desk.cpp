@@ -33,14 +33,16 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
             if (item.number == 0) drop(item.message);
         }
         // Not led here, or not yet: the loop looks for the owner again.
-        if (parcel.begin) return refuse(from, parcel.shard, parcel.begin->attempt);
-        if (!parcel.items.empty()) refuse(from, parcel.shard, parcel.items.front().attempt);
-        return;
+        if (parcel.begin)
+            return refuse(from, parcel.shard, parcel.begin->attempt, parcel.begin->first);
+        if (parcel.items.empty()) return;
+        const StreamItem& first = parcel.items.front();
+        return refuse(from, parcel.shard, first.attempt, first.number);
     }
     Shard& shard = found->second;
     const bool begins = may_act && shard.gate.accepts();
     if (parcel.begin && shard.acceptor.begin(name, *parcel.begin, begins) == Acceptance::Refuse) {
-        refuse(from, parcel.shard, parcel.begin->attempt);
+        refuse(from, parcel.shard, parcel.begin->attempt, parcel.begin->first);
     }
     std::optional<uint32_t> refused;
     for (const StreamItem& item : parcel.items) {
@@ -50,7 +52,7 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
                 take(from, name, parcel.shard, shard, item, witnessed);
                 break;
             case Acceptance::Refuse:
-                if (refused != item.attempt) refuse(from, parcel.shard, item.attempt);
+                if (refused != item.attempt) refuse(from, parcel.shard, item.attempt, item.number);
                 refused = item.attempt;
                 break;
             case Acceptance::Ignore:
@@ -92,9 +94,8 @@ void StreamDesk::take(const PortRef& from, const StreamName& name, ShardId id, S
     open.loop = from;
     open.answer.attempt = item.attempt;
     open.answer.number = item.number;
-    if (message->qos == mqtt::QoS::ExactlyOnce || message->retain) {
-        publish.source = source_of(name, id, item);
-    }
+    publish.source = source_of(name, id, item);
+    publish.overtaken = item.overtaken;
     // Retained QoS 0 waits for no lease, and must not overtake what does.
     if (message->qos == mqtt::QoS::AtMostOnce) send_held(shard, next_round_);
     host_.distribute(publish);
@@ -255,11 +256,12 @@ void StreamDesk::send(const std::vector<uint64_t>& tokens) {
     }
 }
 
-void StreamDesk::refuse(const PortRef& to, ShardId shard, uint32_t attempt) {
+void StreamDesk::refuse(const PortRef& to, ShardId shard, uint32_t attempt, uint64_t from) {
     StreamAnswer answer;
     answer.shard = shard;
     answer.attempt = attempt;
     answer.refused = true;
+    answer.number = from;
     host_.answer(to, answer);
 }
 

@@ -40,9 +40,10 @@ namespace quorate::cluster {
 struct StreamPublish {
     uint64_t token = 0;
     mqtt::MessageView message;
-    // Of QoS 2, or retained: by which it is known again.
+    // By which it is known again.
     std::optional<OutboxSource> source;
     Incarnation from{};
+    bool overtaken = false;  // as in StreamItem
 };
 
 // What the desk needs of its worker; implemented by WorkerNodes.
@@ -146,7 +147,8 @@ class StreamDesk {
     // Opens the gate for the next token, which is the current one from here on.
     Open& admit(ShardId id, Shard& shard, bool witnessed);
     void send(const std::vector<uint64_t>& tokens);
-    void refuse(const PortRef& to, ShardId shard, uint32_t attempt);
+    // Nothing of the attempt is taken from that number on.
+    void refuse(const PortRef& to, ShardId shard, uint32_t attempt, uint64_t from);
 
     StreamDeskHost& host_;
     std::map<ShardId, Shard> shards_;

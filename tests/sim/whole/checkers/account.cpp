@@ -163,9 +163,10 @@ std::string Account::disorder() const {
     for (const Receipt& each : live_receipts(*readers_.front())) {
         const Publication& sent = journal_[each.message];
         if (!seen.insert(each.message).second || each.qos == QoS::AtMostOnce) continue;
-        if (!sent.acknowledged || sent.maybe_refused || sent.sent <= each.subscribed_at) continue;
-        // Its first copy may have expired in its place, and its publisher have sent it again.
-        if (may_have_expired(sent, stage_.now())) continue;
+        if (!sent.acknowledged || sent.maybe_refused) continue;
+        // Its first copy may have come before the subscription, or have expired in its place.
+        const bool missed = sent.sent <= each.subscribed_at || may_have_expired(sent, stage_.now());
+        if (missed && sent.sent_again) continue;
         std::size_t& last = newest[{sent.publisher, sent.topic, sent.qos}];
         if (each.message < last) {
             return fmt::format("{} gets {} after {}", describe(readers_.front()->options()),

@@ -218,6 +218,7 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     // No other filter of a member matches it.
     if (topic == kSharedTopic && newest(client, std::string(kSharedFilter)) != nullptr)
         return read_shared(client, number);
+    if (!dup && qos == mqtt::QoS::AtLeastOnce) check_resend(client, session, number);
     bool wanted = false;
     bool steady = false;  // subscribed since before it was sent
     // A node knows a repeated will by its outbox number, also at QoS 1.
@@ -248,15 +249,32 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
         stage_.violate(fmt::format("M2: client {} gets {} twice", client, text_of(number)));
     }
     if (times > 1) ++stage_.counts[Count::Redelivered];
-    // Where QoS 0 was asked for a copy may be lost, and a later one be the first to come; what is
-    // sent again may be matched by a subscription that was made meanwhile.
+    // Where QoS 0 was asked for a copy may be lost, and a later one be the first to come; what its
+    // publisher sends again may be matched by a subscription that was made meanwhile.
     const bool lossy = qos == mqtt::QoS::AtMostOnce && message.qos != mqtt::QoS::AtMostOnce;
     const bool refused = message.given_up || may_have_timed_out(message);
-    if (times == 1 && steady && !lossy && !message.will && !refused)
+    if (times == 1 && (steady || message.sent_again == 0) && !lossy && !message.will && !refused)
         check_order(client, session, number, message);
     const bool ordered = stage_.plan.ordered && (topic.starts_with("t/") || is_retained(topic));
     if (ordered && times == 1 && steady && qos == message.qos && !message.by_outbox)
         order_.delivered({client, message.client, message.connection, qos, number});
+}
+
+// The resends between nodes must not show.
+void Ledger::check_resend(uint32_t client, const Session& session, MessageNo number) {
+    const Message& message = messages_[number - 1];
+    if (message.sent_again != 0 || message.will) return;
+    if (session.had.contains(number)) {
+        stage_.violate(
+            fmt::format("M3: client {} gets {} again without DUP", client, text_of(number)));
+    }
+    if (message.given_up || message.qos != mqtt::QoS::AtLeastOnce) return;
+    for (const Subscription& each : session.subscriptions) {
+        const auto newest = each.newest.find(message.topic);
+        if (newest == each.newest.end() || newest->second <= number) continue;
+        stage_.violate(fmt::format("M5: client {} gets {} live after {}", client, text_of(number),
+                                   text_of(newest->second)));
+    }
 }
 
 void Ledger::read_shared(uint32_t client, MessageNo number) {

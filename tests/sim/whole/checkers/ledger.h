@@ -7,11 +7,13 @@
 //   M1 an acknowledged message reaches every session that was subscribed before it was sent
 //   M2 QoS 2 reaches a session once
 //   M3 the first deliveries of one publisher's messages of a topic and QoS are in order; what QoS 0
-//      it had sent through an earlier connection may come late (G7)
+//      it had sent through an earlier connection may come late (G7). QoS 1 comes again only with
+//      DUP, or if its publisher has sent it again
 //   M4 after SUBACK everything is matched (with M1), after UNSUBACK nothing that was sent later
 //   M5 what a SUBSCRIBE reads of a retained topic is no older than what anybody knew when it was
-//      sent, and never follows something newer; each of these topics has one writer. It may read
-//      nothing where QoS 0 has replaced that: a session that is away is not owed it
+//      sent, and never follows something newer, nor does an older value follow it live; each of
+//      these topics has one writer. It may read nothing where QoS 0 has replaced that: a session
+//      that is away is not owed it
 //   M6 a will comes once when its connection was lost, and not after DISCONNECT 0x00 or a
 //      connection that came within its delay
 //   M7 what a client sends on a connection after the CONNACK of a later one reaches nobody
@@ -140,6 +142,7 @@ class Ledger {
     [[nodiscard]] bool may_have_timed_out(const Message& message) const;
     [[nodiscard]] static bool was_due_before(const Message& message, const Message& newer);
     void read_retained(uint32_t client, Session& session, MessageNo number, bool dup);
+    void check_resend(uint32_t client, const Session& session, MessageNo number);
     void read_shared(uint32_t client, MessageNo number);
     [[nodiscard]] bool lacks(const Session& session, const Subscription& by,
                              MessageNo number) const;

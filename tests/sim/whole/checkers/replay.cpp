@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -102,12 +103,16 @@ class ReplayStory {
         falsify_replay(stage_.plan.backlog_mistake, receipts);
         std::map<std::size_t, bool> replayed;  // of all that came
         std::set<std::size_t> sent_live;
-        std::vector<const Publication*> live;  // the receipts since the last replayed one
+        std::map<std::string_view, std::size_t> newest;  // value, by topic
+        std::vector<const Publication*> live;            // the receipts since the last replayed one
         for (const Receipt& each : receipts) {
             const auto [first, fresh] = replayed.try_emplace(each.message, each.retained);
             // A leader may have committed a value without distributing it. The older one that was
             // held then has to leave first (G4), and all that was held leaves with it.
             const Publication& sent = journal_[each.message];
+            if (sent.retain && !sent.sent_again && !sent.maybe_refused && sent.acknowledged &&
+                std::exchange(newest[sent.topic], each.message) > each.message)
+                return "an older value follows: " + describe(journal_, each.message);
             const auto older = [&](const Publication* held) {
                 return held->retain && held->topic == sent.topic;
             };

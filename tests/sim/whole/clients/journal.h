@@ -23,7 +23,8 @@ struct Publication {
     std::size_t padding = 0;
 
     std::string publisher;
-    Micros sent = 0;  // first; 0: not yet
+    Micros sent = 0;          // first; 0: not yet
+    bool sent_again = false;  // by its publisher, to whom the broker owes no order then
     bool acknowledged = false;
     bool maybe_refused = false;  // so it has no place in the order (G5)
 };

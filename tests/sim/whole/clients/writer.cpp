@@ -40,6 +40,7 @@ void Writer::send(std::size_t message) {
         fields.packet_id = PacketId(static_cast<uint16_t>(message + 1));
         open_.emplace(fields.packet_id, message);
     }
+    entry.sent_again = fields.dup;
     if (entry.sent == 0) entry.sent = stage().now();
     if (stage().tracing()) note("-> " + describe(journal_, message));
     (void)mqtt::append_publish(output(), version(), fields);

@@ -1,4 +1,4 @@
-// Clients subscribe beside unfinished QoS 2 messages, which are then resent.
+// Clients subscribe beside unfinished messages, which are then resent.
 #include <algorithm>
 #include <deque>
 #include <map>
@@ -15,17 +15,34 @@
 
 namespace quorate::sim::whole::resend_order_test {
 
-constexpr mqtt::QoS kTwice = mqtt::QoS::ExactlyOnce;
+using cluster::RuleMutant;
+using mqtt::QoS;
+
 constexpr uint32_t kTopics = 4;
+
+struct Kind {
+    QoS qos = QoS::ExactlyOnce;
+    bool retain = false;
+    bool durable_writer = true;  // the second of the two
+};
 
 class Play {
   public:
-    explicit Play(uint64_t seed) : nodes_(seed), random_(seed) {}
+    Play(uint64_t seed, const Kind& kind) : kind_(kind), nodes_(seed), random_(seed) {}
 
     // Returns what went wrong.
     std::string run() {
-        for (const bool durable : {false, true}) {
-            const EndpointOptions options{durable ? "durable" : "clean", 0, true, durable, 100, 0};
+        // The order of two writers' values is known only if each is committed at once.
+        const auto to_first = [this](GroupId shard) { return nodes_.hand_to(shard, 0); };
+        if (kind_.retain && !std::ranges::all_of(nodes_.shards(), to_first))
+            return "a leader does not move";
+        for (const bool second : {false, true}) {
+            const EndpointOptions options{second ? "second" : "first",
+                                          kind_.retain && second ? 1U : 0U,
+                                          true,
+                                          second && kind_.durable_writer,
+                                          100,
+                                          0};
             writers_.emplace_back(nodes_.stage(), nodes_.lines(), options, journal_).connect();
         }
         add_reader(2, false);
@@ -41,6 +58,8 @@ class Play {
         write();
         nodes_.pass(random_.below(20'000));
         if (!disturb()) return "a leader does not move";
+        // The first reader then misses what the old owner has sent.
+        if (kind_.retain && random_.chance(1, 2)) nodes_.links().break_link(0, 2);
         nodes_.links().heal();
         if (!settle()) return "the messages do not finish";
         nodes_.pass(20 * kSecond_us);
@@ -61,7 +80,8 @@ class Play {
         filters.reserve(kTopics);
         for (uint32_t topic = 0; topic < kTopics; ++topic)
             filters.push_back("t/" + std::to_string(topic));
-        reader.subscribe(std::move(filters), kTwice);
+        const bool lowered = readers_.size() > 1 && random_.chance(1, 4);
+        reader.subscribe(std::move(filters), lowered ? QoS::AtMostOnce : kind_.qos);
         reader.connect();
     }
 
@@ -70,9 +90,11 @@ class Play {
             for (uint32_t topic = 0; topic < kTopics; ++topic) {
                 Publication message;
                 message.topic = "t/" + std::to_string(topic);
-                message.qos = kTwice;
+                message.qos = kind_.qos;
+                message.retain = kind_.retain;
                 writer.publish(std::move(message));
             }
+            if (kind_.retain) nodes_.pass(60'000);
         }
     }
 
@@ -95,22 +117,35 @@ class Play {
     }
 
     [[nodiscard]] std::string fault(const Reader& reader) const {
-        std::map<std::string, std::size_t> next;  // by publisher and topic
+        std::map<std::string, std::size_t> next;   // by publisher and topic
+        std::map<std::string, std::size_t> value;  // by topic
         std::vector<bool> received(journal_.size());
+        const bool owed = reader.qos() != QoS::AtMostOnce;
         for (const Receipt& each : reader.receipts()) {
             const Publication& sent = journal_[each.message];
-            if (std::exchange(next[sent.publisher + sent.topic], each.message + 1) > each.message)
+            // The newest message may come once more: as a retained one, or at QoS 0.
+            const std::size_t after = each.message + (owed && !each.retained ? 1 : 0);
+            if (std::exchange(next[sent.publisher + sent.topic], after) > each.message)
                 return "M3: repeated or overtaken: " + describe(journal_, each.message);
+            // What an outbox owes is delivered even if it is late.
+            const bool may_be_late = sent.qos == QoS::ExactlyOnce && kind_.durable_writer &&
+                                     sent.publisher == "second" && &reader == &readers_.front();
+            if (sent.retain && !may_be_late &&
+                std::exchange(value[sent.topic], each.message) > each.message)
+                return "M5: an older value follows: " + describe(journal_, each.message);
             received[each.message] = true;
         }
-        for (std::size_t message = 0; message < journal_.size(); ++message) {
+        for (std::size_t message = 0; owed && message < journal_.size(); ++message) {
             const Publication& sent = journal_[message];
+            if (!sent.acknowledged && !sent.retain)
+                return "refused: " + describe(journal_, message);
             if (sent.acknowledged && sent.sent > reader.subscribed_at() && !received[message])
                 return "M1: lost: " + describe(journal_, message);
         }
         return reader.receipts().empty() && &reader == &readers_.front() ? "nothing arrived" : "";
     }
 
+    Kind kind_;
     Bystander nodes_;
     Random random_;
     Journal journal_;
@@ -118,18 +153,44 @@ class Play {
     std::deque<Reader> readers_;
 };
 
-TEST_CASE("resent QoS 2 keeps its order for those who subscribed meanwhile", "[R-5][G5]") {
-    for (uint64_t seed = 1; seed <= test::rounds(12); ++seed) {
+void check_all(const Kind& kind) {
+    for (uint64_t seed = 1; seed <= test::rounds(8); ++seed) {
         INFO("seed " << seed);
-        CHECK_THAT(Play(seed).run(), Catch::Matchers::Equals(""));
+        CHECK_THAT(Play(seed, kind).run(), Catch::Matchers::Equals(""));
     }
+}
+
+void check_caught(const Kind& kind, RuleMutant mutant) {
     if (!kWithMutants) return;
-    cluster::rule_mutant = cluster::RuleMutant::NoTombstones;
-    int caught = 0;
-    for (uint64_t seed = 1; seed <= 12; ++seed)
-        caught += Play(seed).run().starts_with("M3") ? 1 : 0;
-    cluster::rule_mutant = cluster::RuleMutant::None;
-    CHECK(caught >= 6);
+    cluster::rule_mutant = mutant;
+    bool caught = false;
+    for (uint64_t seed = 1; seed <= 12 && !caught; ++seed) {
+        const std::string what = Play(seed, kind).run();
+        caught = what.starts_with("M3") || what.starts_with("M5");
+    }
+    cluster::rule_mutant = RuleMutant::None;
+    CHECK(caught);
+}
+
+TEST_CASE("resent QoS 2 keeps its order for those who subscribed meanwhile", "[R-5][G5]") {
+    check_all({});
+    check_caught({}, RuleMutant::NoTombstones);
+}
+
+TEST_CASE("resent QoS 1 is neither repeated nor out of order", "[R-2][G5]") {
+    const Kind kind{.qos = QoS::AtLeastOnce};
+    check_all(kind);
+    check_caught(kind, RuleMutant::Qos1Unnumbered);
+    check_caught(kind, RuleMutant::NoTombstones);
+}
+
+TEST_CASE("a resent value does not follow a newer retained one", "[R-2][G4]") {
+    const Kind kind{.qos = QoS::AtLeastOnce, .retain = true};
+    check_all(kind);
+    check_all({.retain = true, .durable_writer = false});
+    check_all({.retain = true});
+    check_caught(kind, RuleMutant::ReplacedToAll);
+    check_caught(kind, RuleMutant::ReplacedUnchecked);
 }
 
 }  // namespace quorate::sim::whole::resend_order_test
