@@ -168,7 +168,7 @@ std::string describe_backlog(const Plan& plan) {
 }  // namespace
 
 const char* to_string(Mistake mistake) {
-    static constexpr const char* kNames[kMistakes] = {
+    static constexpr const char* kMistakeNames[kMistakes] = {
         "none",
         "QoS 2 delivered twice",
         "an acknowledged message lost",
@@ -195,7 +195,7 @@ const char* to_string(Mistake mistake) {
         "rules answered before they are obeyed",
         "a large payload with a wrong byte",
     };
-    return kNames[static_cast<std::size_t>(mistake)];
+    return kMistakeNames[static_cast<std::size_t>(mistake)];
 }
 
 Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {

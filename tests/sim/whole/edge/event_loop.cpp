@@ -211,7 +211,9 @@ struct Timer::Impl {};
 Timer::Timer(EventLoop& /*loop*/, std::function<void()> /*on_fire*/) : impl_(nullptr) {
     ASSERT(false, "a simulated loop has no timers");
 }
-Timer::~Timer() = default;
+Timer::~Timer() {
+    (void)impl_;  // Simulated timers have none, and clang warns of an unused member.
+}
 void Timer::start(std::chrono::milliseconds /*delay*/, std::chrono::milliseconds /*repeat*/) {}
 void Timer::stop() {}
 

@@ -71,7 +71,7 @@ void WatchedShard::on_follower(Term term) {
 }
 
 void WatchedShard::play_old_leader(Term term) {
-    constexpr Micros kAgain_us = 20'000;
+    constexpr Micros kRetry_us = 20'000;
     if (withheld_ != term) return;
     const auto commands = legacy_commands(place_.stage.plan, runner_.shard(), runner_.state());
     if (commands.empty()) {
@@ -79,7 +79,7 @@ void WatchedShard::play_old_leader(Term term) {
         if (has_old_rules()) maybe_crash();
         return runner_.on_leader(term);
     }
-    place_.stage.after(kAgain_us, place_.node, [this, term, commands] {
+    place_.stage.after(kRetry_us, place_.node, [this, term, commands] {
         place_.worker.post_reserved([this, term, commands] {
             for (const std::string& command : commands) {
                 if (withheld_ != term) return;
