@@ -70,6 +70,8 @@ class Manager {
     [[nodiscard]] const std::shared_ptr<const HistoryDirectory>& histories() const {
         return histories_;
     }
+    // Returns the connectors that follow() has taken last; null before that.
+    [[nodiscard]] const StoredConnectors* followed() const { return followed_.get(); }
     // Whether some connector may. It changes only with origin_filters().
     [[nodiscard]] bool decodes_sparkplug() const;
     // Whether some connector may.
