@@ -67,6 +67,8 @@ struct AdminTarget {
     using Sink = std::function<bool(std::string_view)>;  // false: no more
 
     std::function<Result<cluster::ClusterSummary>()> summary;
+    // Whether the cluster's feature level allows it.
+    std::function<bool(cluster::Feature)> has = [](cluster::Feature) { return true; };
     std::function<std::string(NodeId)> why_needed;  // see Cluster::why_needed
     std::function<Result<cluster::MetaCode>(const cluster::NodeOrder&)> order;
     std::function<Result<cluster::MetaCode>(const cluster::PlaceGroup&)> place;

@@ -45,8 +45,8 @@ std::string queue_lines(const std::string& filter, const v1::QueueSettings& sett
     return fmt::format(
         "filter: {}\nmax_messages: {}\nmax_bytes: {}\nfull: {}\nmax_age: {}s\nmax_deliveries: "
         "{}\nemqx: {}\n",
-        filter, settings.has_max_messages() ? settings.max_messages() : 1'000'000,
-        settings.has_max_bytes() ? settings.max_bytes() : uint64_t{1} << 30U,
+        filter, settings.has_max_messages() ? settings.max_messages() : kQueueMessagesDefault,
+        settings.has_max_bytes() ? settings.max_bytes() : kQueueBytesDefault,
         settings.has_full() ? settings.full() : "pace", settings.max_age_seconds(),
         settings.max_deliveries(), settings.emqx());
 }
@@ -86,6 +86,9 @@ Status read_queues(const YAML::Node& document, std::string_view file,
         if (std::ranges::any_of(
                 out, [&](const auto& other) { return queue_title(other) == queue_title(queue); }))
             return problem(entry, fmt::format("queue {:.64} is listed twice", queue.name()));
+        // The server does the same, but `apply` compares the settings before it sends them.
+        if (queue.settings().has_max_bytes() && !queue.settings().has_max_messages())
+            queue.mutable_settings()->set_max_messages(kQueueMessagesMax);
         out.push_back(std::move(queue));
     }
     return {};

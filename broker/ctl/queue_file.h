@@ -8,6 +8,7 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,10 @@ class Node;
 }
 
 namespace quorate::ctl {
+
+inline constexpr uint32_t kQueueMessagesDefault = 1'000'000;
+inline constexpr uint32_t kQueueMessagesMax = 12'000'000;
+inline constexpr uint64_t kQueueBytesDefault = uint64_t{1} << 30U;
 
 // Returns what was expected instead, or null.
 [[nodiscard]] const char* set_queue_setting(std::string_view key, const std::string& text,

@@ -31,7 +31,10 @@ void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestio
         v1::WaitingPart::Group& added = *out.add_groups();
         added.set_group(name);
         added.set_part(queue.role == cluster::GroupRole::Part);
-        if (queue.declared != nullptr) added.set_terms(comparable_terms(*queue.declared));
+        if (queue.declared != nullptr) {
+            added.set_terms(comparable_terms(*queue.declared));
+            added.set_keeps_old_policy(queue.declared->keeps_old_policy);
+        }
         added.set_routed(state.awaited_route(cluster::share_filter_of(name)) == RouteSerial());
         added.set_members(static_cast<uint32_t>(group->members.size()));
         added.set_qos0_members(static_cast<uint32_t>(

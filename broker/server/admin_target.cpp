@@ -53,6 +53,7 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, AclStore&
     AdminTarget target;
     target.layout = cluster.layout();
     target.summary = [&] { return cluster.asked_summary(); };
+    target.has = std::bind_front(&cluster::Cluster::has, &cluster);
     target.why_needed = [&](NodeId id) { return cluster.why_needed(id); };
     target.overview = {[&] { return cluster.summary(); }, !node.deployment.has_peers,
                        node.config.console.history, [&] { return acl.left_open(); }};

@@ -11,9 +11,9 @@
 namespace quorate::cluster {
 
 std::string QueueRecord::text() const {
-    return fmt::format("1 {} {} {} {} {} {} {}", terms.limits.messages_max, terms.limits.bytes_max,
-                       static_cast<unsigned>(terms.limits.policy), terms.age_s,
-                       terms.deliveries_max, emqx ? 1 : 0, filter);
+    return fmt::format("{} {} {} {} {} {} {} {}", terms.chosen ? 2 : 1, terms.limits.messages_max,
+                       terms.limits.bytes_max, static_cast<unsigned>(terms.limits.policy),
+                       terms.age_s, terms.deliveries_max, emqx ? 1 : 0, filter);
 }
 
 std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_view text) {
@@ -36,11 +36,13 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
     record.filter = text;
     const std::string whole = "$share/" + record.group();
     const auto parsed = mqtt::parse_filter(whole);
-    if (version != 1 || policy > static_cast<unsigned>(QueuePolicy::Pace) || emqx > 1 ||
-        terms.limits.messages_max == 0 || terms.deliveries_max > QueueTerms::kDeliveriesMax ||
-        !parsed || parsed->share_name != record.name)
+    if ((version != 1 && version != 2) || policy > static_cast<unsigned>(QueuePolicy::Pace) ||
+        emqx > 1 || terms.limits.messages_max == 0 ||
+        terms.deliveries_max > QueueTerms::kDeliveriesMax || !parsed ||
+        parsed->share_name != record.name)
         return std::nullopt;
     terms.limits.policy = static_cast<QueuePolicy>(policy);
+    terms.chosen = version == 2;
     record.emqx = emqx == 1;
     return record;
 }

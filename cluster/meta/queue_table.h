@@ -1,10 +1,11 @@
 // Holds the declared queues as of one state of `meta`. `meta` stores each queue in its UserTable,
 // under the name `#queue NAME`, as the text
 //
-//   1 MESSAGES BYTES POLICY AGE DELIVERIES EMQX FILTER
+//   VERSION MESSAGES BYTES POLICY AGE DELIVERIES EMQX FILTER
 //
 // All but FILTER are decimal numbers. NAME and FILTER are in their stored form, so those of a
 // tenant's queue have its prefixes (mqtt::Mount). These records need Feature::WaitingMessages.
+// VERSION is 2 if the policy is QueueTerms::chosen, which needs Feature::KeptMessages; otherwise 1.
 //
 // Pure. Thread: any; immutable. Errors: a malformed text yields no record. Spec: G18, R-17.
 #pragma once

@@ -35,13 +35,15 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
     std::size_t total = cluster::QueueTable::read(*records)->all().size();
     for (const v1::DeclaredQueuePutRequest& each : request.queues()) {
         const auto tenant = tenant_of_queue(*records, request, each.tenant());
-        const Result<cluster::QueueRecord> wanted =
-            wanted_queue(each, tenant ? &*tenant : nullptr, std::nullopt);
+        Result<cluster::QueueRecord> wanted =
+            wanted_queue(target, each, tenant ? &*tenant : nullptr, std::nullopt);
         if (!wanted.ok()) return status_of(wanted.error());
         const auto stored = stored_queue(*records, wanted->name);
         if (stored && stored->filter != wanted->filter)
             return {kRefused, fmt::format("the filter of queue {} cannot change; use another name",
                                           each.name())};
+        // A file without `full` does not take back a choice that a command has made.
+        if (stored && stored->terms.chosen) wanted->terms.chosen = true;
         if (!stored) ++total;
         if (wanted->emqx && !(stored && stored->emqx)) aliased.push_back(*wanted);
         builder.add({cluster::RecordKind::User, wanted->key(), stored ? stored->text() : "",

@@ -4,6 +4,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/apply/ownership.h"
+#include "cluster/meta/queue_table.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
 
@@ -13,6 +14,17 @@ namespace {
 const char* kind_name(cluster::RecordKind kind) {
     if (kind == cluster::RecordKind::User) return "user";
     return kind == cluster::RecordKind::Rules ? "acl" : "connector";
+}
+
+// To confirm a queue's policy changes no setting, so it must not conflict with the next apply.
+uint64_t fingerprint_of_settings(const AdminTarget& target, const StageBuilder::Wanted& wanted,
+                                 std::string_view text) {
+    auto queue = wanted.kind == cluster::RecordKind::User
+                     ? cluster::QueueRecord::parse(wanted.name, text)
+                     : std::nullopt;
+    if (!queue) return target.fingerprint(wanted.kind, text);
+    queue->terms.chosen = false;
+    return target.fingerprint(wanted.kind, queue->text());
 }
 
 }  // namespace
@@ -54,12 +66,12 @@ grpc::Status stage_status(const Result<cluster::MetaCode>& code) {
 std::string StageBuilder::judge(const Wanted& wanted) {
     constexpr uint32_t kConflictsListedMax = 100;
     v1::Stage& stage = *reply_.mutable_stage();
-    const uint64_t fingerprint = target_.fingerprint(wanted.kind, wanted.text);
+    const uint64_t fingerprint = fingerprint_of_settings(target_, wanted, wanted.text);
     OverwriteVerdict verdict = judge_overwrite(
         staging_->writer_of(wanted.kind, wanted.name),
         {stage.options().owner(), stage.options().force(),
          wanted.stored == wanted.text ? fingerprint
-                                      : target_.fingerprint(wanted.kind, wanted.stored),
+                                      : fingerprint_of_settings(target_, wanted, wanted.stored),
          fingerprint});
     if (!verdict.conflict.empty()) {
         stage.set_conflicts(stage.conflicts() + 1);

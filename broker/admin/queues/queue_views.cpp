@@ -25,6 +25,10 @@ constexpr std::size_t kDeclaredFilterBytesMax = 1024;
 // Null: they are valid, and `record` has them.
 const char* take_settings(const v1::QueueSettings& given, cluster::QueueRecord& record) {
     cluster::QueueTerms& terms = record.terms;
+    // The default count must not end a queue before the size that it was given.
+    if (given.has_max_bytes() &&
+        terms.limits.messages_max == cluster::QueueRecord().terms.limits.messages_max)
+        terms.limits.messages_max = kDeclaredMessagesMax;
     if (given.has_max_messages()) terms.limits.messages_max = given.max_messages();
     if (given.has_max_bytes()) terms.limits.bytes_max = given.max_bytes();
     if (given.has_max_age_seconds()) terms.age_s = given.max_age_seconds();
@@ -73,6 +77,8 @@ std::optional<WaitingId> WaitingId::parse(std::string_view text) {
 
 std::string comparable_terms(cluster::QueueTerms terms) {
     terms.cluster = 0;
+    terms.chosen = false;
+    terms.keeps_old_policy = false;
     std::string bytes;
     RecordWriter out(bytes);
     terms.write(out);
@@ -91,7 +97,8 @@ std::optional<cluster::QueueRecord> stored_queue(const cluster::UserTable& recor
     return text != nullptr ? cluster::QueueRecord::parse(key, *text) : std::nullopt;
 }
 
-Result<cluster::QueueRecord> wanted_queue(const v1::DeclaredQueuePutRequest& request,
+Result<cluster::QueueRecord> wanted_queue(const AdminTarget& target,
+                                          const v1::DeclaredQueuePutRequest& request,
                                           const mqtt::TenantRecord* tenant,
                                           const std::optional<cluster::QueueRecord>& base) {
     const auto invalid = [&request](std::string_view why) {
@@ -119,6 +126,8 @@ Result<cluster::QueueRecord> wanted_queue(const v1::DeclaredQueuePutRequest& req
                             : filter;
     }
     if (const char* const fault = take_settings(request.settings(), record)) return invalid(fault);
+    if (request.settings().has_full() && target.has(cluster::Feature::KeptMessages))
+        record.terms.chosen = true;
     return record;
 }
 
@@ -230,8 +239,9 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
     out.set_group("$share/" + record.group());
     out.set_dead_letter_group("$share/" + dead);
     const v1::WaitingPart::Group& own = group(record.group());
+    out.set_keeps_old_policy(own.keeps_old_policy() || group(dead).keeps_old_policy());
     out.set_ready(own.routed() && own.terms() == comparable_terms(record.terms) &&
-                  !group(dead).terms().empty());
+                  !group(dead).terms().empty() && !(record.terms.chosen && out.keeps_old_policy()));
     out.set_members(own.members());
     out.set_queued(own.queued());
     out.set_queued_bytes(own.queued_bytes());

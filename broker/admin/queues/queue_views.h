@@ -34,7 +34,7 @@ struct WaitingId {
     [[nodiscard]] static std::optional<WaitingId> parse(std::string_view text);
 };
 
-// See WaitingPart.Group.terms.
+// Returns the terms as they are stored, but without the cluster and the origin of the policy.
 [[nodiscard]] std::string comparable_terms(cluster::QueueTerms terms);
 [[nodiscard]] std::string stored_queue_name(std::string_view name, std::string_view tenant);
 [[nodiscard]] std::optional<cluster::QueueRecord> stored_queue(const cluster::UserTable& records,
@@ -42,8 +42,8 @@ struct WaitingId {
 // What the request leaves out comes from `base`, or else from the defaults. `tenant` is null if the
 // request names none, or one that does not exist.
 [[nodiscard]] Result<cluster::QueueRecord> wanted_queue(
-    const v1::DeclaredQueuePutRequest& request, const mqtt::TenantRecord* tenant,
-    const std::optional<cluster::QueueRecord>& base);
+    const AdminTarget& target, const v1::DeclaredQueuePutRequest& request,
+    const mqtt::TenantRecord* tenant, const std::optional<cluster::QueueRecord>& base);
 // For the audit log.
 [[nodiscard]] std::string audited_queue(const std::optional<cluster::QueueRecord>& record);
 

@@ -176,7 +176,7 @@ class QueueService final : public v1::Queues::Service {
                 return queue_conflict("the cluster has its limit of 2,000 declared queues");
             const auto tenant = stored_tenant(*records, request.tenant());
             const Result<QueueRecord> wanted =
-                wanted_queue(request, tenant ? &*tenant : nullptr, stored);
+                wanted_queue(target_, request, tenant ? &*tenant : nullptr, stored);
             if (!wanted.ok()) return status_of(wanted.error());
             if (stored && stored->filter != wanted->filter)
                 return queue_conflict("the filter of a queue cannot change; create another queue");
@@ -189,6 +189,12 @@ class QueueService final : public v1::Queues::Service {
                     fmt::format("the group has {} members with QoS 0, which get no more messages "
                                 "until they subscribe with QoS 1 or 2",
                                 lossy));
+            if (const uint32_t count = wanted->terms.limits.messages_max;
+                stored && stored->terms.limits.messages_max != count &&
+                !request.settings().has_max_messages())
+                reply.add_warnings(fmt::format(
+                    "max_messages rises from its default to {}, so that max_bytes is the limit",
+                    count));
             survey.describe(*wanted, *reply.mutable_queue());
             audited = {audited_queue(stored), audited_queue(*wanted)};
             if (request.dry_run()) return grpc::Status::OK;

@@ -150,8 +150,11 @@ class Reconciler {
             left[queue_title(each)] = &each;
         for (const v1::DeclaredQueuePutRequest& each : wanted_.queues) {
             const auto found = left.extract(queue_title(each));
-            const std::string before =
+            std::string before =
                 found ? queue_lines(found.mapped()->filter(), found.mapped()->settings()) : "";
+            // To name the policy ends this state, even if it is the same policy.
+            if (found && found.mapped()->keeps_old_policy() && each.settings().has_full())
+                before += "keeps_old_policy: true\n";
             const std::string after = queue_lines(each.filter(), each.settings());
             if (before != after) note("queue", queue_title(each), before, after);
             if (std::ranges::count(pruned_tenants_, each.tenant()) > 0)
