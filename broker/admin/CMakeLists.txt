@@ -29,4 +29,6 @@ target_sources(broker_server PRIVATE services/shard_leaders.cpp services/upkeep_
 target_sources(broker_admin PRIVATE
     apply/tenant_stage.cpp services/tenant_service.cpp tenants/tenant_remover.cpp
     tenants/tenant_sweep.cpp tenants/tenant_views.cpp
-    apply/queue_stage.cpp queues/queue_removal.cpp queues/queue_views.cpp services/queue_service.cpp)
+    overview/backlog_problems.cpp overview/fill_forecast.cpp
+    apply/queue_stage.cpp queues/queue_removal.cpp queues/queue_views.cpp
+    services/queue_service.cpp)

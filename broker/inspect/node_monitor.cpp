@@ -160,19 +160,24 @@ EventCounts NodeMonitor::events() const {
     const auto dropped = [&metrics](DropReason reason) {
         return metrics.value<Metric::PublishDropped>(reason);
     };
+    const auto refused = [&metrics](RefusalReason reason) {
+        return metrics.value<Metric::PublishRefused>(reason);
+    };
     EventCounts out;
-    out.queue_drops = dropped(DropReason::QueueMessages) + dropped(DropReason::QueueBytes) +
-                      dropped(DropReason::OutboxFull);
+    out.queue_drops = dropped(DropReason::QueueMessages) + dropped(DropReason::QueueBytes);
     out.budget_drops = dropped(DropReason::QueueBudget);
-    out.unanswered = metrics.value<Metric::PublishRefused>(RefusalReason::NoQuorum) +
-                     metrics.value<Metric::PublishRefused>(RefusalReason::Timeout);
+    out.lost = dropped(DropReason::Refused);
+    out.queue_refusals = refused(RefusalReason::QueueFull) + refused(RefusalReason::OutboxFull) +
+                         refused(RefusalReason::DeadLettersFull);
+    out.budget_refusals = refused(RefusalReason::QueueBudget);
+    out.unanswered = refused(RefusalReason::NoQuorum) + refused(RefusalReason::Timeout);
     out.paced = metrics.total(Metric::PublishPaced);
     out.evictions = metrics.total(Metric::Evictions);
     out.failed_logins = refused_logins(metrics);
     return out;
 }
 
-NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
+NodeCondition NodeMonitor::condition(const OwnFacts& facts, const BacklogReport& backlogs) const {
     const Metrics& metrics = parts_.metrics;
     NodeCondition out;
     const NodeId self = node_of(parts_.cluster.incarnation());
@@ -194,6 +199,9 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
         out.budgets.push_back({std::string(budgets[label]),
                                metrics.value(Metric::QueueBudgetUsed, label),
                                metrics.value(Metric::QueueBudgetLimit, label)});
+        const auto forecast = backlogs.budgets_full_in.find(out.budgets.back().name);
+        if (forecast != backlogs.budgets_full_in.end())
+            out.budgets.back().full_in = forecast->second;
     }
     if (const OfflineQueues found = parts_.offline_queues.latest(); found.sessions > 0) {
         out.offline = {found.sessions, found.messages, found.away_for(),
@@ -224,7 +232,9 @@ std::string NodeMonitor::overview(const OwnFacts& facts) const {
     fill(parts_.metrics, parts_.cluster.counts(), *part.mutable_figures());
     part.mutable_figures()->set_queued(queued());
     part.set_subscriptions(parts_.metrics.total(Metric::Subscriptions));
-    const NodeCondition found = condition(facts);
+    const BacklogReport backlogs = parts_.backlogs.latest();
+    const NodeCondition found = condition(facts, backlogs);
+    add_backlog_problems(backlogs.backlogs, part);
     add_node_problems(found, part);
     v1::NodeOverview& node = *part.mutable_node();
     node.set_version(facts.version);

@@ -15,6 +15,7 @@
 #include "broker/admin/overview/history_ring.h"
 #include "broker/admin/overview/node_problems.h"
 #include "broker/frontend/front_end_options.h"
+#include "broker/inspect/backlog_watch.h"
 #include "broker/inspect/offline_queues.h"
 #include "broker/inspect/own_facts.h"
 
@@ -29,6 +30,7 @@ class NodeMonitor {
         std::function<void()> refresh_metrics;  // what shards count reaches the metrics only then
         HistoryRing& history;                   // outlives a rejoin; used only through this class
         const OfflineQueueWatch& offline_queues;
+        const BacklogWatch& backlogs;
         MetricsShard& own_metrics;  // of the main thread
     };
     explicit NodeMonitor(Parts parts);
@@ -46,7 +48,8 @@ class NodeMonitor {
     [[nodiscard]] EventCounts events() const;
     void sample_health(std::chrono::nanoseconds now);
     void sample_cpu(std::chrono::nanoseconds now);
-    [[nodiscard]] NodeCondition condition(const OwnFacts& facts) const;
+    [[nodiscard]] NodeCondition condition(const OwnFacts& facts,
+                                          const BacklogReport& backlogs) const;
 
     const Parts parts_;
     uint64_t scrubbed_bytes_ = 0;

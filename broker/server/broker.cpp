@@ -179,7 +179,7 @@ std::string Broker::metrics_page() {
     if (!serving) return collector_.metrics_page();
     return collector_.metrics_page() + connectors_->metrics_page() +
            tenant_metrics(*tenant_accountant_->report()) +
-           queue_metrics(cluster_->declared_backlogs());
+           queue_metrics(cluster_->declared_backlogs()) + backlogs_.latest().metrics_text();
 }
 
 void Broker::log_starting() const {
@@ -263,6 +263,7 @@ void Broker::supervise() {
     log_cluster_changes();
     offline_queues_.supervise(*cluster_, node_.clock.now(),
                               node_.config.mqtt.offline_queue_warning);
+    backlogs_.supervise(*cluster_, connectors_->followed(), node_.clock.now());
     listeners_.rotate_ticket_keys();
     reconfigurer_->follow_certificates();
     reconfigurer_->follow_files();
@@ -532,7 +533,7 @@ void Broker::open_inspector() {
     }
     monitor_.emplace(NodeMonitor::Parts{*cluster_, node_.metrics, node_.status,
                                         [this] { collector_.refresh(); }, carried_.history,
-                                        offline_queues_, node_.own_metrics});
+                                        offline_queues_, backlogs_, node_.own_metrics});
     rebalancer_.emplace(
         node_door(*cluster_), [this] { return cluster_->summary(); }, node_.clock, node_.log);
     rebalancer_->supervise(std::nullopt, node_.config.cluster.rebalance_rate);

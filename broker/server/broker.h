@@ -108,6 +108,7 @@ class Broker {
     LoopGroup loops_{node_};  // emptied by stop()
     NodeHealth health_{node_, loops_};
     OfflineQueueWatch offline_queues_{node_.log.as("mqtt")};
+    BacklogWatch backlogs_;
     RaftSummary raft_summary_;
     EventWarnings event_warnings_{node_};
     std::unique_ptr<cluster::Cluster> cluster_;

@@ -49,6 +49,21 @@ void set_pending_metrics(const cluster::ShardCounts& counts, MetricsShard& shard
     shard.set<Metric::DelayedWaiting>(counts.delayed);
 }
 
+void report_drops_and_refusals(const cluster::ClusterCounts& counts,
+                               const cluster::ClusterCounts& last, MetricsShard& shard) {
+    using Counts = cluster::ClusterCounts;
+    const auto rise = [&](uint64_t Counts::*count) { return counts.*count - last.*count; };
+    const auto drop = [&](auto why, uint64_t n) { shard.add<Metric::PublishDropped>(why, n); };
+    const auto refuse = [&](auto why, uint64_t n) { shard.add<Metric::PublishRefused>(why, n); };
+    drop(DropReason::ThreadBusy, rise(&Counts::unread_dropped));
+    drop(DropReason::LeaderChange, rise(&Counts::leader_change_dropped));
+    refuse(RefusalReason::MatchLimit, rise(&Counts::publishes_cut_off));
+    // The publisher of a retained QoS 0 message is not told that its value was not stored.
+    const uint64_t untold = rise(&Counts::not_retained_qos0);
+    drop(DropReason::DiskFull, untold);
+    refuse(RefusalReason::DiskFull, std::max(rise(&Counts::disk_refusals), untold) - untold);
+}
+
 }  // namespace
 
 void MetricsCollector::open(cluster::Cluster& cluster, const CredentialStore& credentials) {
@@ -150,13 +165,8 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
                                                           node_.metrics.total(Metric::LinkUnread));
     refresh_drain(shard);
     const cluster::ClusterCounts last = std::exchange(reported_, counts);
-    const auto drop = [&](auto why, uint64_t n) { shard.add<Metric::PublishDropped>(why, n); };
-    drop(DropReason::ThreadBusy, counts.unread_dropped - last.unread_dropped);
-    drop(DropReason::LeaderChange, counts.leader_change_dropped - last.leader_change_dropped);
-    drop(DropReason::Refused, counts.publishes_cut_off - last.publishes_cut_off);
+    report_drops_and_refusals(counts, last, shard);
     shard.add<Metric::Throttled>(LimitLabel::Retained, counts.not_retained - last.not_retained);
-    shard.add<Metric::PublishDropped>(DropReason::DiskFull,
-                                      counts.not_retained_qos0 - last.not_retained_qos0);
     shard.add<Metric::Throttled>(LimitLabel::Disk, counts.disk_refusals - last.disk_refusals);
     shard.add<Metric::LinkFull>(TrafficClass::Publishes, counts.link_dropped - last.link_dropped);
     shard.add<Metric::TlsHandshakeFailures>(TlsFailure::Protocol, link::take_failed_handshakes());

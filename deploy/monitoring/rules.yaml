@@ -415,7 +415,7 @@ groups:
       summary: A message has been queued for more than a day
       description: Its durable session is offline, or the client does not acknowledge.
   - alert: QuorateMessagesDropped
-    expr: sum by (namespace, job, cluster, reason) (increase(quorate_publish_dropped_total{reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
+    expr: sum by (namespace, job, cluster, reason) (increase(quorate_publish_dropped_total{reason=~"queue_messages|queue_bytes"}[10m]))
       > 0
     labels:
       severity: warning
@@ -423,6 +423,71 @@ groups:
       summary: '{{ $value | humanize }} queued messages were dropped: {{ $labels.reason }}'
       description: A queue reached its limit. Its session is offline, was evicted, or has a policy other
         than pace.
+  - alert: QuorateMessagesLost
+    expr: sum by (namespace, job, cluster) (increase(quorate_publish_dropped_total{reason="refused"}[10m]))
+      > 0
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value | humanize }} messages were lost at a queue that refuses'
+      description: Wills and events have no publisher to refuse, and a full queue has used up its reserve
+        for them.
+  - alert: QuorateDeniedMessagesDropped
+    expr: sum by (namespace, job, cluster) (increase(quorate_publish_dropped_total{reason="denied"}[10m]))
+      > 0 unless sum by (namespace, job, cluster) (rate(quorate_publish_dropped_total{reason="denied"}[10m]))
+      <= 3 * sum by (namespace, job, cluster) (rate(quorate_publish_dropped_total{reason="denied"}[1h]
+      offset 10m))
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanize }} messages were dropped because a right was withdrawn'
+      description: That is more than usual. Check the last change of the ACL, the tokens or the auth hook.
+  - alert: QuorateQueueFilling
+    expr: max by (namespace, job, cluster, kind, tenant, name) (quorate_backlog_fill_ratio{kind!="connector"})
+      > 0.8
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: The backlog of {{ $labels.name }} ({{ $labels.kind }}) is {{ $value | humanizePercentage
+        }} full
+      description: By default, its publishers are refused at the limit.
+  - alert: QuorateQueueFullSoon
+    expr: min by (namespace, job, cluster, kind, tenant, name) (quorate_backlog_full_in_seconds < 6 *
+      3600 and quorate_backlog_fill_ratio > 0.25 or quorate_backlog_full_in_seconds and quorate_backlog_fill_ratio
+      > 0.8)
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: The backlog of {{ $labels.name }} ({{ $labels.kind }}) will be full in {{ $value | humanizeDuration
+        }}
+      description: That is at its present growth. By default, its publishers are refused from then on.
+  - alert: QuorateQueueFull
+    expr: max by (namespace, job, cluster, kind, tenant, name) (quorate_backlog_refusing)
+    labels:
+      severity: critical
+    annotations:
+      summary: The backlog of {{ $labels.name }} ({{ $labels.kind }}) takes no more messages
+      description: Its publishers are refused, or its reader waits for room among the dead letters. Nothing
+        is dropped.
+  - alert: QuoratePublishesRefused
+    expr: sum by (namespace, job, cluster, reason) (increase(quorate_publish_refused_total{reason=~"queue_full|queue_budget|dead_letters_full|outbox_full"}[5m]))
+      > 0
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value | humanize }} publishes were refused for lack of room: {{ $labels.reason }}'
+      description: They were not acknowledged, and the publishers must send them again.
+  - alert: QuorateQueueKeepsOldPolicy
+    expr: max by (namespace, job, cluster, kind, tenant, name) (quorate_backlog_old_policy)
+    labels:
+      severity: critical
+    annotations:
+      summary: The backlog of {{ $labels.name }} ({{ $labels.kind }}) still drops messages when it is
+        full
+      description: It was over half full at the upgrade, and keeps its earlier policy until you choose
+        one.
   - alert: QuoratePublishersPaced
     expr: sum by (namespace, job, cluster) (rate(quorate_publish_paced_total[5m])) > 0
     for: 15m
@@ -446,14 +511,27 @@ groups:
     annotations:
       summary: Queues use {{ $value | humanizePercentage }} of the {{ $labels.budget }} budget of {{ or
         $labels.pod $labels.instance }}
-      description: Above the budget the largest queues are trimmed or their clients are evicted.
+      description: Above the budget, the largest queues refuse messages or are trimmed, or their clients
+        are evicted.
+  - alert: QuorateQueueBudgetFullSoon
+    expr: quorate_queue_budget_full_in_seconds < 6 * 3600 and quorate_queue_budget_used_bytes > 0.25 *
+      quorate_queue_budget_limit_bytes or quorate_queue_budget_full_in_seconds and quorate_queue_budget_used_bytes
+      > 0.8 * quorate_queue_budget_limit_bytes
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: The {{ $labels.budget }} budget of {{ or $labels.pod $labels.instance }} will be used up
+        in {{ $value | humanizeDuration }}
+      description: That is at the present growth of the queues. Declared queues and connectors then refuse
+        their publishers.
   - alert: QuorateQueueBudgetDrops
     expr: sum by (namespace, job, cluster) (increase(quorate_publish_dropped_total{reason="queue_budget"}[10m]))
       > 0
     labels:
       severity: critical
     annotations:
-      summary: '{{ $value | humanize }} messages were dropped or refused because a queue budget was exceeded'
+      summary: '{{ $value | humanize }} messages were dropped because a queue budget was exceeded'
       description: A node has no space for its queues, even if each is within its own limit.
   - alert: QuorateSessionsAbandoned
     expr: max by (namespace, job, cluster) (quorate_oldest_offline_session_age_seconds) > 30 * 86400
@@ -464,7 +542,7 @@ groups:
       summary: A session has been offline for {{ $value | humanizeDuration }}
       description: Sessions do not expire by default, and their queues count against the budgets.
   - alert: QuoratePublishesUnanswered
-    expr: sum by (namespace, job, cluster, reason) (increase(quorate_publish_dropped_total{reason=~"no_quorum|publish_timeout"}[5m]))
+    expr: sum by (namespace, job, cluster, reason) (increase(quorate_publish_refused_total{reason=~"no_quorum|publish_timeout"}[5m]))
       > 0
     for: 2m
     labels:
@@ -530,7 +608,8 @@ groups:
       description: Clients of a listener without an ACL file may use every topic.
   - alert: QuorateClientsDenied
     expr: sum by (namespace, job, cluster) (rate(quorate_acl_total{action=~"publish|subscribe",result="denied"}[5m]))
-      > 1
+      > 1 or sum by (namespace, job, cluster) (rate(quorate_publish_refused_total{reason="denied"}[5m]))
+      > 0
     for: 15m
     labels:
       severity: warning
@@ -690,16 +769,15 @@ groups:
       severity: warning
     annotations:
       summary: The queue of connector {{ $labels.connector }} is {{ $value | humanizePercentage }} full
-      description: At its limit it drops or refuses messages.
+      description: At its limit it refuses its publishers, or drops messages if its policy says so.
   - alert: QuorateConnectorQueueDrops
     expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_queue_dropped_total[10m]))
       > 0
     labels:
       severity: critical
     annotations:
-      summary: The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize
-        }} messages
-      description: They will not reach the remote system.
+      summary: The full queue of connector {{ $labels.connector }} dropped {{ $value | humanize }} messages
+      description: Its policy drops messages, so they will not reach the remote system.
   - alert: QuorateConnectorDrops
     expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_dropped_total[10m]))
       > 0
@@ -724,8 +802,8 @@ groups:
       severity: critical
     annotations:
       summary: Connector {{ $labels.connector }} dropped {{ $value | humanize }} dead letters
-      description: Its dead-letter queue is full, or a node's queue budget is exceeded. They cannot be
-        redriven any more.
+      description: Its policy drops, and its dead-letter queue is full or a queue budget is exceeded.
+        They cannot be redriven any more.
   - alert: QuorateConnectorSessionLost
     expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_remote_sessions_lost_total[1h]))
       > 0

@@ -35,6 +35,8 @@ def observed(name, seconds, a_minute=600, **labels):
     return {**series, f"{name}_count{{{inner[1:]}}}": rising(a_minute)}
 
 
+DENIED_DROPS = 'quorate_publish_dropped_total{reason="denied"}'
+BUDGET_FULL_IN = 'quorate_queue_budget_full_in_seconds{budget="index"}'
 ALLOWED = 'kube_poddisruptionbudget_status_pod_disruptions_allowed{poddisruptionbudget="quorate"}'
 BUDGET_USED = 'quorate_queue_budget_used_bytes{budget="index"}'
 
@@ -42,6 +44,14 @@ BUDGET_USED = 'quorate_queue_budget_used_bytes{budget="index"}'
 def of_connector(name, **labels):
     inner = "".join(f',{key}="{value}"' for key, value in labels.items())
     return f'quorate_connector_{name}{{connector="c",partition="0"{inner}}}'
+
+
+def backlog(name, kind="queue"):
+    return f'quorate_backlog_{name}{{kind="{kind}",name="jobs"}}'
+
+
+def refusals(reason):
+    return f'quorate_publish_refused_total{{reason="{reason}"}}'
 
 
 def history_drops(reason):
@@ -72,6 +82,12 @@ HEALTHY = {
     'quorate_queue_budget_used_bytes{budget="disk"}': level(1e9),
     'quorate_queue_budget_limit_bytes{budget="disk"}': level(5e9),
     'quorate_publish_dropped_total{reason="queue_budget"}': level(40),
+    # A backlog that grows slowly, and a burst into dead letters that are nearly empty.
+    BUDGET_FULL_IN: level(7 * 3600),
+    backlog("fill_ratio"): level(0.7), backlog("full_in_seconds"): level(7 * 3600),
+    backlog("fill_ratio", "queue_dead_letters"): level(0.2),
+    backlog("full_in_seconds", "queue_dead_letters"): level(60),
+    refusals("queue_full"): level(9), refusals("content"): rising(5),
     "quorate_oldest_offline_session_age_seconds": level(29 * 86400),
     ALLOWED: level(1), "quorate_config_hash": level(7), "quorate_raft_leaderless_groups": level(0),
     "quorate_cluster_view_stale": level(0), "quorate_raft_under_replicated_groups": level(0),
@@ -164,6 +180,14 @@ FAULTS = (
     ("QuorateMessagesWaitLong", {"quorate_oldest_queued_age_seconds": level(90000)}, 15),
     ("QuorateMessagesDropped",
      {'quorate_publish_dropped_total{reason="queue_messages"}': "0x10 7x100"}, 12),
+    ("QuorateMessagesLost", {'quorate_publish_dropped_total{reason="refused"}': "0x10 1x100"}, 12),
+    ("QuorateDeniedMessagesDropped", {DENIED_DROPS: "0x10 500x100"}, 12),
+    ("QuorateQueueFilling", {backlog("fill_ratio", "connector_dead_letters"): level(0.81)}, 5),
+    ("QuorateQueueFullSoon", {backlog("full_in_seconds"): level(5 * 3600)}, 5),
+    ("QuorateQueueFull", {backlog("refusing"): "_x10 1x100"}, 12),
+    ("QuoratePublishesRefused", {refusals("queue_full"): "9x10 10x100"}, 12),
+    ("QuorateQueueKeepsOldPolicy", {backlog("old_policy", "connector"): level(1)}, 5),
+    ("QuorateQueueBudgetFullSoon", {BUDGET_FULL_IN: level(5 * 3600)}, 5),
     ("QuoratePublishersPaced", {"quorate_publish_paced_total": rising(60)}, 20),
     ("QuorateSubscriberEvicted", {"quorate_evictions_total": "2x10 3x100"}, 12),
     ("QuorateQueueBudgetHigh", {BUDGET_USED: level(8.5e7)}, 10),
@@ -171,8 +195,7 @@ FAULTS = (
      {'quorate_publish_dropped_total{reason="queue_budget"}': "40x10 90x100"}, 12),
     ("QuorateSessionsAbandoned",
      {"quorate_oldest_offline_session_age_seconds": level(31 * 86400)}, 65),
-    ("QuoratePublishesUnanswered",
-     {'quorate_publish_dropped_total{reason="no_quorum"}': rising(5)}, 10),
+    ("QuoratePublishesUnanswered", {refusals("no_quorum"): rising(5)}, 10),
     ("QuorateAcksSlowFast", observed("quorate_publish_ack_seconds", 0.5, qos="1"), 70),
     ("QuorateAcksSlow", observed("quorate_publish_ack_seconds", 0.5, 20, qos="1"), 75),
     ("QuorateLoginsFail", {'quorate_auth_total{result="refused"}': rising(600)}, 20),
@@ -319,6 +342,21 @@ class Rules(chart.ChartCase):
                 ("QuorateConnectorQueueFilling", {of_connector("queued_messages"): level(9e5)})):
             with self.subTest(alert=name):
                 self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 5)])[1])
+
+    def test_a_nearly_full_backlog_tells_its_time_however_long_that_is(self):
+        fault = {backlog("fill_ratio"): level(0.9), BUDGET_USED: level(9e7)}
+        self.assertEqual(set(re.findall(r'alertname="(\w+)"', self.promtool([scenario(fault)])[1])),
+                         {"QuorateQueueFilling", "QuorateQueueFullSoon", "QuorateQueueBudgetHigh",
+                          "QuorateQueueBudgetFullSoon"})
+
+    def test_a_steadily_denied_subscriber_is_quiet_but_a_steadily_denied_publisher_is_not(self):
+        code, out = self.promtool([scenario({DENIED_DROPS: rising(600)})])
+        self.assertEqual(code, 0, out)
+        for name, fault in (
+                ("QuorateDeniedMessagesDropped", {DENIED_DROPS: "0+60x85 9000+60x20"}),
+                ("QuorateClientsDenied", {refusals("denied"): rising(1)})):
+            out = self.promtool([scenario(fault)])[1]
+            self.assertEqual(re.findall(r'alertname="(\w+)"', out), [name])
 
     def test_a_file_that_stays_unusable_and_a_node_that_has_stopped_writing_fire(self):
         fault = {'quorate_security_file_stale{file="certificates"}': level(1),

@@ -60,7 +60,7 @@ def advised(names, facts):
 def all_advice_of_the_overview():
     source = re.sub(r'"\s+"', "", read("broker", "admin", "overview", "problems.cpp"))
     source = source.replace("--away-for {0}", "--away-for 30m")
-    subjects = {"connector": "CONNECTOR", "tenant": "TENANT"}
+    subjects = {"connector": "CONNECTOR", "tenant": "TENANT", "queue": "QUEUE"}
     return {each.replace("{0}", subjects.get(each.split()[1], "NODE"))
             for each in re.findall(r'`(quoratectl [^`"]+)`', source)}
 
@@ -102,7 +102,7 @@ class Operator:
         return " ".join(each["advice"] for each in problems)
 
     def placeholders(self, node, name):
-        """With a session, a tenant, a history, and a connector whose far side answers."""
+        """With a session, a tenant, a queue, a history, and a connector whose far side answers."""
         client = node.client()
         self.addCleanup(client.close)
         client.connect("pump", clean=False, props={"session_expiry": 3600})
@@ -115,8 +115,9 @@ class Operator:
                             "past": {"from": "past", "history": {"age": "1h", "bytes": "1MiB"}}}}))
         self.assertEqual(code, 0, errors)
         self.assertEqual(ctl(node, "tenant", "create", "acme")[0], 0)
+        self.assertEqual(ctl(node, "queue", "create", "jobs", "jobs/#")[0], 0)
         return {"NODE": name, "TOPIC": "plant", "CLIENT": "pump", "CONNECTOR": "hook",
-                "HISTORY": "past", "TENANT": "acme"}
+                "HISTORY": "past", "TENANT": "acme", "QUEUE": "jobs", "SIZE": "2GiB"}
 
 
 class Text(unittest.TestCase):

@@ -381,14 +381,6 @@ class ClusterJudge {
     bool any_serves_ = false;
 };
 
-bool is_filling(const v1::ConnectorPartition& partition) {
-    const auto above = [](uint64_t used, uint64_t limit) {
-        return limit != 0 && used > limit - limit / 5;
-    };
-    return above(partition.lag(), partition.queue_messages_max()) ||
-           above(partition.lag_bytes(), partition.queue_bytes_max());
-}
-
 }  // namespace
 
 void add_connector_problems(const v1::ConnectorShowReply& connector, v1::OverviewReply& out) {
@@ -444,8 +436,6 @@ void add_connector_problems(const v1::ConnectorShowReply& connector, v1::Overvie
             fmt::format("is {} minutes behind, with {} queued", sum.age_seconds() / 60,
                         count_text(sum.lag(), "message")));
     }
-    if (std::ranges::any_of(connector.partitions(), is_filling))
-        add(ProblemKind::ConnectorQueueFilling, "has a queue that is more than 80% full");
 }
 
 void make_overview(const OverviewInput& input, v1::OverviewReply& out) {

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/overview/certificate_problems.h"
+#include "broker/admin/overview/fill_forecast.h"
 #include "broker/admin/overview/problems.h"
 #include "proto/pem/validity.h"
 
@@ -53,10 +54,10 @@ class NodeJudge {
         }
         for (const NodeCondition::Budget& budget : node_.budgets) {
             const double used = percent_used(budget.used, budget.limit);
-            if (used <= kFillingPercent) continue;
+            if (!is_filling(used / 100, budget.full_in)) continue;
             add(ProblemKind::QueueBudgetHigh,
-                fmt::format("Queues use {:.0f}% of the {} budget of {}.", used, budget.name,
-                            node_.name));
+                fmt::format("Queues use {:.0f}% of the {} budget of {}{}.", used, budget.name,
+                            node_.name, forecast_clause(budget.full_in)));
         }
     }
 
@@ -156,6 +157,12 @@ class NodeJudge {
 
     void judge_events() {
         const EventCounts& recent = node_.recent;
+        add_event(ProblemKind::MessagesLost, "lost", recent.lost, "message",
+                  " because a queue had no room and no publisher could be refused");
+        add_event(ProblemKind::QueueBudgetRefuses, "refused", recent.budget_refusals, "message",
+                  " because a queue budget or a quota was exhausted");
+        add_event(ProblemKind::PublishesRefused, "refused", recent.queue_refusals, "message",
+                  " because a queue was full");
         add_event(ProblemKind::QueueBudgetDrops, "dropped", recent.budget_drops, "message",
                   " because a queue budget was exhausted");
         add_event(ProblemKind::MessagesDropped, "dropped", recent.queue_drops, "message",
@@ -199,9 +206,15 @@ EventCounts RecentEvents::recent(const EventCounts& totals) const {
     const auto rise = [&](uint64_t EventCounts::*count) {
         return totals.*count - std::min(totals.*count, before_window_.*count);
     };
-    return {rise(&EventCounts::queue_drops), rise(&EventCounts::budget_drops),
-            rise(&EventCounts::unanswered),  rise(&EventCounts::paced),
-            rise(&EventCounts::evictions),   rise(&EventCounts::failed_logins)};
+    return {rise(&EventCounts::queue_drops),
+            rise(&EventCounts::budget_drops),
+            rise(&EventCounts::unanswered),
+            rise(&EventCounts::paced),
+            rise(&EventCounts::evictions),
+            rise(&EventCounts::failed_logins),
+            rise(&EventCounts::queue_refusals),
+            rise(&EventCounts::budget_refusals),
+            rise(&EventCounts::lost)};
 }
 
 void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {

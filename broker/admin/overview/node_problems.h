@@ -26,6 +26,9 @@ struct EventCounts {
     uint64_t paced = 0;         // acknowledgements
     uint64_t evictions = 0;
     uint64_t failed_logins = 0;
+    uint64_t queue_refusals = 0;   // messages, at the limit of one queue or outbox
+    uint64_t budget_refusals = 0;  // messages, at a budget of the node or at a quota
+    uint64_t lost = 0;             // messages that a queue refused when nobody could be told
 };
 
 // Turns totals since the start into the counts of the last kWindow.
@@ -47,6 +50,7 @@ struct NodeCondition {
         std::string name;
         uint64_t used = 0;
         uint64_t limit = 0;  // 0: none
+        std::optional<std::chrono::seconds> full_in{};
     };
     struct Certificate {
         std::string use;

@@ -99,11 +99,42 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "raise their limits in mqtt.queue_rules."},
     {ProblemKind::QueueBudgetHigh, "queue_budget_high", kSeverityWarning, "QuorateQueueBudgetHigh",
      "Find the large queues with `quoratectl queue list` and purge them, or add disk space or "
-     "memory. Above 100%, messages are dropped."},
+     "memory. Above 100%, declared queues and connectors refuse messages, and sessions lose them."},
     {ProblemKind::QueueBudgetDrops, "queue_budget_drops", kSeverityCritical,
      "QuorateQueueBudgetDrops",
      "Find the large queues with `quoratectl queue list` and purge them, or add disk space or "
      "memory."},
+    {ProblemKind::QueueBudgetRefuses, "queue_budget_refuses", kSeverityCritical,
+     "QuoratePublishesRefused",
+     "Find the large queues with `quoratectl queue declared`, `quoratectl connector list` and "
+     "`quoratectl queue list`. Let them drain, or add disk space or memory, or raise the quota."},
+    {ProblemKind::PublishesRefused, "publishes_refused", kSeverityCritical,
+     "QuoratePublishesRefused",
+     "The publishers must send these messages again. The log of {0} names the queue "
+     "(event=messages_refused). Let it drain, or raise its limit."},
+    {ProblemKind::MessagesLost, "messages_lost", kSeverityCritical, "QuorateMessagesLost",
+     "Wills and events cannot be refused, and are lost once a full queue has used up its reserve "
+     "for them. Find it with `quoratectl queue declared` and `quoratectl connector list`, and let "
+     "it drain or raise its limit."},
+    {ProblemKind::QueueFilling, "queue_filling", kSeverityWarning, "QuorateQueueFilling",
+     "Start or add workers, or raise its limit with `quoratectl queue set {0} --max-bytes SIZE` or "
+     "--max-messages. By default, a full queue refuses its publishers."},
+    {ProblemKind::QueueFull, "queue_full", kSeverityCritical, "QuorateQueueFull",
+     "Its publishers are refused. Start or add workers, or raise its limit with "
+     "`quoratectl queue set {0} --max-bytes SIZE` or --max-messages."},
+    {ProblemKind::QueueDeadLettersFilling, "queue_dead_letters_filling", kSeverityWarning,
+     "QuorateQueueFilling",
+     "Repair the workers and run `quoratectl queue redrive {0}`, or delete the dead letters with "
+     "queue purge-dead. Once they are full, the queue refuses publishers or stops delivering."},
+    {ProblemKind::QueueDeadLettersFull, "queue_dead_letters_full", kSeverityCritical,
+     "QuorateQueueFull",
+     "The queue refuses publishers or stops delivering. Repair the workers and run "
+     "`quoratectl queue redrive {0}`, or delete the dead letters with queue purge-dead."},
+    {ProblemKind::QueueKeepsOldPolicy, "queue_keeps_old_policy", kSeverityCritical,
+     "QuorateQueueKeepsOldPolicy",
+     "Choose a policy. After `quoratectl queue set {0} --full pace` or --full reject, it refuses "
+     "publishers when it "
+     "is full, and loses nothing. With --full drop_oldest it drops its oldest messages instead."},
     {ProblemKind::OfflineSessionsQueueing, "offline_sessions_queueing", kSeverityWarning,
      "QuorateSessionsAbandoned",
      "`quoratectl queue list --away` lists the queues. `quoratectl session delete --away-for {0} "
@@ -189,7 +220,24 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::ConnectorQueueFilling, "connector_queue_filling", kSeverityWarning,
      "QuorateConnectorQueueFilling",
      "`quoratectl connector show {0}` gives its state. Repair the cause, or raise queue.bytes or "
-     "queue.messages in its definition."},
+     "queue.messages in its definition. By default, a full queue refuses its publishers."},
+    {ProblemKind::ConnectorQueueFull, "connector_queue_full", kSeverityCritical, "QuorateQueueFull",
+     "Its publishers are refused. `quoratectl connector show {0}` gives its state. Repair the "
+     "cause, or raise queue.bytes or queue.messages in its definition."},
+    {ProblemKind::ConnectorDeadLettersFilling, "connector_dead_letters_filling", kSeverityWarning,
+     "QuorateQueueFilling",
+     "`quoratectl connector dead-letters list {0}` gives the causes. Redrive or purge them. Once "
+     "they are full, the connector refuses publishers or stops delivering."},
+    {ProblemKind::ConnectorDeadLettersFull, "connector_dead_letters_full", kSeverityCritical,
+     "QuorateQueueFull",
+     "The connector refuses publishers or stops delivering. "
+     "`quoratectl connector dead-letters list {0}` gives the causes. Purge them, or raise "
+     "dead_letter_queue in its definition. A redrive needs room in its queue."},
+    {ProblemKind::ConnectorKeepsOldPolicy, "connector_keeps_old_policy", kSeverityCritical,
+     "QuorateQueueKeepsOldPolicy",
+     "Choose a policy: print the definition with `quoratectl connector show {0} --definition`, add "
+     "`full: reject` or `full: drop_oldest` below `queue`, and store it with connector put or "
+     "apply. With reject it refuses publishers when it is full, and loses nothing."},
 });
 
 constexpr bool problem_rows_follow_enum() {
@@ -199,7 +247,7 @@ constexpr bool problem_rows_follow_enum() {
     });
 }
 static_assert(problem_rows_follow_enum());
-static_assert(kProblemRows.back().kind == ProblemKind::ConnectorQueueFilling);
+static_assert(kProblemRows.back().kind == ProblemKind::ConnectorKeepsOldPolicy);
 
 const ProblemRow& problem_row(ProblemKind kind) {
     return kProblemRows.at(static_cast<std::size_t>(kind));

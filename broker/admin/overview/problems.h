@@ -42,6 +42,14 @@ enum class ProblemKind : uint8_t {
     SubscribersEvicted,
     QueueBudgetHigh,
     QueueBudgetDrops,
+    QueueBudgetRefuses,
+    PublishesRefused,
+    MessagesLost,
+    QueueFilling,
+    QueueFull,
+    QueueDeadLettersFilling,
+    QueueDeadLettersFull,
+    QueueKeepsOldPolicy,
     OfflineSessionsQueueing,
     LoginsFail,
     LoginsBlocked,
@@ -70,13 +78,18 @@ enum class ProblemKind : uint8_t {
     ConnectorWithdrawn,
     ConnectorBehind,
     ConnectorQueueFilling,
+    ConnectorQueueFull,
+    ConnectorDeadLettersFilling,
+    ConnectorDeadLettersFull,
+    ConnectorKeepsOldPolicy,
 };
 
 inline constexpr uint64_t kFillingFreeBytes = uint64_t{20} << 30U;  // with more, no disk is filling
 inline constexpr const char* kSeverityWarning = "warning";
 inline constexpr const char* kSeverityCritical = "critical";
 
-// `text` is one sentence. `subject` is the node, connector or duration in the advice's commands.
+// `text` is one sentence. `subject` is the node, queue, connector or duration in the advice's
+// commands.
 void describe_problem(ProblemKind kind, std::string text, std::string_view subject,
                       v1::Problem& out);
 // These replace advice that would be refused or useless: for a dead node that is being replaced or

@@ -87,6 +87,24 @@
           unit: "ops"
           legend: '{{reason}}'
           query: 'sum by (reason) (rate(quorate_publish_dropped_total{SELF}[$__rate_interval])) > 0'
+        - title: Refused by reason
+          about: "Messages that were not acknowledged. Their publishers can send them again."
+          unit: "ops"
+          legend: '{{reason}}'
+          query: 'sum by (reason) (rate(quorate_publish_refused_total{SELF}[$__rate_interval])) > 0'
+    - title: Declared queues and connectors
+      panels:
+        - title: Fullest backlogs
+          about: "Use of the closer limit, also by dead letters. By default, publishers are refused at 100 %."
+          unit: "percentunit"
+          alarm: 0.8
+          legend: '{{kind}} {{tenant}} {{name}}'
+          query: 'topk(10, max by (kind, tenant, name) (quorate_backlog_fill_ratio{SELF}))'
+        - title: Time until full
+          about: "At the present growth. A backlog that does not grow is not shown."
+          unit: "s"
+          legend: '{{kind}} {{tenant}} {{name}}'
+          query: 'bottomk(10, min by (kind, tenant, name) (quorate_backlog_full_in_seconds{SELF}))'
     - title: Queues
       panels:
         - title: Queued messages
@@ -141,13 +159,13 @@
     - title: Queue budgets
       panels:
         - title: Budget usage
-          about: "Above 100 % the largest queues are trimmed or their clients are evicted."
+          about: "Above 100 % the largest queues refuse messages or are trimmed, or their clients are evicted."
           unit: "percentunit"
           alarm: 0.8
           legend: '{{pod}} {{budget}}'
           query: 'quorate_queue_budget_used_bytes{SELF} / (quorate_queue_budget_limit_bytes{SELF} > 0)'
         - title: Dropped by a budget
-          about: "Messages dropped or refused because a node exceeded a queue budget."
+          about: "Messages dropped because a node exceeded a queue budget."
           unit: "ops"
           query: 'sum by (pod) (rate(quorate_publish_dropped_total{SELF,reason="queue_budget"}[$__rate_interval]))'
         - title: Oldest offline session

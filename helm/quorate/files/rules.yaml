@@ -393,12 +393,72 @@
     - alert: QuorateMessagesDropped
       expr: >-
         sum by (CLUSTER, reason)
-        (increase(quorate_publish_dropped_total{SELF,reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
+        (increase(quorate_publish_dropped_total{SELF,reason=~"queue_messages|queue_bytes"}[10m]))
         > 0
       labels: {severity: warning}
       annotations:
         summary: "{{ $value | humanize }} queued messages were dropped: {{ $labels.reason }}"
         description: "A queue reached its limit. Its session is offline, was evicted, or has a policy other than pace."
+    - alert: QuorateMessagesLost
+      expr: >-
+        sum by (CLUSTER) (increase(quorate_publish_dropped_total{SELF,reason="refused"}[10m])) > 0
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $value | humanize }} messages were lost at a queue that refuses"
+        description: "Wills and events have no publisher to refuse, and a full queue has used up its reserve for them."
+    # A subscriber that is denied a part of its filter causes drops all the time, as intended. So
+    # this fires only above three times the rate of the hour before.
+    - alert: QuorateDeniedMessagesDropped
+      expr: >-
+        sum by (CLUSTER) (increase(quorate_publish_dropped_total{SELF,reason="denied"}[10m])) > 0
+        unless sum by (CLUSTER) (rate(quorate_publish_dropped_total{SELF,reason="denied"}[10m])) <= 3
+        * sum by (CLUSTER) (rate(quorate_publish_dropped_total{SELF,reason="denied"}[1h] offset 10m))
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $value | humanize }} messages were dropped because a right was withdrawn"
+        description: "That is more than usual. Check the last change of the ACL, the tokens or the auth hook."
+    - alert: QuorateQueueFilling
+      expr: >-
+        max by (CLUSTER, kind, tenant, name) (quorate_backlog_fill_ratio{SELF,kind!="connector"}) > 0.8
+      for: 2m
+      labels: {severity: warning}
+      annotations:
+        summary: "The backlog of {{ $labels.name }} ({{ $labels.kind }}) is {{ $value | humanizePercentage }} full"
+        description: "By default, its publishers are refused at the limit."
+    # The node makes the forecast, and has none for a backlog that does not grow.
+    - alert: QuorateQueueFullSoon
+      expr: >-
+        min by (CLUSTER, kind, tenant, name) (quorate_backlog_full_in_seconds{SELF} < 6 * 3600 and
+        quorate_backlog_fill_ratio{SELF} > 0.25 or quorate_backlog_full_in_seconds{SELF} and
+        quorate_backlog_fill_ratio{SELF} > 0.8)
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: "The backlog of {{ $labels.name }} ({{ $labels.kind }}) will be full in {{ $value | humanizeDuration }}"
+        description: "That is at its present growth. By default, its publishers are refused from then on."
+    - alert: QuorateQueueFull
+      expr: >-
+        max by (CLUSTER, kind, tenant, name) (quorate_backlog_refusing{SELF})
+      labels: {severity: critical}
+      annotations:
+        summary: "The backlog of {{ $labels.name }} ({{ $labels.kind }}) takes no more messages"
+        description: "Its publishers are refused, or its reader waits for room among the dead letters. Nothing is dropped."
+    - alert: QuoratePublishesRefused
+      expr: >-
+        sum by (CLUSTER, reason)
+        (increase(quorate_publish_refused_total{SELF,reason=~"queue_full|queue_budget|dead_letters_full|outbox_full"}[5m]))
+        > 0
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $value | humanize }} publishes were refused for lack of room: {{ $labels.reason }}"
+        description: "They were not acknowledged, and the publishers must send them again."
+    - alert: QuorateQueueKeepsOldPolicy
+      expr: >-
+        max by (CLUSTER, kind, tenant, name) (quorate_backlog_old_policy{SELF})
+      labels: {severity: critical}
+      annotations:
+        summary: "The backlog of {{ $labels.name }} ({{ $labels.kind }}) still drops messages when it is full"
+        description: "It was over half full at the upgrade, and keeps its earlier policy until you choose one."
     - alert: QuoratePublishersPaced
       expr: >-
         sum by (CLUSTER) (rate(quorate_publish_paced_total{SELF}[5m])) > 0
@@ -421,14 +481,24 @@
       labels: {severity: warning}
       annotations:
         summary: "Queues use {{ $value | humanizePercentage }} of the {{ $labels.budget }} budget of {{ NODE }}"
-        description: "Above the budget the largest queues are trimmed or their clients are evicted."
+        description: "Above the budget, the largest queues refuse messages or are trimmed, or their clients are evicted."
+    - alert: QuorateQueueBudgetFullSoon
+      expr: >-
+        quorate_queue_budget_full_in_seconds{SELF} < 6 * 3600 and quorate_queue_budget_used_bytes{SELF}
+        > 0.25 * quorate_queue_budget_limit_bytes{SELF} or quorate_queue_budget_full_in_seconds{SELF}
+        and quorate_queue_budget_used_bytes{SELF} > 0.8 * quorate_queue_budget_limit_bytes{SELF}
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: "The {{ $labels.budget }} budget of {{ NODE }} will be used up in {{ $value | humanizeDuration }}"
+        description: "That is at the present growth of the queues. Declared queues and connectors then refuse their publishers."
     - alert: QuorateQueueBudgetDrops
       expr: >-
         sum by (CLUSTER) (increase(quorate_publish_dropped_total{SELF,reason="queue_budget"}[10m]))
         > 0
       labels: {severity: critical}
       annotations:
-        summary: "{{ $value | humanize }} messages were dropped or refused because a queue budget was exceeded"
+        summary: "{{ $value | humanize }} messages were dropped because a queue budget was exceeded"
         description: "A node has no space for its queues, even if each is within its own limit."
     - alert: QuorateSessionsAbandoned
       expr: >-
@@ -441,7 +511,7 @@
     - alert: QuoratePublishesUnanswered
       expr: >-
         sum by (CLUSTER, reason)
-        (increase(quorate_publish_dropped_total{SELF,reason=~"no_quorum|publish_timeout"}[5m])) > 0
+        (increase(quorate_publish_refused_total{SELF,reason=~"no_quorum|publish_timeout"}[5m])) > 0
       for: 2m
       labels: {severity: critical}
       annotations:
@@ -506,7 +576,7 @@
     - alert: QuorateClientsDenied
       expr: >-
         sum by (CLUSTER) (rate(quorate_acl_total{SELF,action=~"publish|subscribe",result="denied"}[5m]))
-        > 1
+        > 1 or sum by (CLUSTER) (rate(quorate_publish_refused_total{SELF,reason="denied"}[5m])) > 0
       for: 15m
       labels: {severity: warning}
       annotations:
@@ -660,14 +730,14 @@
       labels: {severity: warning}
       annotations:
         summary: "The queue of connector {{ $labels.connector }} is {{ $value | humanizePercentage }} full"
-        description: "At its limit it drops or refuses messages."
+        description: "At its limit it refuses its publishers, or drops messages if its policy says so."
     - alert: QuorateConnectorQueueDrops
       expr: >-
         sum by (CLUSTER, connector) (increase(quorate_connector_queue_dropped_total{SELF}[10m])) > 0
       labels: {severity: critical}
       annotations:
-        summary: "The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize }} messages"
-        description: "They will not reach the remote system."
+        summary: "The full queue of connector {{ $labels.connector }} dropped {{ $value | humanize }} messages"
+        description: "Its policy drops messages, so they will not reach the remote system."
     - alert: QuorateConnectorDrops
       expr: >-
         sum by (CLUSTER, connector) (increase(quorate_connector_dropped_total{SELF}[10m])) > 0
@@ -689,7 +759,7 @@
       labels: {severity: critical}
       annotations:
         summary: "Connector {{ $labels.connector }} dropped {{ $value | humanize }} dead letters"
-        description: "Its dead-letter queue is full, or a node's queue budget is exceeded. They cannot be redriven any more."
+        description: "Its policy drops, and its dead-letter queue is full or a queue budget is exceeded. They cannot be redriven any more."
     - alert: QuorateConnectorSessionLost
       expr: >-
         sum by (CLUSTER, connector)

@@ -475,6 +475,18 @@ TEST_CASE("a node reports each of its own problems from its threshold on", "[ove
     CHECK(problem_after([](auto& node) { node.recent.queue_drops = 1; }) ==
           "messages_dropped: n2 dropped 1 message in the last 5 minutes because a queue was full.");
     CHECK(problem_after([](auto& node) { node.recent.budget_drops = 1; }).starts_with("queue_b"));
+    CHECK(problem_after([](auto& node) {
+              node.budgets[0] = {"disk", 30, 100, 25min};
+          }) ==
+          "queue_budget_high: Queues use 30% of the disk budget of n2; at the present growth, the "
+          "room lasts about 25 minutes.");
+    CHECK(problem_after([](auto& node) { node.recent.lost = 1; }).starts_with("messages_lost"));
+    CHECK(
+        problem_after([](auto& node) { node.recent.queue_refusals = 2; }) ==
+        "publishes_refused: n2 refused 2 messages in the last 5 minutes because a queue was full.");
+    CHECK(problem_after([](auto& node) {
+              node.recent.budget_refusals = 1;
+          }).starts_with("queue_budget_refuses"));
     CHECK(problem_after([](auto& node) { node.recent.unanswered = 1; }).starts_with("publishes"));
     CHECK(problem_after([](auto& node) { node.recent.paced = 1; }).starts_with("publishers"));
     CHECK(problem_after([](auto& node) { node.recent.evictions = 1; }).starts_with("subscrib"));
@@ -514,9 +526,7 @@ TEST_CASE("connectors that are stopped, retrying or behind are problems", "[over
     CHECK(codes_in("retrying") == Codes{"connector_retrying"});
     CHECK(codes_in("connecting") == Codes{"connector_retrying"});
     view.mutable_connector()->set_age_seconds(1801);
-    view.add_partitions()->set_queue_messages_max(100);
-    view.mutable_partitions(0)->set_lag(81);
-    CHECK(codes_in("running") == Codes{"connector_behind", "connector_queue_filling"});
+    CHECK(codes_in("running") == Codes{"connector_behind"});
     CHECK(codes_in("removing").empty());
 }
 
