@@ -18,4 +18,4 @@ target_sources(quorate_ctl PRIVATE
     commands/apply.cpp commands/rebalance.cpp desired_state.cpp
     staged_apply.cpp user_import.cpp
     apply_directory.cpp user_removal.cpp commands/tenant.cpp tenant_file.cpp tenant_plan.cpp
-    tenant_scope.cpp commands/waiting.cpp queue_file.cpp)
+    tenant_scope.cpp commands/waiting.cpp queue_file.cpp commands/upgrade.cpp upgrade_checks.cpp)

@@ -139,8 +139,8 @@ void add_commands(CommandTable& table, Typed& typed) {
                            add_listener_commands,  add_cert_commands,    add_tenant_commands,
                            add_user_commands,      add_acl_commands,     add_apply_command,
                            add_backup_commands,    add_audit_commands,   add_check_commands,
-                           add_context_commands,   add_token_commands,   add_api_commands,
-                           add_publish_commands})
+                           add_upgrade_commands,   add_context_commands, add_token_commands,
+                           add_api_commands,       add_publish_commands})
         add(table);
     add_tenant_flags(table);
     table.add(

@@ -26,7 +26,7 @@ enum class ExitCode : uint8_t {
     Unavailable = 5,
     Conflict = 6,
     Partial = 7,  // some node did not answer
-    Drift = 8,    // `apply --dry-run --exit-code` has found differences
+    Drift = 8,    // `apply --dry-run --exit-code` or `upgrade check` has found something
 };
 
 struct Refusal {

@@ -4,7 +4,8 @@
 Checks that no acknowledged message is lost or reordered and that no QoS 2 message is repeated,
 also for subscribers that stay connected while the feature level rises. A spread group with a
 backlog, client events, a rule and a history run throughout. On the way one node goes back to the
-old release, and one holds the level. Last, a new node joins a cluster of the old release.
+old release, and one holds the level. Last, a new node joins a cluster of the old release, and
+`quoratectl upgrade check` examines a node of the old release.
 Exit code: 0 if all of this holds, 1 if not, 2 for wrong usage.
 """
 
@@ -23,6 +24,7 @@ from lib.fixture_state import ask
 from lib.nodes import Node, Nodes
 from lib.presence import EVENTS_ON, Monitor
 from lib.shared_group import Group
+from lib.upgrade_check import check_findings
 from lib.wait import NotInTime, let_pass, wait_until
 from lib.workload.driver import Workload
 from lib.workload.readers import MqttReader
@@ -210,6 +212,22 @@ def join_old_cluster(old: str, new: str) -> None:
         nodes.stop()
 
 
+def check_old_node(old: str, ctl: str) -> None:
+    """Only the old release stores `cross_tenant: true` at its level, and lets this node serve."""
+    nodes = Nodes(1)
+    node = nodes[0]
+    node.binary = old
+    try:
+        nodes.start()
+        node.terminate()
+        node.options["cluster.bootstrap_expect"] = 3
+        nodes.await_ready([node.launch()])
+        check_findings(ctl, node, [{"allow": "all", "user": "audit", "cross_tenant": True}],
+                       {("cross_tenant_true", "acl rules"), ("lone_node", "node n1")})
+    finally:
+        nodes.stop()
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", metavar="OLD_BIN_DIR", type=Path, help="folder with the old quorate")
@@ -228,6 +246,7 @@ def main() -> int:
         problems = upgrade.run(chosen.seconds, chosen.backlog)
         if not problems:
             join_old_cluster(upgrade.old, upgrade.new)
+            check_old_node(upgrade.old, upgrade.ctl)
     except AssertionError as failure:
         problems = [str(failure)]
     finally:

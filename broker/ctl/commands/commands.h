@@ -42,6 +42,7 @@ void add_apply_command(CommandTable& table);
 void add_backup_commands(CommandTable& table);
 void add_audit_commands(CommandTable& table);
 void add_check_commands(CommandTable& table);
+void add_upgrade_commands(CommandTable& table);
 void add_context_commands(CommandTable& table);
 void add_token_commands(CommandTable& table);
 void add_api_commands(CommandTable& table);

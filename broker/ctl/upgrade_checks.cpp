@@ -1,0 +1,341 @@
+#include "broker/ctl/upgrade_checks.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+#include <yaml-cpp/yaml.h>
+
+#include "broker/config/units.h"
+#include "broker/config/yaml_document.h"
+#include "broker/ctl/queue_file.h"
+#include "broker/ctl/text.h"
+#include "cluster/meta/features.h"
+#include "proto/base/ascii.h"
+
+namespace quorate::ctl {
+namespace {
+
+using Severity = UpgradeFinding::Severity;
+
+// Collects the findings of one check.
+struct UpgradeReport {
+    const char* code;
+    Severity severity;
+    std::vector<UpgradeFinding>& findings;
+
+    void add(std::string subject, std::string text, std::string advice) const {
+        findings.push_back(
+            {severity, code, std::move(subject), std::move(text), std::move(advice)});
+    }
+};
+
+// Returns a null node if `map` is no map or lacks the key.
+YAML::Node yaml_child(const YAML::Node& map, const std::string& key) {
+    return map.IsMap() && map[key] ? map[key] : YAML::Node();
+}
+
+YAML::Node yaml_root(const std::string& text) {
+    const Result<YAML::Node> root = broker::read_yaml({text, ""});
+    return root ? *root : YAML::Node();
+}
+
+YAML::Node definition_of(const v1::ConnectorShowReply& shown) {
+    return yaml_child(yaml_child(yaml_root(shown.definition()), "connectors"),
+                      shown.connector().name());
+}
+
+uint64_t percent_of(uint64_t used, uint64_t limit) {
+    return limit == 0 ? 0 : 100 * used / limit;
+}
+
+// How much of two limits a backlog uses.
+struct BacklogUse {
+    uint64_t messages = 0;
+    uint64_t messages_max = 0;
+    uint64_t bytes = 0;
+    uint64_t bytes_max = 0;
+
+    [[nodiscard]] bool over_half() const {
+        return messages > messages_max / 2 || bytes > bytes_max / 2;
+    }
+    [[nodiscard]] uint64_t percent() const {
+        return std::max(percent_of(messages, messages_max), percent_of(bytes, bytes_max));
+    }
+};
+
+BacklogUse use_of(const v1::DeclaredQueue& queue) {
+    return {queue.queued(), queue.settings().max_messages(), queue.queued_bytes(),
+            queue.settings().max_bytes()};
+}
+
+// Returns that of the fullest partition.
+BacklogUse use_of(const v1::ConnectorShowReply& shown) {
+    BacklogUse most;
+    for (const v1::ConnectorPartition& each : shown.partitions()) {
+        const BacklogUse use{each.lag(), each.queue_messages_max(), each.lag_bytes(),
+                             each.queue_bytes_max()};
+        if (use.over_half() > most.over_half() || use.percent() > most.percent()) most = use;
+    }
+    return most;
+}
+
+std::string queue_arguments(const v1::DeclaredQueue& queue) {
+    return queue.tenant().empty() ? queue.name() : queue.name() + " --tenant " + queue.tenant();
+}
+
+// It is empty if the definition names none.
+std::string named_policy(const v1::ConnectorShowReply& shown) {
+    return yaml_child(yaml_child(definition_of(shown), "queue"), "full").Scalar();
+}
+
+// A history has no queue, and a connector that only receives has nothing in its queue.
+bool has_default_policy(const v1::ConnectorShowReply& shown) {
+    const YAML::Node definition = definition_of(shown);
+    const auto has = [&definition](const char* key) {
+        return !yaml_child(definition, key).IsNull();
+    };
+    return !has("history") && (has("from") || has("out") || shown.connector().gateway()) &&
+           named_policy(shown).empty();
+}
+
+std::string how_to_set_full(const std::string& name, const char* policies) {
+    return fmt::format(
+        "add {} below `queue` in `quoratectl connector show {} --definition`, and put it again.",
+        policies, name);
+}
+
+void find_refusing(const UpgradeFacts& facts, const UpgradeReport& out) {
+    for (const v1::DeclaredQueue& queue : facts.queues.queues()) {
+        if (queue.settings().full() != "pace" || use_of(queue).over_half()) continue;
+        out.add("queue " + queue_title(queue),
+                "When it is full and has no worker, it will refuse publishers instead of dropping "
+                "its oldest messages.",
+                fmt::format("If a loss is better than a refusal, run `quoratectl queue set {} "
+                            "--full drop_oldest`.",
+                            queue_arguments(queue)));
+    }
+    for (const v1::ConnectorShowReply& shown : facts.connectors) {
+        if (!has_default_policy(shown) || use_of(shown).over_half()) continue;
+        const std::string& name = shown.connector().name();
+        out.add(
+            "connector " + name,
+            "When its queue is full, it will refuse publishers instead of dropping messages.",
+            "If a loss is better than a refusal, " + how_to_set_full(name, "`full: drop_oldest`"));
+    }
+}
+
+void find_old_policies(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto text = [](const BacklogUse& use) {
+        return fmt::format(
+            "It is {}% full. A queue that is over half full at the upgrade goes on dropping at its "
+            "limit, and is critical in the overview until you choose a policy.",
+            use.percent());
+    };
+    for (const v1::DeclaredQueue& queue : facts.queues.queues()) {
+        if (queue.settings().full() != "pace" || !use_of(queue).over_half()) continue;
+        out.add("queue " + queue_title(queue), text(use_of(queue)),
+                fmt::format("Let it drain, raise its limit, or choose now with `quoratectl queue "
+                            "set {} --full reject` or --full drop_oldest.",
+                            queue_arguments(queue)));
+    }
+    for (const v1::ConnectorShowReply& shown : facts.connectors) {
+        if (!has_default_policy(shown) || !use_of(shown).over_half()) continue;
+        const std::string& name = shown.connector().name();
+        out.add("connector " + name, text(use_of(shown)),
+                "Let it drain, raise its limit, or choose now: " +
+                    how_to_set_full(name, "`full: reject` or `full: drop_oldest`"));
+    }
+}
+
+void find_default_counts(const UpgradeFacts& facts, const UpgradeReport& out) {
+    for (const v1::DeclaredQueue& queue : facts.queues.queues()) {
+        const v1::QueueSettings& set = queue.settings();
+        if (set.max_messages() != kQueueMessagesDefault || set.max_bytes() <= kQueueBytesDefault)
+            continue;
+        out.add("queue " + queue_title(queue),
+                fmt::format("It keeps the default limit of 1,000,000 messages, which small "
+                            "messages reach long before its {}.",
+                            human_bytes(set.max_bytes())),
+                fmt::format("To let the size decide, run `quoratectl queue set {} --max-messages "
+                            "{}`.",
+                            queue_arguments(queue), kQueueMessagesMax));
+    }
+}
+
+// Returns the use of the limits that the dead letters will have.
+BacklogUse letter_use_of(const v1::ConnectorShowReply& shown) {
+    constexpr uint64_t kLetterBytesMin = uint64_t{64} << 20U;
+    BacklogUse use{shown.connector().dead_letters_kept(), 0,
+                   shown.connector().dead_letters_kept_bytes(), 0};
+    for (const v1::ConnectorPartition& each : shown.partitions()) {
+        use.messages_max += kQueueMessagesMax;
+        use.bytes_max += each.queue_bytes_max();
+    }
+    use.bytes_max = std::max(use.bytes_max, kLetterBytesMin);
+    const YAML::Node own = yaml_child(definition_of(shown), "dead_letter_queue");
+    if (const auto count = broker::parse_integer(yaml_child(own, "messages").Scalar()))
+        use.messages_max = *count;
+    if (const auto size = broker::parse_size(yaml_child(own, "bytes").Scalar()))
+        use.bytes_max = size->value;
+    return use;
+}
+
+// Under a policy that drops messages, the dead letters go on dropping too.
+void find_dead_letters(const UpgradeFacts& facts, const UpgradeReport& out) {
+    for (const v1::DeclaredQueue& queue : facts.queues.queues()) {
+        BacklogUse use = use_of(queue);
+        const auto group = facts.groups.find(queue.dead_letter_group());
+        use.messages = queue.dead_letters();
+        use.bytes = group != facts.groups.end() ? group->second.queued_bytes() : 0;
+        if (!use.over_half() || queue.settings().full().starts_with("drop")) continue;
+        out.add("queue " + queue_title(queue),
+                fmt::format("Its dead letters use {}% of their limit. If they are over half full "
+                            "at the upgrade, they go on dropping their oldest, and are critical in "
+                            "the overview until you choose a policy.",
+                            use.percent()),
+                fmt::format("Run `quoratectl queue redrive {0}` or `quoratectl queue purge-dead "
+                            "{0}`, or raise the queue's limit.",
+                            queue_arguments(queue)));
+    }
+    for (const v1::ConnectorShowReply& shown : facts.connectors) {
+        const BacklogUse use = letter_use_of(shown);
+        if (!use.over_half() || named_policy(shown).starts_with("drop")) continue;
+        out.add("connector " + shown.connector().name(),
+                fmt::format("Its dead letters use {}% of their limit. At that limit it will refuse "
+                            "publishers or stop delivering, instead of dropping the oldest dead "
+                            "letters.",
+                            use.percent()),
+                fmt::format("Run `quoratectl connector dead-letters redrive {0}` or `quoratectl "
+                            "connector dead-letters purge {0}`, or raise `dead_letter_queue` in "
+                            "its definition.",
+                            shown.connector().name()));
+    }
+}
+
+bool has_option(const UpgradeFacts& facts, std::string_view option, const auto& fits) {
+    return std::ranges::any_of(facts.options.options(), [&](const v1::Option& each) {
+        return each.option() == option && fits(each.value());
+    });
+}
+
+// A release that defaults to `ignore` does not tell whether its configuration names that value.
+bool may_begin_to_disconnect(const UpgradeFacts& facts) {
+    return facts.options.options().empty() ||
+           has_option(facts, "auth.deny_action",
+                      [](const std::string& value) { return !value.contains("disconnect"); });
+}
+
+constexpr const char* kKeepAcknowledging =
+    "or set auth.deny_action: ignore in the configuration to go on acknowledging and dropping such "
+    "messages. A mosquitto.conf does that by itself.";
+
+void find_denied_publishers(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (!may_begin_to_disconnect(facts)) return;
+    for (const v1::DeniedClient& client : facts.overview.denied_clients()) {
+        const auto protocol = facts.protocols.find(client.client_id());
+        const bool known = protocol != facts.protocols.end();
+        if (client.refusals().publishes() == 0 || (known && !protocol->second.starts_with('3')))
+            continue;
+        out.add("client " + client.client_id(),
+                fmt::format("The ACL has denied it {}; the last denied topic is {}. {}, it will be "
+                            "disconnected for each one at QoS 1 or 2, and may reconnect in a loop.",
+                            counted(client.refusals().publishes(), "message"),
+                            client.refusals().last_topic(),
+                            known ? "Since it uses MQTT 3" : "If it uses MQTT 3"),
+                fmt::format("Correct the rules or the client, {}", kKeepAcknowledging));
+    }
+}
+
+uint64_t sum_of_samples(const v1::MetricListReply& reply, std::string_view labels) {
+    double sum = 0;
+    for (const v1::Sample& each : reply.samples())
+        sum += each.metric().contains(labels) && each.value() > 0 ? each.value() : 0;
+    return static_cast<uint64_t>(sum);
+}
+
+// The overview names only ten clients of the last five minutes, and none for content rules.
+void find_refused_publishes(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto add = [&out](const char* subject, uint64_t count, const char* event) {
+        if (count == 0) return;
+        out.add(subject,
+                fmt::format("They have refused {} since the nodes started. An MQTT 3 client will "
+                            "be disconnected for such a message at QoS 1 or 2.",
+                            counted(count, "message")),
+                fmt::format("The log names the clients (event={}). Correct the rules or the "
+                            "clients, {}",
+                            event, kKeepAcknowledging));
+    };
+    if (may_begin_to_disconnect(facts))
+        add("access rules", sum_of_samples(facts.denials, R"(action="publish",result="denied")"),
+            "client_access_denied");
+    add("content rules", sum_of_samples(facts.content_refusals, ""), "content_rule_violated");
+}
+
+void find_cross_tenant_flags(const UpgradeFacts& facts, const UpgradeReport& out) {
+    for (const auto& [name, text] : facts.acl_lists) {
+        const YAML::Node rules = yaml_child(yaml_root(text), "rules");
+        if (!rules.IsSequence()) continue;
+        for (const YAML::Node& rule : rules) {
+            if (lower_case(yaml_child(rule, "cross_tenant").Scalar()) != "true") continue;
+            out.add("acl " + name,
+                    fmt::format("The rule on line {} has cross_tenant: true. That grants nothing "
+                                "now, and will grant the topics of every tenant.",
+                                rule.Mark().line + 1),
+                    fmt::format("In `quoratectl acl get {}`, write \"*\" if that is meant, [true] "
+                                "for a tenant of that name, or remove the key. Then put the list "
+                                "again. Check the files of auth.acl too, which this command cannot "
+                                "read.",
+                                name));
+        }
+    }
+}
+
+void find_lone_node(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto expects_peers = [](const std::string& value) {
+        return broker::parse_integer(value).value_or(1) > 1;
+    };
+    if (facts.nodes.nodes_size() != 1 ||
+        !has_option(facts, "cluster.bootstrap_expect", expects_peers))
+        return;
+    out.add("node " + facts.nodes.nodes(0).name(),
+            "It has never had a peer, and its cluster.bootstrap_expect is above 1, so it will "
+            "serve no client.",
+            "Set cluster.bootstrap_expect to 1 if it is meant to be alone. Otherwise let it reach "
+            "its peers first.");
+}
+
+struct UpgradeCheck {
+    const char* code;
+    Severity severity;
+    cluster::Feature release;  // A cluster that has this feature runs the release of the change.
+    void (*find)(const UpgradeFacts&, const UpgradeReport&);
+};
+
+// docs/quoratectl.md lists the codes.
+constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
+    {"lone_node", Severity::Action, cluster::Feature::KeptMessages, find_lone_node},
+    {"cross_tenant_true", Severity::Action, cluster::Feature::CrossTenantTrue,
+     find_cross_tenant_flags},
+    {"publisher_denied", Severity::Action, cluster::Feature::KeptMessages, find_denied_publishers},
+    {"keeps_old_policy", Severity::Action, cluster::Feature::KeptMessages, find_old_policies},
+    {"dead_letters_filling", Severity::Action, cluster::Feature::KeptMessages, find_dead_letters},
+    {"will_refuse", Severity::Notice, cluster::Feature::KeptMessages, find_refusing},
+    {"default_count", Severity::Notice, cluster::Feature::KeptMessages, find_default_counts},
+    {"publishes_refused", Severity::Notice, cluster::Feature::KeptMessages, find_refused_publishes},
+});
+
+}  // namespace
+
+std::vector<UpgradeFinding> upgrade_findings(const UpgradeFacts& facts) {
+    std::vector<UpgradeFinding> findings;
+    for (const UpgradeCheck& check : kUpgradeChecks) {
+        if (!cluster::allows(facts.status.feature_level(), check.release))
+            check.find(facts, {check.code, check.severity, findings});
+    }
+    std::ranges::stable_sort(findings, {}, &UpgradeFinding::severity);
+    return findings;
+}
+
+}  // namespace quorate::ctl

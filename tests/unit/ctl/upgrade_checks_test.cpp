@@ -1,0 +1,131 @@
+#include "broker/ctl/upgrade_checks.h"
+
+#include "tests/unit/catch.h"
+
+namespace quorate::ctl {
+namespace upgrade_checks_test {
+
+using Lines = std::vector<std::string>;
+
+// A cluster of 0.6.0.
+struct OldCluster : UpgradeFacts {
+    OldCluster() { status.set_feature_level(17); }
+
+    [[nodiscard]] Lines found() const {
+        Lines out;
+        for (const UpgradeFinding& each : upgrade_findings(*this))
+            out.push_back(each.code + " " + each.subject);
+        return out;
+    }
+    v1::Option& option(const char* name, const char* value) {
+        v1::Option& added = *options.add_options();
+        added.set_option(name);
+        added.set_value(value);
+        return added;
+    }
+    v1::ConnectorShowReply& connector(const std::string& name, const std::string& keys) {
+        v1::ConnectorShowReply& shown = connectors.emplace_back();
+        shown.mutable_connector()->set_name(name);
+        shown.mutable_connector()->set_lag_known(true);
+        shown.set_definition("connectors: {" + name + ": {" + keys + "}}");
+        for (int number = 0; number < 2; ++number) {
+            shown.add_partitions()->set_queue_messages_max(100);
+            shown.mutable_partitions(number)->set_queue_bytes_max(1000);
+        }
+        return shown;
+    }
+};
+
+TEST_CASE("a declared queue keeps its policy only if it is over half full", "[ctl]") {
+    OldCluster old;
+    v1::DeclaredQueue& queue = *old.queues.add_queues();
+    queue.set_name("jobs");
+    queue.set_tenant("acme");
+    queue.set_dead_letter_group("dead");
+    queue.mutable_settings()->set_full("pace");
+    queue.mutable_settings()->set_max_messages(100);
+    queue.mutable_settings()->set_max_bytes(1000);
+    queue.set_queued(50);
+    queue.set_queued_bytes(500);
+    CHECK(old.found() == Lines{"will_refuse queue acme/jobs"});
+    queue.set_queued_bytes(501);
+    CHECK(old.found() == Lines{"keeps_old_policy queue acme/jobs"});
+    CHECK(upgrade_findings(old)[0].advice.contains("queue set jobs --tenant acme --full reject"));
+    queue.mutable_settings()->set_full("drop_oldest");
+    old.groups["dead"].set_queued_bytes(501);
+    CHECK(old.found().empty());
+    queue.mutable_settings()->set_full("reject");
+    CHECK(old.found() == Lines{"dead_letters_filling queue acme/jobs"});
+    old.status.set_feature_level(18);
+    CHECK(old.found().empty());
+}
+
+TEST_CASE("a connector is affected if it queues and names no policy", "[ctl]") {
+    OldCluster old;
+    old.connector("sink", "from: a, queue: {bytes: 1GiB}");
+    old.connector("named", "from: a, queue: {full: drop_oldest}")
+        .mutable_partitions(0)
+        ->set_lag(99);
+    old.connector("past", "from: a, history: {age: 1h}");
+    old.connector("inbound", "in: [a]");
+    old.connector("behind", "out: [a]").mutable_partitions(1)->set_lag(51);
+    CHECK(old.found() == Lines{"keeps_old_policy connector behind", "will_refuse connector sink"});
+}
+
+TEST_CASE("a connector's dead letters are judged by the limits that they will have", "[ctl]") {
+    OldCluster old;
+    v1::ConnectorShowReply& shown = old.connector("plain", "");
+    const Lines filling{"dead_letters_filling connector plain"};
+    shown.mutable_connector()->set_dead_letters_kept(100'000);
+    shown.mutable_connector()->set_dead_letters_kept_bytes(32U << 20U);
+    CHECK(old.found().empty());
+    shown.mutable_connector()->set_dead_letters_kept_bytes(33U << 20U);
+    CHECK(old.found() == filling);
+    shown.mutable_partitions(0)->set_queue_bytes_max(1U << 30U);
+    CHECK(old.found().empty());
+    shown.set_definition("connectors: {plain: {dead_letter_queue: {bytes: 40MiB}}}");
+    CHECK(old.found() == filling);
+    shown.set_definition(
+        "connectors: {plain: {dead_letter_queue: {bytes: 40MiB}, queue: {full: drop_oldest}}}");
+    CHECK(old.found().empty());
+}
+
+TEST_CASE("cross_tenant is found where it is a flag, and not where it is a name", "[ctl]") {
+    OldCluster old;
+    old.acl_lists["flag"] = "rules:\n- {allow: all}\n- {allow: all, cross_tenant: 'True'}\n";
+    old.acl_lists["names"] = "rules: [{cross_tenant: [true]}, {cross_tenant: '*'}, 5]";
+    old.acl_lists["broken"] = "rules: [";
+    CHECK(old.found() == Lines{"cross_tenant_true acl flag"});
+    CHECK(upgrade_findings(old)[0].text.contains("line 3"));
+}
+
+TEST_CASE("a node that expects peers is found only while it is alone", "[ctl]") {
+    OldCluster old;
+    old.nodes.add_nodes()->set_name("n1");
+    v1::Option& expect = old.option("cluster.bootstrap_expect", "1");
+    CHECK(old.found().empty());
+    expect.set_value("3");
+    CHECK(old.found() == Lines{"lone_node node n1"});
+    old.nodes.add_nodes()->set_state("gone");
+    CHECK(old.found().empty());
+}
+
+TEST_CASE("denied publishers are found unless they use MQTT 5 or are disconnected now", "[ctl]") {
+    OldCluster old;
+    for (const char* name : {"old", "new", "away"}) {
+        v1::DeniedClient& client = *old.overview.add_denied_clients();
+        client.set_client_id(name);
+        client.mutable_refusals()->set_publishes(1);
+    }
+    old.overview.add_denied_clients()->mutable_refusals()->set_subscriptions(1);
+    old.protocols = {{"old", "3.1.1"}, {"new", "5.0"}};
+    v1::Option& action = old.option("auth.deny_action", "ignore");
+    CHECK(old.found() == Lines{"publisher_denied client old", "publisher_denied client away"});
+    action.set_value("disconnect");
+    CHECK(old.found().empty());
+    old.content_refusals.add_samples()->set_value(4);
+    CHECK(old.found() == Lines{"publishes_refused content rules"});
+}
+
+}  // namespace upgrade_checks_test
+}  // namespace quorate::ctl
