@@ -24,14 +24,10 @@ bool keeps_messages(const cluster::ShardState& state) {
 
 // A spread queue refuses only when its home is full, so its parts are left out.
 void add_declared(const cluster::ShardState& state, std::vector<Backlog>& out) {
-    using cluster::QueuePolicy;
     for (const auto& [group, terms] : state.declared_queues()) {
         std::string_view name = std::string_view(group).substr(0, group.find('/'));
         if (terms.dead_letters) name.remove_suffix(cluster::kDeadLetterSuffix.size());
         const cluster::ShardState::GroupQueue queue = state.group_queue(group);
-        const QueuePolicy policy = terms.limits.policy;
-        const bool keeps =
-            policy == QueuePolicy::Pace && !terms.keeps_old_policy && keeps_messages(state);
         out.push_back(
             {.kind = terms.dead_letters ? Backlog::Kind::QueueDeadLetters : Backlog::Kind::Queue,
              .name = std::string(name.substr(name.rfind(':') + 1)),
@@ -40,8 +36,8 @@ void add_declared(const cluster::ShardState& state, std::vector<Backlog>& out) {
              .bytes = queue.bytes,
              .messages_max = queue.limits.messages_max,
              .bytes_max = queue.limits.bytes_max,
-             .drops = policy != QueuePolicy::Reject && !keeps,
-             .capped = queue.cap != 0 && queue.messages >= queue.cap,
+             .drops = !queue.never_drops,
+             .capped = queue.cap != 0 && queue.messages + queue.held >= queue.cap,
              .keeps_old_policy = terms.keeps_old_policy});
     }
 }
@@ -60,7 +56,7 @@ void add_partition(const cluster::ShardState& state, const std::string& client_i
                    .messages_max = status->limits.messages_max,
                    .bytes_max = status->limits.bytes_max,
                    .drops = status->limits.policy != cluster::QueuePolicy::Reject,
-                   .capped = status->capped,
+                   .capped = status->capped && status->messages > 0,
                    .keeps_old_policy = session->queue_limits.keeps_old_policy()});
     if (letters.bytes_max == 0) return;  // This node cannot read the definition.
     letters.messages = session->dead_letters.messages;

@@ -76,8 +76,9 @@ double Backlog::share() const {
 }
 
 bool Backlog::refuses() const {
-    return !drops && messages > 0 &&
-           (capped || messages >= messages_max || bytes + bytes / messages > bytes_max);
+    if (drops) return false;
+    return capped || messages >= messages_max ||
+           (messages > 0 && bytes + bytes / messages > bytes_max);
 }
 
 void add_backlog_problems(std::span<const Backlog> backlogs, v1::OverviewPart& out) {
