@@ -20,9 +20,9 @@ mqtt::Sighting route_sighting(const mqtt::MessageView& message, const RoutePlan&
                             static_cast<uint32_t>(replicated)};
 }
 
-void note_cut_off(LoopContext& loop, Client& from, bool answered) {
-    answered ? loop.note_refused(RefusalReason::MatchLimit)
-             : loop.metrics.add<Metric::PublishDropped>(DropReason::Refused);
+// QoS 0 counts as refused too, as at a topic's owner: nothing was acknowledged.
+void note_cut_off(LoopContext& loop, Client& from) {
+    loop.note_refused(RefusalReason::MatchLimit);
     log_limit_on(loop, from,
                  {"match_limit_reached", "publish refused or dropped: its match takes too long"},
                  "steps of one match (not configurable)");
@@ -72,7 +72,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
     const mqtt::MessageView& message = publish.message;
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     if (plan.cut_off || plan.local_cut_off) {
-        note_cut_off(loop_, from, answered);
+        note_cut_off(loop_, from);
         // Success would claim delivery to subscribers that the match did not reach.
         if (answered) return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
     }
