@@ -368,11 +368,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Policy for a full queue; every dropped message is counted and logged. `pace`: above "
            "half the limit, the publishers to a connected client are slowed; at 1.25 times the "
            "limit, the client is disconnected with 0x97 (Quota exceeded); an offline session drops "
-           "its oldest message. `drop_oldest`, `drop_newest`: drop that message. `reject`: drop "
-           "the new message and answer the publisher with 0x97 (MQTT 3: disconnect it), although "
-           "other subscribers receive the message. The publisher is not notified for QoS 2 from a "
-           "durable session, which is acknowledged earlier, for messages that go through a shared "
-           "subscription, and possibly for messages in flight during a failover."),
+           "its oldest message. `drop_oldest`, `drop_newest`: drop that message. `reject`: refuse "
+           "the new message with 0x97 (MQTT 3: disconnect its publisher), although other "
+           "subscribers may receive it. A message that was acknowledged earlier is queued beyond "
+           "the limit."),
     OPTION(mqtt.max_pace_delay, 0, 60 * kSecond, Restart,
            "Maximum delay of a PUBACK or PUBREC to slow a publisher. 0: no delay."),
     OPTION(mqtt.queue_rules, 0, 0, Live,

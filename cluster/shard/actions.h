@@ -294,7 +294,7 @@ struct LongQueue {
     uint32_t bytes = 0;  // of topic and payload; 0: its publisher was answered earlier
 };
 
-// A message from an outbox has gone into a queue that has no room for it. Below level 18,
+// A message from an outbox has gone into a queue that has no room for it. Below level 18,
 // a rule's output has gone into a `reject` queue that is more than half full.
 struct CrowdedQueue {
     SessionId session;

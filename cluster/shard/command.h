@@ -535,7 +535,7 @@ struct TrimGroup {
 };
 
 // From a queue that takes no more, to a shard whose outbox brings it messages. It changes no state:
-// the leader refuses what would add to them for kLasts, or until the queue releases it.
+// the leader refuses what would add to them for kLasts, or until the queue releases it.
 struct HoldRule {
     static constexpr std::chrono::milliseconds kLasts{15'000};
     static constexpr std::chrono::milliseconds kRenewAfter{5'000};

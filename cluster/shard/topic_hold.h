@@ -1,7 +1,7 @@
 // Describes the messages that a queue takes no more of, so that their sources can refuse them
 // before they acknowledge them.
 //
-// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G1, R-20.
+// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G1, R-21.
 #pragma once
 
 #include <algorithm>

@@ -5,7 +5,7 @@
 // Nothing is stored: after a change of leader the next message that arrives renews the hold.
 //
 // Thread: the shard's worker. Owner: the shard's runner, which calls tick() while active().
-// Errors: none. Memory: one entry for each pair of a full queue and a shard. Spec: R-20.
+// Errors: none. Memory: one entry for each pair of a full queue and a shard. Spec: R-21.
 #pragma once
 
 #include <chrono>

@@ -74,7 +74,7 @@ TEST_CASE("Only a queue that is over half full keeps its policy, and only until 
 }
 
 TEST_CASE("A full queue takes what is owed and holds its source, and wills up to a reserve",
-          "[G1][R-20]") {
+          "[G1][R-21]") {
     RecordedShard shard;
     shard.add("SetLimits", SetLimits{{.outbox_entries_max = 3}});
     shard.add("DeclareQueue", DeclareQueue{kJobs, kSmallQueue});

@@ -240,7 +240,7 @@ TEST_CASE("Jobs, commands and delayed messages keep their guarantees through fau
 }
 
 TEST_CASE("A queue that is full and often has no worker keeps every job through faults",
-          "[G1][G18][R-20]") {
+          "[G1][G18][R-21]") {
     for (uint64_t seed = 1; seed <= test::rounds(4); ++seed) {
         INFO("seed " << seed);
         const std::string violation = WaitingScenario(seed, true).run();
