@@ -625,7 +625,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(auth.suspend_for, 0, 24 * kHour, Live,
            "How long a durable subscription that has lost its right keeps its messages, without "
            "delivering them. They are delivered if the right returns, and dropped otherwise. 0: "
-           "they are dropped at once."),
+           "they are dropped at once. A delayed message that the ACL denies waits as long."),
     OPTION(auth.ignore_denied_will, 0, 0, Live,
            "Connect a client whose will the ACL denies, without that will, and log it. If false, "
            "the client is refused with 0x87 (Not authorized), unless the ACL is a mosquitto ACL "

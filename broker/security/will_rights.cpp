@@ -235,6 +235,26 @@ uint64_t WillRights::trace(const mqtt::MessageView& will) const {
     return stamp;
 }
 
+bool WillRights::awaits_right(const mqtt::MessageView& message,
+                              std::chrono::milliseconds overdue) const {
+    std::shared_ptr<const Known> known;
+    {
+        const std::lock_guard lock(mutex_);
+        known = known_;
+    }
+    if (known == nullptr) return true;
+    if (known->rules == nullptr || overdue >= known->suspend_for) return false;
+    const auto author = read_author(message.author);
+    std::string rule;
+    if (!author || fault(*known, *author, message, rule) == nullptr || rule.empty()) return false;
+    // It is asked again each second.
+    if (overdue % std::chrono::minutes(10) < std::chrono::seconds(1)) {
+        log_.warn({"delayed_message_suspended", "delayed message waits: access rules deny it"},
+                  {{"client", shortened(author->client_id)}, {"topic", message.topic}});
+    }
+    return true;
+}
+
 std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
     std::shared_ptr<const Known> known;
     {

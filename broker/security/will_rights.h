@@ -8,6 +8,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -65,6 +66,7 @@ class WillRights {
         static constexpr std::size_t kEarlierMax = 16;
         std::vector<Credentials> earlier{};
         std::shared_ptr<const TenantTable> tenants{};
+        std::chrono::milliseconds suspend_for{0};  // auth.suspend_for
     };
 
     // `traces` outlives it, or is null.
@@ -72,6 +74,9 @@ class WillRights {
     void set(Known known);
     // Nothing before set().
     [[nodiscard]] std::optional<bool> judge(const mqtt::MessageView& will) const;
+    // A cluster::DelayJudge. Only a denial by access rules waits: a ban or a removal is no mistake.
+    [[nodiscard]] bool awaits_right(const mqtt::MessageView& message,
+                                    std::chrono::milliseconds overdue) const;
     // A cluster::WillTracer.
     [[nodiscard]] uint64_t trace(const mqtt::MessageView& will) const;
     [[nodiscard]] uint64_t denied() const { return denied_.load(std::memory_order_relaxed); }

@@ -253,6 +253,7 @@ void Reconfigurer::note_will_rights() {
     known.awaits_keys = KeyUrl::is_url(node_.config.auth.jwt.keys) && auth.token_keys == nullptr;
     known.events_reserved = node_.config.events.any();
     known.tenants = parts_.credentials.tenants();
+    known.suspend_for = node_.config.auth.suspend_for;
     parts_.wills.set(std::move(known));
     parts_.cluster.set_queues(parts_.credentials.queues(), parts_.acl.version());
     parts_.acl.follow_users(auth.files.chain, parts_.credentials.tenants());

@@ -239,7 +239,8 @@ void Cluster::Impl::make_threads() {
             options.sightings,
             options.trace_will ? &options.trace_will : nullptr,
             options.shard.tenants,
-            &queues}));
+            &queues,
+            options.awaits_right ? &options.awaits_right : nullptr}));
         enforcers.push_back(std::make_unique<BudgetEnforcer>(*routers.back(), *budgets));
     }
 }

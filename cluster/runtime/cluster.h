@@ -114,6 +114,7 @@ struct ClusterOptions {
     WillJudge may_publish_will{};                       // null: everybody may
     WillRewriter rewrite_will{};                        // null: wills stay as they are
     WillTracer trace_will{};                            // null: none is traced
+    DelayJudge awaits_right{};                          // null: no delayed message does
     mqtt::SightingSink* sightings = nullptr;            // outlives the cluster; or null
     // Users, access rules or connectors have changed; see Cluster::obey(). Called on a worker,
     // perhaps often.

@@ -1,5 +1,6 @@
 // Chooses the delayed messages that leave next. Those for a full queue, and those of an account
-// that a slow subscriber paces, wait in lines of their own and so delay no others.
+// that a slow subscriber paces, wait in lines of their own and so delay no others. So do those that
+// access rules deny for now.
 //
 // Nothing is stored: a new leader begins at the first message that is due.
 //
@@ -11,16 +12,20 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/flow/source_holds.h"
+#include "cluster/worker/services/will_judge.h"
 
 namespace quorate::cluster {
 
 class DelayedPicker {
   public:
-    explicit DelayedPicker(const SourceHolds& holds) : holds_(holds) {}
+    // `rights` may be null.
+    explicit DelayedPicker(const SourceHolds& holds, const DelayJudge* rights = nullptr)
+        : holds_(holds), rights_(rights) {}
 
     // No message of this Account::number_of() leaves before `until`.
     void pace(uint64_t account, ClusterTime until);
@@ -45,8 +50,22 @@ class DelayedPicker {
     [[nodiscard]] Status pick_from(Line& line, const ShardState& state, std::size_t most,
                                    ReleaseDelayed& out);
     [[nodiscard]] Status pick_new(const ShardState& state, std::size_t most, ReleaseDelayed& out);
+    [[nodiscard]] bool any_waits() const { return !lines_.empty() || !denied_.empty(); }
+    [[nodiscard]] bool awaits_right(const ShardState& state, const DelayedView& due) const;
+    // True: it has joined denied_.
+    [[nodiscard]] bool set_aside(const ShardState& state, const DelayedView& due);
+    // Picks the first `due` messages, but stops at one that awaits its right.
+    [[nodiscard]] Status pick_allowed(const ShardState& state, uint32_t due, ReleaseDelayed& out);
+    [[nodiscard]] Status pick_denied(const ShardState& state, std::size_t most,
+                                     ReleaseDelayed& out);
 
     const SourceHolds& holds_;
+    const DelayJudge* rights_;
+    // Messages that await their right, by a hash of their publisher and topic.
+    std::map<uint64_t, std::set<DelayedKey>> denied_;
+    uint64_t next_denied_ = 0;  // A round through denied_ goes on there,
+    ClusterTime denied_due_;    // and not before this.
+    ClusterTime now_;           // of this pick()
     std::map<uint64_t, ClusterTime> paced_;
     std::vector<Line> lines_;  // oldest first
     DelayedKey seen_;          // Each message up to here is in a line, or was picked.

@@ -262,7 +262,7 @@ class ShardRunner final : public GroupRunnerBase {
     MemoryPool::Account promoted_memory_;
     SourceHolds holds_{shard_, services_};
     DeadLetterGuard letters_{services_.layout(), holds_};
-    DelayedPicker delayed_{holds_};
+    DelayedPicker delayed_{holds_, services_.context().delays};
     QueueSupervisor supervisor_;
     PublishGate gate_;
     ReplicaProbe probe_;

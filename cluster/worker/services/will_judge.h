@@ -15,6 +15,11 @@ namespace quorate::cluster {
 // must not hold up.
 using WillJudge = std::function<std::optional<bool>(const mqtt::MessageView& will)>;
 
+// Whether a delayed message that is due since `overdue` has to wait for its right to return.
+// Called like WillJudge.
+using DelayJudge =
+    std::function<bool(const mqtt::MessageView& message, std::chrono::milliseconds overdue)>;
+
 // The payload that a will gets when it is published at the time of day `wall`. Nothing: its own.
 // Called like WillJudge.
 using WillRewriter = std::function<std::optional<std::string>(const mqtt::MessageView& will,

@@ -59,6 +59,7 @@ class WorkerServices {
         const WillTracer* trace_will = nullptr;    // null if nothing is traced
         TenantMeter* tenants = nullptr;            // null if tenants have no quotas
         const QueueDefinitions* queues = nullptr;  // null if no queue is declared
+        const DelayJudge* delays = nullptr;        // null if no delayed message waits for a right
     };
     explicit WorkerServices(const Context& context)
         : context_(context),

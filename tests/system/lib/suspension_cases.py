@@ -131,6 +131,17 @@ class RuleCases:
         self.assertEqual(reader.message().payload, b"now")
         self.assertEqual(json.loads(receipts.message().payload)["outcome"], "delivered")
 
+    def test_delayed_messages_wait_for_their_right_and_hold_up_no_others(self):
+        reader, writer = self.listener(f"{self.name}/#"), self.client(None)
+        for payload in numbers(5):
+            writer.publish(f"$delayed/5/{self.name}/a", payload, qos=1)
+        self.put_acl({"deny": "publish", "topic": f"{self.name}/a"})
+        writer.publish(f"$delayed/5/{self.name}/b", "other", qos=1)
+        self.assertEqual(reader.until("other", 30), [])
+        self.assertTrue(logged(self.nodes, "event=delayed_message_suspended"))
+        self.allow()
+        self.assertEqual(texts(reader.messages(5)), numbers(5))
+
 
 class LapseCases:
     """Mix it into a SuspensionCase."""
@@ -140,9 +151,10 @@ class LapseCases:
     def test_a_right_that_does_not_return_ends_in_counted_drops(self):
         self.subscribed().disconnect()
         self.send(numbers(30))
-        self.deny()
+        self.client(None).publish(f"$delayed/5/{self.name}/a", "late", qos=1)
+        self.put_acl({"deny": "all", "topic": f"{self.name}/#"})
         self.assertEqual(self.reader().wait_closed().code, 0x87)
-        wait_until(lambda: self.total(DROPPED, reason="denied") == 30, "they are counted")
+        wait_until(lambda: self.total(DROPPED, reason="denied") == 31, "they are counted", 30)
         self.assertTrue(logged(self.nodes, "event=subscription_lapsed"))
         self.allow()
         reader = self.reader()

@@ -597,7 +597,10 @@ class DelayedCases:
         self.put_acl({"deny": "publish", "user": users[2]})
         self.told("user", "generate", "--replace", given=users[3] + "\n")
         self.assertEqual(self.texts([reader.message(60)]), users[3:])
-        counted(3)
+        counted(2)
+        # A rule may be a mistake, so that message has waited.
+        self.put_acl()
+        self.assertEqual(self.texts([reader.message()]), users[2:3])
 
     def test_a_tenant_delays_within_its_own_topics_and_quota(self):
         create_tenant(self.nodes, self.name, "--max-queued-bytes", "10KiB")
