@@ -123,6 +123,7 @@ LIMITS = {
     "Steps of one [match](architecture.md#cost-of-matching)":
         [MATCH_STEPS, math.log2(MATCH_STEPS) - 1],  # each level can double the steps
     "QoS 2 that a shard has yet to forward": OUTBOX,
+    "Wills and client events beyond the limit of a queue that refuses": OUTBOX,
     "Backlog of a worker for one shard": [
         constant("cluster/worker/worker_nodes.cpp", "kWaitingMax",
                  kOpenMax=constant("cluster/stream/owner_gate.h", "kOpenMax")),
@@ -136,7 +137,7 @@ LIMITS = {
         constants("cluster/shard/shard_replay.cpp", "kHeldMax"),
     "Members that may not read a shared group's message":
         constants("cluster/sessions/denials.h", "kMembersMax"),
-    "A worker's record of where unfinished QoS 2 went": [UNREAD[0] // 2],
+    "A worker's record of where unfinished QoS 1 and 2 went": [UNREAD[0] // 2],
     "QoS 0 that a thread has not read": UNREAD,
     "QoS 0 that waits behind a worker's retained writes": UNREAD,  # WorkerMode gives it to Owner
     "QoS 0 that waits for a shard's leader to be confirmed":
