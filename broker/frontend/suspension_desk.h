@@ -8,7 +8,7 @@
 // denial of a part of a filter is steady, and drops its message at once.
 //
 // Thread: the event loop's. Owner: the front-end. Errors: a full lane makes deliveries wait.
-// Bounded: see Suspensions::kBytesMax. Spec: G9, R-21.
+// Bounded: see Suspensions::kBytesMax. Spec: G9, R-20.
 #pragma once
 
 #include <cstdint>

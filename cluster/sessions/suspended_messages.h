@@ -3,7 +3,7 @@
 // them, and gets a new one when it returns.
 //
 // Thread: the shard's worker. Owner: ShardState, which bounds them by the limits of the queue.
-// Errors: load() returns Corrupt with the key. Spec: G9, R-21.
+// Errors: load() returns Corrupt with the key. Spec: G9, R-20.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // Says which subscriptions and topics of a durable session have lost their right. The session's
 // event loop decides that, and its shard stores it.
 //
-// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G9, R-21.
+// Pure. Thread: any; a value. Errors: read() fails its reader on malformed bytes. Spec: G9, R-20.
 #pragma once
 
 #include <cstddef>

@@ -600,7 +600,7 @@ struct CancelDelayed {
     std::vector<DelayedKey> keys;
 };
 
-// The next two are for subscriptions that have lost their right.
+// The next two are for subscriptions that have lost their right.
 
 // Stored format. Widen releases no message. The others return to the queue, or drop as denied, the
 // messages that are no longer withheld.

@@ -468,7 +468,7 @@ class ShardState {
     [[nodiscard]] TopicHold topics_of(SessionId session) const;
     // The "$share/..." filters of a session. Views live until the next apply().
     [[nodiscard]] std::vector<std::string_view> shared_filters(SessionId session) const;
-    // Whether the session has lost its right to this subscription.
+    // Whether the session has lost its right to this subscription.
     [[nodiscard]] bool is_suspended(SessionId session, std::string_view filter) const;
     // Messages of its queue that a purge would drop now.
     [[nodiscard]] uint64_t purgeable(SessionId session) const;

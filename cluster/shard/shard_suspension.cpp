@@ -1,5 +1,5 @@
 // Keeps the messages of subscriptions that have lost their right, and puts them back into the queue
-// when it returns (G9, R-21).
+// when it returns (G9, R-20).
 //
 // Applying reads no message, so the shard cannot tell which queued messages a suspension concerns.
 // The connection hands those back (SetAside). New ones leave the queue as soon as they have their

@@ -966,7 +966,7 @@ void ShardRunner::tell_presence(SessionId id, bool urgent) {
     std::optional<std::optional<uint32_t>> home_room;  // asked for once
     for (const std::string_view filter : filters) {
         const std::string_view group = *shared_group_of(filter);
-        // A group keeps its backlog for a suspended member, as for an absent one.
+        // A group keeps its backlog for a suspended member, as for an absent one.
         const bool connected =
             queue->connection && !queue->evicted && !state_->is_suspended(id, filter);
         SharedPresence presence{shard_of_group(group, services_.layout()),

@@ -5,7 +5,7 @@
 namespace quorate::cluster::formats {
 namespace {
 
-TEST_CASE("Suspensions have these bytes, and their records load", "[formats][R-21]") {
+TEST_CASE("Suspensions have these bytes, and their records load", "[formats][R-20]") {
     using State = Suspensions::State;
     RecordedShard shard;
     const std::string message = testing::flat("t/a", "x");

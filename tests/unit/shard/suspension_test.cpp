@@ -13,7 +13,7 @@ namespace quorate::cluster::testing::suspension_test {
 using State = Suspensions::State;
 using Payloads = std::vector<std::string>;
 
-// A session that subscribes to a/#, a/x and b, with a connection that keeps to R-21.
+// A session that subscribes to a/#, a/x and b, with a connection that keeps to R-20.
 class Reader {
   public:
     explicit Reader(const ShardOptions& options = {}) : harness(options) {
@@ -105,7 +105,7 @@ class Reader {
 const Suspensions kAllowed = Reader::rights(State::Allowed, State::Allowed);
 const Suspensions kSuspended = Reader::rights(State::Suspended, State::Suspended);
 
-TEST_CASE("Whatever is suspended and restored, each topic arrives once and in order", "[R-21]") {
+TEST_CASE("Whatever is suspended and restored, each topic arrives once and in order", "[R-20]") {
     for (uint64_t seed = 1; seed <= 12; ++seed) {
         INFO("seed " << seed);
         Random random(seed);
@@ -145,7 +145,7 @@ TEST_CASE("Whatever is suspended and restored, each topic arrives once and in or
     }
 }
 
-TEST_CASE("A long backlog returns in steps, and no newer message overtakes it", "[R-21]") {
+TEST_CASE("A long backlog returns in steps, and no newer message overtakes it", "[R-20]") {
     Reader reader;
     reader.checked = false;
     REQUIRE(reader.want(kSuspended));
@@ -163,7 +163,7 @@ TEST_CASE("A long backlog returns in steps, and no newer message overtakes it", 
     CHECK(reader.got["a/x"] == sent);
 }
 
-TEST_CASE("A lapse drops only its own messages, and counts them as denied", "[R-21][G9]") {
+TEST_CASE("A lapse drops only its own messages, and counts them as denied", "[R-20][G9]") {
     Reader reader;
     REQUIRE(reader.want(Reader::rights(State::Suspended, State::Suspended, State::Suspended)));
     for (const char* topic : {"a/x", "a/y", "a/y", "b"})
@@ -182,7 +182,7 @@ TEST_CASE("A lapse drops only its own messages, and counts them as denied", "[R-
     CHECK(reader.dropped(DropReason::SessionEnded) == 1);
 }
 
-TEST_CASE("Suspended messages share the queue's limit, and give way to other topics", "[R-21]") {
+TEST_CASE("Suspended messages share the queue's limit, and give way to other topics", "[R-20]") {
     ShardOptions options;
     options.queue_messages_max = 4;
     options.queue_full = QueuePolicy::Pace;
@@ -200,7 +200,7 @@ TEST_CASE("Suspended messages share the queue's limit, and give way to other top
           std::map<std::string, Payloads>{{"a/x", {"3", "4", "5"}}, {"b", {"other"}}});
 }
 
-TEST_CASE("A queue that refuses counts its suspended messages, and drops none", "[R-21]") {
+TEST_CASE("A queue that refuses counts its suspended messages, and drops none", "[R-20]") {
     ShardOptions options;
     options.queue_messages_max = 2;
     options.queue_full = QueuePolicy::Reject;
@@ -214,7 +214,7 @@ TEST_CASE("A queue that refuses counts its suspended messages, and drops none", 
     CHECK(reader.got["a/x"] == Payloads{"1", "2"});
 }
 
-TEST_CASE("Suspended messages are accounted for, and are trimmed, expired and purged", "[R-21]") {
+TEST_CASE("Suspended messages are accounted for, and are trimmed, expired and purged", "[R-20]") {
     Reader reader;
     REQUIRE(reader.want(kSuspended));
     reader.publish("a/x", "trimmed");
@@ -241,7 +241,7 @@ TEST_CASE("Suspended messages are accounted for, and are trimmed, expired and pu
     CHECK(state.usage().disk == 0);
 }
 
-TEST_CASE("A QoS 2 message that may have been sent is not set aside", "[R-21][R-6]") {
+TEST_CASE("A QoS 2 message that may have been sent is not set aside", "[R-20][R-6]") {
     Reader reader;
     reader.publish("a/x", "m", mqtt::QoS::ExactlyOnce);
     reader.next = MessageNumber(2);
@@ -253,7 +253,7 @@ TEST_CASE("A QoS 2 message that may have been sent is not set aside", "[R-21][R-
 }
 
 TEST_CASE("A release waits for what is still to be handed back, and so does its repeat",
-          "[R-21][R-3]") {
+          "[R-20][R-3]") {
     Reader reader;
     reader.publish("a/x", "1");
     reader.publish("a/x", "2");
