@@ -1,4 +1,4 @@
-"""What is acknowledged is kept, also at a full queue (G1, G18): the cases for one node and three."""
+"""What is acknowledged is kept, also at a full queue (G1, G18), on one node and on three."""
 
 import itertools
 import json
