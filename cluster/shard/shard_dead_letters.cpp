@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/mutants.h"
+#include "cluster/sessions/redriven_mark.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
 #include "proto/mqtt/origin.h"
@@ -130,6 +131,8 @@ void ShardState::Impl::redrive(Session& session, const DeadLetters::Letter& lett
     if (letter.kind == DeadLetterKind::Inbound) {
         entry.qos = mqtt::QoS::AtLeastOnce;
         entry.subscription_ids = {kInboundLetterId};
+    } else if (options_.has(ShardRules::KeptMessages)) {
+        entry.subscription_ids = {kRedrivenLetterId};
     }
     EnqueueResult result;
     (void)append(session, entry, {}, result);
