@@ -219,7 +219,8 @@ TEST_CASE("a slow remote that answers in batches gets smaller ones", "[bridge]")
     CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) > 6);
 }
 
-TEST_CASE("an inbound message is blamed for a quota only if another one is accepted", "[bridge]") {
+TEST_CASE("a retained inbound message is blamed for a quota if another one is accepted",
+          "[bridge]") {
     World w;
     const auto qos = GENERATE(mqtt::QoS::AtLeastOnce, mqtt::QoS::ExactlyOnce);
     bool full = true;
@@ -229,7 +230,7 @@ TEST_CASE("an inbound message is blamed for a quota only if another one is accep
     };
     w.take_over();
     w.run(20);
-    w.remote.offer("in/a", "bad", qos);
+    w.remote.retain("in/a", "bad", qos);
     w.remote.offer(GENERATE("in/a", "in/b"), "1", qos);
     w.run(7000);
     CHECK(w.shard.published.empty());
@@ -237,6 +238,24 @@ TEST_CASE("an inbound message is blamed for a quota only if another one is accep
     REQUIRE(w.settle());
     CHECK(texts_of(w.shard.published, "dead") == Texts{"bad"});
     CHECK(firsts_of(texts_of(w.shard.published, "in/")) == Texts{"1"});
+}
+
+TEST_CASE("an inbound message waits for a full queue, however long", "[bridge]") {
+    World w;
+    bool full = true;
+    w.shard.verdict = [&](const mqtt::Message& m) {
+        return full && m.topic == "in/full" ? Code::QuotaExceeded : Code::Success;
+    };
+    w.take_over();
+    w.run(20);
+    w.remote.offer("in/full", "1", mqtt::QoS::AtLeastOnce);
+    w.remote.offer("in/free", "2", mqtt::QoS::AtLeastOnce);
+    w.run(7000);
+    CHECK(w.remote.owed() == 2);
+    full = false;
+    REQUIRE(w.settle());
+    CHECK(texts_of(w.shard.published, "in/") == Texts{"2", "1"});
+    CHECK(texts_of(w.shard.published, "dead").empty());
 }
 
 }  // namespace quorate::sim::bridges

@@ -119,6 +119,31 @@ bool they_change_behind_a_backlog(World& w) {
     return both_have(w, {{"out/door", "open"}});
 }
 
+bool both_change(World& w, int ours_behind, int theirs_behind) {
+    w.remote.window = 4;
+    link(w, true);
+    cut(w);
+    for (int n = 0; n < ours_behind; ++n)
+        w.shard.enqueue("out/other", "x", kQueued);
+    for (int n = 0; n < theirs_behind; ++n)
+        w.remote.offer("out/other", "x", kQueued);
+    w.shard.retain("out/door", "ours", kQueued);
+    w.remote.retain("out/door", "theirs", kQueued);
+    w.reachable = true;
+    w.run(1000);
+    return both_have(w, state_of(w.remote.retained));
+}
+
+// MQTT 3.1.1 is no help here, because the bridge does not subscribe again.
+bool both_change_while_connected(World& w) {
+    link(w, true);
+    w.run();
+    w.shard.retain("out/door", "ours", kQueued);
+    w.remote.retain("out/door", "theirs", kQueued);
+    w.run(600);
+    return both_have(w, state_of(w.remote.retained));
+}
+
 struct Story {
     const char* name;
     bool (*ends_well)(World&);
@@ -136,6 +161,7 @@ constexpr std::array kStories{
     BRIDGE_STORY(remote_loses_its_data, NoReplay),
     BRIDGE_STORY(we_change_behind_a_backlog, SubscribeBeforeBacklog),
     BRIDGE_STORY(they_change_behind_a_backlog, ReplayBeforeImport),
+    BRIDGE_STORY(both_change_while_connected, CrossingKept),
 };
 
 bool ends_well(const Story& story, mqtt::ProtocolVersion version, Flaw flaw) {
@@ -206,6 +232,51 @@ TEST_CASE("seeded outages leave the last retained values on both sides", "[bridg
             REQUIRE(state_of(w.remote.retained) == expected);
         }
     }
+}
+
+TEST_CASE("values that cross in an outage end as one", "[bridge]") {
+    World w(GENERATE(mqtt::ProtocolVersion::V5, mqtt::ProtocolVersion::V311));
+    const int ours_behind = GENERATE(0, 100);
+    const int theirs_behind = GENERATE(0, 100);
+    CHECK(both_change(w, ours_behind, theirs_behind));
+}
+
+TEST_CASE("seeded changes of the same topics on both sides end as one, and then rest", "[bridge]") {
+    for (uint64_t seed = 1; seed <= 60; ++seed) {
+        INFO("seed " << seed);
+        Random random(seed);
+        World w(random.chance(1, 2) ? mqtt::ProtocolVersion::V5 : mqtt::ProtocolVersion::V311);
+        w.remote.window = 1 + random.below(20);
+        link(w, true);
+        for (int change = 0; change < 40; ++change) {
+            const std::string topic = "out/" + std::to_string(random.below(3));
+            const std::string payload = random.chance(1, 6) ? "" : std::to_string(random.below(4));
+            if (random.chance(1, 2)) {
+                w.shard.retain(topic, payload, kQueued);
+            } else {
+                w.remote.retain(topic, payload, kQueued);
+            }
+            if (random.chance(1, 20)) w.remote.hang_up();
+            for (uint64_t steps = random.below(random.chance(1, 4) ? 150 : 4); steps > 0; --steps)
+                w.step(&random);
+        }
+        for (int step = 0; step < 1500; ++step)
+            w.step(&random);
+        REQUIRE(state_of(w.shard.retained) == state_of(w.remote.retained));
+        const std::size_t writes = w.shard.published.size() + w.remote.delivered.size();
+        w.run(1000);
+        REQUIRE(w.shard.published.size() + w.remote.delivered.size() == writes);
+    }
+}
+
+TEST_CASE("a value that follows the other side's after a calm moment is sent once", "[bridge]") {
+    World w;
+    link(w, true);
+    w.shard.retain("out/door", "open", kQueued);
+    w.run();
+    w.remote.retain("out/door", "closed", kQueued);
+    CHECK(both_have(w, {{"out/door", "closed"}}));
+    CHECK(w.remote.delivered.size() == 1);
 }
 
 TEST_CASE("a fail-over or a reconnect alone repeats no retained message of QoS 2", "[bridge]") {

@@ -520,9 +520,36 @@ TEST_CASE("an inbound message is retried or becomes a dead letter", "[bridge]") 
     w.remote.offer("in/large", std::string(100'000, 'x'), kOnce);
     REQUIRE(w.settle());
     CHECK(payloads(w.shard.published, "in/") == Payloads{"2", "1", "2"});
-    CHECK(payloads(w.shard.published, "dead") == Payloads{"bad"});
+    CHECK(payloads(w.shard.published, "dead") == Payloads{std::string(1024, 'x'), "bad"});
     CHECK(w.tally.of(Counter::Filtered) == 1);
-    CHECK(w.tally.of(Counter::Dropped) == 1);
+    CHECK(w.tally.of(Counter::Dropped) == 0);
+}
+
+TEST_CASE("out drains although refused inbound messages fill the connection", "[bridge]") {
+    World w(GENERATE(mqtt::ProtocolVersion::V5, mqtt::ProtocolVersion::V311));
+    const auto qos = GENERATE(kOnce, kTwice);
+    w.options.timeout = connector::bridge::Time(60'000);
+    start(w);
+    // As if a rule led from `in` to the bridge's own full queue.
+    w.shard.verdict = [&](const mqtt::Message&) {
+        return w.remote.delivered.size() < 40 ? mqtt::ReasonCode::QuotaExceeded : kAccept;
+    };
+    Payloads sent;
+    for (int n = 0; n < 300; ++n) {
+        sent.push_back(std::to_string(n) + std::string(60'000, ' '));
+        w.remote.offer("in/a", sent.back(), qos);
+    }
+    w.run(20);
+    w.remote.offer("in/a", sent.emplace_back("last"), qos);
+    for (int n = 0; n < 40; ++n)
+        w.shard.enqueue("out/a", "x", kOnce);
+    REQUIRE(w.run_until([&] { return w.shard.queued() == 0 && w.remote.owed() == 0; }, 5000));
+    Payloads got = payloads(w.shard.published, "in/");
+    std::ranges::sort(sent);
+    std::ranges::sort(got);
+    if (qos == kOnce) got.erase(std::ranges::unique(got).begin(), got.end());
+    CHECK((got == sent));
+    CHECK(w.tally.of(Counter::DeadLettered) == 0);
 }
 
 }  // namespace quorate::sim::bridges

@@ -8,12 +8,14 @@
 
 namespace quorate::broker::connector::bridge {
 
-void DeadLetters::send(const Message& message, std::string_view cause, uint64_t tag) {
+void DeadLetters::send(const Message& message, std::string_view cause, uint64_t tag,
+                       Extent extent) {
     parts_.reporter.warn(std::string("a message was rejected: ").append(cause));
     Letter& letter = letters_[next_token_];
     letter.outgoing =
         dead_letter_of(message, parts_.options.dead_letter, parts_.session.info().stream, cause);
     letter.outgoing.token = next_token_++;
+    letter.outgoing.original.partial = extent == Extent::Start;
     letter.tag = tag;
     letter.bytes = sizeof(Letter) + message.bytes();
     bytes_ += letter.bytes;

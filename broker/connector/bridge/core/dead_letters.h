@@ -12,11 +12,15 @@ namespace quorate::broker::connector::bridge {
 
 class DeadLetters {
   public:
+    // A letter that has only the start of its message cannot be redriven.
+    enum class Extent : uint8_t { Whole, Start };
+
     // Its tokens count up from `first_token`.
     DeadLetters(Parts& parts, uint64_t first_token) : parts_(parts), next_token_(first_token) {}
 
     // `tag` is the caller's name for the message.
-    void send(const Message& message, std::string_view cause, uint64_t tag);
+    void send(const Message& message, std::string_view cause, uint64_t tag,
+              Extent extent = Extent::Whole);
     // The tag, if this answer ends one of its letters.
     [[nodiscard]] std::optional<uint64_t> on_published(Time now, const Published& answer);
     // Returns when to call it again.

@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "broker/connector/bridge/core/mutants.h"
+#include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector::bridge {
 namespace {
@@ -13,6 +15,7 @@ constexpr uint64_t kInboundLetterTokens = uint64_t{1} << 61U;
 constexpr std::size_t kInboundBytesMax = std::size_t{16} << 20U;
 constexpr std::size_t kReleasesMax = 65'536;
 constexpr Time kQuotaPatience{30'000};
+constexpr Time kStalledAfter{3000};
 
 }  // namespace
 
@@ -23,7 +26,34 @@ Inbound::Inbound(Parts& parts)
 
 bool Inbound::full() const {
     return bytes_ > std::min(kInboundBytesMax, parts_.session.allowance()) ||
-           releases_.size() > kReleasesMax || parts_.session.backlog_full();
+           parts_.session.backlog_full();
+}
+
+bool Inbound::reads() const {
+    return releases_.size() <= kReleasesMax && (stalled_ || left_ || !full());
+}
+
+// Nothing may pass a message that was left, or the order would break.
+bool Inbound::leaves(const mqtt::PublishView& publish) {
+    if (publish.qos != mqtt::QoS::AtMostOnce) {
+        left_ = left_ || (stalled_ && full());
+        return left_;
+    }
+    if (!(stalled_ || left_) || !full()) return false;
+    parts_.reporter.count(Counter::Dropped, 1);
+    left_ = left_ || publish.retain;
+    return true;
+}
+
+Time Inbound::watch_stall(Time now, bool moved) {
+    const Options& options = parts_.options;
+    // Only a session that outlasts the connection sends again what was left.
+    const bool may_leave =
+        !options.out.empty() && !options.clean_start && options.session_expiry_s != 0;
+    if (moved || !full()) stalls_at_ = kNever;
+    if (may_leave && full()) stalls_at_ = std::min(stalls_at_, now + kStalledAfter);
+    stalled_ = now >= stalls_at_;
+    return stalled_ ? kNever : stalls_at_;
 }
 
 void Inbound::on_connected(bool session_present) {
@@ -44,7 +74,8 @@ void Inbound::on_closed() {
     refused_topics_.clear();
     bytes_ = 0;
     publishing_ = 0;
-    witness_due_ = false;
+    stalls_at_ = kNever;
+    stalled_ = left_ = witness_due_ = false;
     ++connection_;
 }
 
@@ -83,6 +114,7 @@ bool Inbound::translate(const mqtt::PublishView& publish, mqtt::Message& out) co
 }
 
 const mqtt::Message* Inbound::on_publish(const mqtt::PublishView& publish) {
+    if (leaves(publish)) return nullptr;
     const uint16_t id = publish.packet_id.value();
     Entry& entry = add(publish.qos, id);
     const bool wanted = translate(publish, entry.message.content);
@@ -105,10 +137,22 @@ const mqtt::Message* Inbound::on_publish(const mqtt::PublishView& publish) {
     return &entry.message.content;
 }
 
-void Inbound::drop(mqtt::QoS qos, uint16_t packet_id, std::string_view cause) {
-    (void)add(qos, packet_id);
-    parts_.reporter.count(Counter::Dropped, 1);
-    parts_.reporter.warn(std::string("dropped a message from the remote broker: ").append(cause));
+void Inbound::reject(const mqtt::PublishView& start, std::string_view cause) {
+    if (leaves(start)) return;
+    Entry& entry = add(start.qos, start.packet_id.value());
+    mqtt::Message& content = entry.message.content;
+    const bool named = mqtt::valid_topic_name(start.topic) && mqtt::valid_utf8(start.topic);
+    if (named && !translate(start, content)) return parts_.reporter.count(Counter::Filtered, 1);
+    entry.bytes += entry.message.bytes();
+    bytes_ += entry.message.bytes();
+    if (start.qos == mqtt::QoS::AtMostOnce || !mqtt::valid_topic_name(content.topic) ||
+        content.topic.size() > UINT16_MAX) {
+        parts_.reporter.count(Counter::Dropped, 1);
+        return parts_.reporter.warn(
+            std::string("dropped a message from the remote broker: ").append(cause));
+    }
+    entry.state = State::Rejected;
+    letters_.send(entry.message, cause, position(), DeadLetters::Extent::Start);
 }
 
 void Inbound::on_pubrel(uint16_t packet_id) {
@@ -172,9 +216,9 @@ void Inbound::on_published(Time now, const Published& answer) {
     }
 }
 
-// A quota can be that of one subscriber's queue or of the retained messages, and stay exceeded.
-// Other refusals are the cluster's, and pass.
+// A full queue drains, and is waited for. But the quota of retained messages can stay exceeded.
 bool Inbound::gives_up(Time now, Entry& entry, bool retried) {
+    if (!entry.message.content.retain) return false;
     if (entry.give_up_at == kNever) {
         entry.give_up_at = now + kQuotaPatience;
         entry.accepted_before = accepted_;
@@ -243,6 +287,7 @@ void Inbound::publish_waiting(Time now) {
 
 Time Inbound::work(Time now) {
     publish_waiting(now);
+    const uint64_t first_before = first_token_;
     // Always with success: some brokers close the connection on a negative acknowledgement.
     for (; !entries_.empty() && entries_.front().state == State::Done; ++first_token_) {
         const Message& message = entries_.front().message;
@@ -255,7 +300,8 @@ Time Inbound::work(Time now) {
         entries_.pop_front();
     }
     const bool waits = !refused_topics_.empty() && now < retry_at_;
-    return std::min(letters_.resend(now), waits ? retry_at_ : kNever);
+    return std::min({letters_.resend(now), waits ? retry_at_ : kNever,
+                     watch_stall(now, first_token_ != first_before)});
 }
 
 }  // namespace quorate::broker::connector::bridge

@@ -24,8 +24,9 @@ class Inbound {
     void on_connected(bool session_present);
     // What will be published here, until the next call; null: nothing.
     const mqtt::Message* on_publish(const mqtt::PublishView& publish);
-    // A PUBLISH that is invalid or too large. It is acknowledged, or it would come again for ever.
-    void drop(mqtt::QoS qos, uint16_t packet_id, std::string_view cause);
+    // A PUBLISH that is invalid or too large, of which `start` has the topic and the beginning of
+    // the payload. It becomes a dead letter and is acknowledged, or it would come again for ever.
+    void reject(const mqtt::PublishView& start, std::string_view cause);
     void on_pubrel(uint16_t packet_id);
     void on_closed();
 
@@ -34,8 +35,16 @@ class Inbound {
 
     // The session holds no ID of a remote session that has ended.
     [[nodiscard]] bool ready() const { return clearing_all_ == 0; }
-    [[nodiscard]] bool full() const;
-    [[nodiscard]] bool idle() const { return entries_.empty(); }
+    // When it is full and nothing moves, the connection is read all the same, because the answers
+    // to `out` may be what makes room here. Messages are then left unacknowledged.
+    [[nodiscard]] bool reads() const;
+    // Only a new connection brings these again.
+    [[nodiscard]] bool has_left() const { return left_; }
+    [[nodiscard]] bool wants_reconnect() const { return left_ && entries_.empty(); }
+    [[nodiscard]] bool idle() const { return entries_.empty() && !left_; }
+    // Positions count the messages that have arrived. This is that of the last one.
+    [[nodiscard]] uint64_t position() const { return first_token_ + entries_.size() - 1; }
+    [[nodiscard]] uint64_t first_unsettled() const { return first_token_; }
 
   private:
     enum class State : uint8_t {
@@ -58,6 +67,10 @@ class Inbound {
         uint64_t token = 0;  // of the entry that waits for it; 0: the remote's PUBREL
     };
 
+    [[nodiscard]] bool full() const;
+    // True: there is no room for it, and it is not taken.
+    [[nodiscard]] bool leaves(const mqtt::PublishView& publish);
+    [[nodiscard]] Time watch_stall(Time now, bool moved);
     [[nodiscard]] Entry& add(mqtt::QoS qos, uint16_t packet_id);
     [[nodiscard]] Entry* find(uint64_t token);
     [[nodiscard]] bool translate(const mqtt::PublishView& publish, mqtt::Message& out) const;
@@ -83,6 +96,9 @@ class Inbound {
     uint32_t publishing_ = 0;
     uint32_t clearing_all_ = 0;
     Time retry_at_{0};
+    Time stalls_at_ = kNever;
+    bool stalled_ = false;
+    bool left_ = false;
     bool witness_due_ = false;
 };
 

@@ -31,6 +31,7 @@ enum class Mutant : uint8_t {
     LiveValueForgotten,  // retained QoS 0 is not kept until the remote has it
     SubscribeBeforeBacklog,  // the remote's retained messages arrive before it has our changes
     ReplayBeforeImport,      // ours leave before its changes have arrived
+    CrossingKept,            // retained values that have crossed stay swapped
 };
 
 inline Mutant bridge_mutant = Mutant::None;

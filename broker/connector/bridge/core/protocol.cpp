@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/connector/bridge/core/mutants.h"
+#include "broker/connector/bridge/core/publish_start.h"
 
 namespace quorate::broker::connector::bridge {
 namespace {
@@ -40,22 +41,26 @@ Protocol::Protocol(const Options& options, Session& session, Reporter& reporter)
       inbound_(parts_),
       subscriber_(parts_),
       retained_(parts_, outbound_, inbound_, subscriber_),
+      crossings_(parts_, outbound_, inbound_),
       backoff_(options.retry, options.seed) {}
 
 void Protocol::on_event(Time now, SessionEvent event) {
     if (auto* delivered = std::get_if<Delivered>(&event)) {
+        crossings_.on_delivered(now, delivered->message.content);
         retained_.on_delivered(now, std::move(delivered->message));
     } else if (const auto* releasable = std::get_if<Releasable>(&event)) {
         outbound_.on_releasable(releasable->packet_id);
     } else if (const auto* published = std::get_if<Published>(&event)) {
         outbound_.on_published(now, *published);
         inbound_.on_published(now, *published);
+        crossings_.on_published(*published);
     } else if (const auto* released = std::get_if<Released>(&event)) {
         inbound_.on_released(released->packet_id);
     } else if (std::get<Fenced>(event).token == fence_) {
         fence_ = 0;
     } else {
         retained_.on_fenced(std::get<Fenced>(event).token);
+        crossings_.on_fenced(std::get<Fenced>(event).token);
     }
 }
 
@@ -139,7 +144,7 @@ bool Protocol::wants_input() const {
     // Answers pile up if the remote sends without reading.
     const std::size_t most =
         kUnwrittenMargin + std::size_t{2} * parts_.session.info().max_packet_size;
-    return state_ == State::Up && !inbound_.full() && output().size() <= most;
+    return state_ == State::Up && inbound_.reads() && output().size() <= most;
 }
 
 bool Protocol::remote_is_busy() const {
@@ -185,25 +190,18 @@ void Protocol::parse(Time now) {
     connection_.input.erase(0, connection_.input.size() - rest.size());
 }
 
-// False until the packet ID has arrived.
+// False until its start has arrived.
 bool Protocol::skip_oversized(std::string_view rest, const mqtt::FrameScan& scan) {
-    const auto two_bytes = [&](std::size_t at) {
-        return static_cast<uint16_t>(static_cast<uint8_t>(rest[at]) << 8U |
-                                     static_cast<uint8_t>(rest[at + 1]));
-    };
-    const auto qos = static_cast<mqtt::QoS>(scan.flags >> 1U & 3U);
-    uint16_t id = 0;
-    if (qos != mqtt::QoS::AtMostOnce) {
-        if (rest.size() < scan.header_size + 2U) return false;
-        const std::size_t at = scan.header_size + std::size_t{2} + two_bytes(scan.header_size);
-        if (at + 2 <= scan.total_size && rest.size() < at + 2) return false;
-        if (at + 2 <= scan.total_size) id = two_bytes(at);
-        if (id == 0) {
-            fail("the remote broker sent a PUBLISH without a packet identifier");
-            return false;
-        }
+    const std::optional<mqtt::PublishView> start =
+        read_publish_start(parts_.options.version, scan.flags, rest.substr(scan.header_size),
+                           scan.total_size - scan.header_size);
+    if (!start) return false;
+    if (start->qos != mqtt::QoS::AtMostOnce && start->packet_id.value() == 0) {
+        fail("the remote broker sent a PUBLISH without a packet identifier");
+        return false;
     }
-    inbound_.drop(qos, id, "it is larger than mqtt.max_packet_size");
+    inbound_.reject(*start, "it has " + std::to_string(scan.total_size) +
+                                " bytes, which is more than mqtt.max_packet_size");
     connection_.skip = scan.total_size;
     return true;
 }
@@ -236,14 +234,18 @@ mqtt::DecodeResult Protocol::on_publish(Time now, const mqtt::Frame& frame) {
     const mqtt::DecodeResult result = mqtt::decode_publish(
         parts_.options.version, frame, remote_decode_limits(), scratch_, publish);
     if (result.ok()) {
-        retained_.on_inbound(now, inbound_.on_publish(publish));
+        const mqtt::Message* taken = inbound_.on_publish(publish);
+        if (inbound_.has_left() && publish.retain && publish.qos == mqtt::QoS::AtMostOnce)
+            retained_.on_inbound_missed();
+        retained_.on_inbound(now, taken);
+        crossings_.on_inbound(now, taken);
         return result;
     }
-    // The decoder sets the packet ID before it checks the topic and the properties.
-    const auto qos = static_cast<mqtt::QoS>(frame.flags >> 1U & 3U);
-    const uint16_t id = publish.packet_id.value();
-    if (qos != mqtt::QoS::AtMostOnce && id == 0) return result;
-    inbound_.drop(qos, id, result.why);
+    const mqtt::PublishView start = read_publish_start(parts_.options.version, frame.flags,
+                                                       as_text(frame.body), frame.body.size())
+                                        .value_or(mqtt::PublishView());
+    if (start.qos != mqtt::QoS::AtMostOnce && start.packet_id.value() == 0) return result;
+    inbound_.reject(start, result.why);
     return {};
 }
 
@@ -287,6 +289,7 @@ mqtt::DecodeResult Protocol::on_connack(Time now, const mqtt::Frame& frame) {
     inbound_.on_connected(connack.session_present);
     subscriber_.on_connected(connack.session_present);
     retained_.on_connected(now, connack.session_present, limits.retain);
+    crossings_.on_connected(limits);
     report_lost_session();
     had_session_ = true;
     state_ = State::Fencing;
@@ -310,7 +313,7 @@ mqtt::DecodeResult Protocol::on_ack(Time now, const mqtt::Frame& frame) {
     if (!result.ok()) return result;
     if (ack.type == mqtt::PacketType::Pubrel) {
         inbound_.on_pubrel(ack.packet_id.value());
-    } else if (!outbound_.on_ack(now, ack)) {
+    } else if (!crossings_.on_ack(ack) && !outbound_.on_ack(now, ack)) {
         return mqtt::protocol_error("the message has another QoS");
     }
     return {};
@@ -380,9 +383,13 @@ Time Protocol::exchange(Time now) {
     if (!held && !subscriber_.done()) return until;
     if ((!held || connection_.session_present) && !std::exchange(connection_.running, true))
         announce(now);
-    const bool renewing = now >= connection_.renew_at;
-    until = std::min(until, outbound_.send(now, !renewing));
+    const bool renewing = now >= connection_.renew_at || inbound_.wants_reconnect();
+    if (retained_.caught_up() || crossings_.holds_outbound())
+        until = std::min(until, crossings_.work(now));
+    until = std::min(until, outbound_.send(now, !renewing && !crossings_.holds_outbound()));
+    const bool was_behind = !retained_.caught_up();
     until = std::min(until, retained_.work(now));
+    if (was_behind && retained_.caught_up()) until = now;
     if (renewing && outbound_.idle()) {
         mqtt::append_disconnect(parts_.output, parts_.options.version, {});
         state_ = State::Closing;
@@ -414,7 +421,7 @@ void Protocol::announce(Time now) {
 Time Protocol::watch(Time now) {
     Connection& c = connection_;
     const Time timeout = parts_.options.timeout;
-    if (inbound_.full()) {  // we are not reading, so the remote is not late
+    if (!inbound_.reads()) {  // we are not reading, so the remote is not late
         c.received_at = c.oldest_since = c.request_at = now;
         c.ping_at = kNever;
     }

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "broker/connector/bridge/core/crossings.h"
 #include "broker/connector/bridge/core/handshake.h"
 #include "broker/connector/bridge/core/inbound.h"
 #include "broker/connector/bridge/core/outbound.h"
@@ -80,6 +81,7 @@ class Protocol {
     Inbound inbound_;
     Subscriber subscriber_;
     RetainedSync retained_;
+    Crossings crossings_;
     Backoff backoff_;
     State state_ = State::Down;
     uint64_t fence_ = 0;  // the token that is awaited

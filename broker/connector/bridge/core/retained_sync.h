@@ -32,6 +32,8 @@ class RetainedSync {
     void on_fenced(uint64_t token);
     // Null: it is not published here.
     void on_inbound(Time now, const mqtt::Message* message);
+    // A retained message of QoS 0 from the remote was dropped. The next connection asks for it.
+    void on_inbound_missed() { has_qos0_ = has_qos0_ || imports_; }
     // After Outbound and Subscriber.
     void on_connected(Time now, bool session_present, bool remote_retains);
     // Before Outbound. `accepted`: there was a CONNACK.
@@ -40,6 +42,8 @@ class RetainedSync {
     // While connected, after Outbound has written. Returns when to call it again.
     [[nodiscard]] Time work(Time now);
     [[nodiscard]] bool holds_subscriptions() const { return holds_; }
+    // Each side has sent what it had for the other when the connection began.
+    [[nodiscard]] bool caught_up() const { return phase_ >= Phase::Due; }
 
   private:
     enum class Phase : uint8_t {
