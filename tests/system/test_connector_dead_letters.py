@@ -48,10 +48,10 @@ class OwnNode(LetterCase):
         self.ask("dead-letters", "redrive", self.name)
         self.assertEqual(self.arrived(2), ["one", "two"])
 
-    def test_they_give_way_when_the_disk_budget_is_exceeded(self):
+    def test_with_drop_oldest_they_give_way_when_the_disk_budget_is_exceeded(self):
         self.nodes = [self.node({"limits.queue_disk_bytes": "4MiB"}).start()]
         self.publisher = self.client("sensor")
-        self.define(self.strict())
+        self.define(self.strict(), queue={"bytes": "16MiB", "full": "drop_oldest"})
         for count in range(1, 13):
             self.publish("in/a", bytes(512 << 10))
             self.await_status(dead_letters=count, lag=0)

@@ -32,6 +32,7 @@ struct Message {
     bool outbound = false;      // the session delivered it; otherwise it came from the far side
     bool brief_origin = false;  // see mqtt::Origin::brief
     uint64_t timeline = 0;      // of `number`, see Timelines; at QoS 0 that of the message before
+    bool redriven = false;      // it was a dead letter, and may be older than those before it
 
     // It deletes its topic's retained message, and holds no value.
     [[nodiscard]] bool is_deletion() const { return content.retain && content.payload.empty(); }

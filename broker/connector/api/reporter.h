@@ -49,6 +49,9 @@ class Reporter {
     // The node remembers where each of the far side's cursors was, also through a pause or a new
     // definition. A cursor that is found further back means that confirmed messages are lost.
     virtual void cursor_moved(std::string_view /*cursor*/, uint64_t /*first*/, uint64_t /*last*/) {}
+    // An earlier holder had the numbers above `before`, through `last`, confirmed.
+    virtual void cursor_noted(std::string_view /*cursor*/, uint64_t /*before*/, uint64_t /*last*/) {
+    }
     virtual void cursor_found(std::string_view /*cursor*/, uint64_t /*number*/) {}
 };
 

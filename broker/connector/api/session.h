@@ -28,6 +28,10 @@ struct SessionInfo {
     bool is_new = false;           // it had no subscription before this attachment
     bool marked = false;           // see Session::mark()
     std::vector<Timelines::Span> timelines{Timelines::Span()};  // of its messages, oldest first
+    // No more is delivered until something is acknowledged, which a batch must not wait for.
+    std::size_t window = SIZE_MAX;
+    std::size_t window_bytes = SIZE_MAX;
+    std::string note{};  // see Session::note()
 };
 
 enum class Ack : uint8_t {
@@ -111,7 +115,8 @@ struct Outgoing {
     uint16_t packet_id = 0;
     bool dup = false;
     // Content rules do not apply. The session also keeps `original`, and then never delivers it to
-    // a later holder. Published says that both are done.
+    // a later holder. Published says that both are done. While the dead letters are full, it is not
+    // sent, unless the message was skipped or is live QoS 0.
     bool dead_letter = false;
     Original original{};
 };
@@ -147,6 +152,12 @@ class Session {
     [[nodiscard]] bool backlog_full() const {
         return publish_backlog() > std::min(kPublishBacklogMax, allowance());
     }
+
+    // A dead letter waits for room. The session reports that, and repeats the letter by itself.
+    [[nodiscard]] virtual bool letters_wait() const { return false; }
+    // Replaces a short text for later holders, within a few seconds and without an answer.
+    // Requires: it is one level of a topic.
+    virtual void note(const std::string& /*text*/) {}
 
     // For a rule. Settles queued inputs and commits their outputs in one step, or publishes
     // the outputs of live ones. Requires: not empty; all live, or all queued and ascending; at most

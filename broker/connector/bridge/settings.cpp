@@ -8,6 +8,7 @@
 #include "broker/connector/bridge/core/mapping.h"
 #include "broker/connector/bridge/transport/tcp_stream.h"
 #include "broker/connector/definition/definition.h"
+#include "broker/connector/definition/partition_limits.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
 
@@ -332,8 +333,10 @@ BridgeSettings read_bridge_settings(Section& connector, const Settings& common) 
     options.where = common.where;
     options.dead_letter = common.dead_letter;
     options.retry = common.retry;
-    options.queue_messages = common.queue.messages_max / std::max(1U, common.partitions);
-    options.queue_bytes = common.queue.bytes_max / std::max(1U, common.partitions);
+    // The lowest limits that the queue has at any feature level.
+    const cluster::QueueLimits queue = partition_limits(common, 0, false).queue;
+    options.queue_messages = queue.messages_max;
+    options.queue_bytes = queue.bytes_max;
     return out;
 }
 

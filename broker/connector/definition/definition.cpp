@@ -69,8 +69,7 @@ std::vector<std::string> read_nodes(Section& connector) {
     return nodes;
 }
 
-cluster::QueueLimits read_queue(Section& connector, bool bytes_required) {
-    constexpr uint64_t kMessagesDefault = 1'000'000;
+void read_queue(Section& connector, bool bytes_required, Settings& out) {
     constexpr uint64_t kBytesDefault = uint64_t{16} << 20U;
     constexpr std::array kPolicies{cluster::QueuePolicy::DropOldest,
                                    cluster::QueuePolicy::DropNewest, cluster::QueuePolicy::Reject};
@@ -80,13 +79,14 @@ cluster::QueueLimits read_queue(Section& connector, bool bytes_required) {
                    "queue.bytes is required: it limits the disk space that messages take while "
                    "the remote system is down, as in queue: {bytes: 1GiB}");
     }
-    cluster::QueueLimits limits;
-    limits.messages_max =
-        static_cast<uint32_t>(queue.number("messages", {1, kQueueMessagesMax}, kMessagesDefault));
+    cluster::QueueLimits& limits = out.queue;
+    limits.messages_max = static_cast<uint32_t>(
+        queue.number("messages", {1, kQueueMessagesMax}, kQueueMessagesMax * out.partitions));
     limits.bytes_max = queue.size("bytes", {1024, uint64_t{1} << 40U},
                                   bytes_required ? std::nullopt : std::optional(kBytesDefault));
-    limits.policy = kPolicies[queue.choice("full", {"drop_oldest", "drop_newest", "reject"}, 0)];
-    return limits;
+    limits.policy = kPolicies[queue.choice("full", {"drop_oldest", "drop_newest", "reject"}, 2)];
+    limits.by_default = !queue.has("full");
+    out.named.messages = queue.has("messages");
 }
 
 cluster::QueueLimits read_log_limits(Section history) {
@@ -114,13 +114,16 @@ std::string read_dead_letter(Section& connector, const std::string& name) {
     return topic;
 }
 
-DeadLetterLimits read_dead_letter_queue(Section& connector) {
+void read_dead_letter_queue(Section& connector, Settings& out) {
     constexpr uint64_t kLettersMax = 1'000'000;
     Section queue = connector.section("dead_letter_queue");
-    DeadLetterLimits out;
-    out.messages = static_cast<uint32_t>(queue.number("messages", {1, kLettersMax}, out.messages));
-    out.bytes = queue.size("bytes", {1024, uint64_t{1} << 40U}, out.bytes);
-    return out;
+    DeadLetterLimits& limits = out.dead_letter_queue;
+    limits.messages = static_cast<uint32_t>(
+        queue.number("messages", {1, kLettersMax}, kQueueMessagesMax * out.partitions));
+    limits.bytes = queue.size("bytes", {1024, uint64_t{1} << 40U},
+                              std::max(limits.bytes, out.queue.bytes_max));
+    out.named.letter_messages = queue.has("messages");
+    out.named.letter_bytes = queue.has("bytes");
 }
 
 Condition read_where(Section& connector) {
@@ -151,11 +154,14 @@ Settings read_settings(Section& connector, const Element& element, const Kind& k
     out.nodes = read_nodes(connector);
     out.partitions = static_cast<uint32_t>(connector.number("partitions", {1, kPartitionsMax}, 1));
     const bool logs = queues == Queues::Log;
-    out.queue =
-        logs ? read_log_limits(connector.section(kind.key)) : read_queue(connector, forwards);
+    if (logs) {
+        out.queue = read_log_limits(connector.section(kind.key));
+    } else {
+        read_queue(connector, forwards, out);
+    }
     out.persist_qos0 = connector.choice("qos0", {"live", "persist"}, logs ? 1 : 0) == 1;
     if (!logs) out.dead_letter = read_dead_letter(connector, out.name);
-    out.dead_letter_queue = read_dead_letter_queue(connector);
+    read_dead_letter_queue(connector, out);
     if (!logs) out.where = read_where(connector);
     out.retry = read_retry(connector);
     return out;

@@ -26,6 +26,13 @@ struct DeadLetterLimits {
     uint64_t bytes = uint64_t{64} << 20U;
 };
 
+// The limits that a definition names. For `queue.full`, see QueueLimits::by_default.
+struct NamedLimits {
+    bool messages = false;
+    bool letter_messages = false;
+    bool letter_bytes = false;
+};
+
 // The keys that every kind has.
 struct Settings {
     std::string name;
@@ -38,6 +45,7 @@ struct Settings {
     RetrySettings retry;
     DeadLetterLimits dead_letter_queue{};  // shared like `queue`
     bool needs_points = true;              // see DefinitionSource
+    NamedLimits named{};
 };
 
 // No Local and Retain As Published are always set.

@@ -5,8 +5,9 @@
 namespace quorate::broker::connector::gateway {
 namespace {
 
-// Results that are refused for ever would take all room and stop the readings.
-constexpr uint32_t kRefusalsMax = 10;
+// Each repeat reaches the other subscribers again, so later ones are rare.
+constexpr uint32_t kQuickRefusals = 10;
+constexpr Milliseconds kSlowResendDelay{30'000};
 
 Outgoing outgoing_of(std::string topic, std::string payload, bool retain) {
     Outgoing out;
@@ -20,7 +21,8 @@ Outgoing outgoing_of(std::string topic, std::string payload, bool retain) {
 }  // namespace
 
 bool Outlet::has_room() const {
-    return readings_.size() + kept_.size() < unanswered_max_ && !session_.backlog_full();
+    return readings_.size() + kept_.size() - set_aside_ < unanswered_max_ &&
+           !session_.backlog_full();
 }
 
 void Outlet::publish_reading(std::size_t point, std::string topic, std::string payload,
@@ -46,6 +48,7 @@ void Outlet::publish_result(std::string topic, std::string payload) {
 
 uint64_t Outlet::publish_dead_letter(Outgoing letter) {
     send_and_keep(std::move(letter));
+    set_aside(kept_[last_token_]);  // it may wait for an operator
     return last_token_;
 }
 
@@ -53,6 +56,10 @@ void Outlet::send_and_keep(Outgoing outgoing) {
     outgoing.token = ++last_token_;
     kept_[last_token_].outgoing = outgoing;
     session_.publish(std::move(outgoing));
+}
+
+void Outlet::set_aside(Kept& kept) {
+    if (!std::exchange(kept.set_aside, true)) ++set_aside_;
 }
 
 void Outlet::report_refusal(mqtt::ReasonCode reason, bool dropped) {
@@ -76,14 +83,19 @@ std::optional<Outlet::RefusedReading> Outlet::on_published(Milliseconds now,
     Kept& kept = found->second;
     if (refused) {
         const bool is_status = kept.outgoing.message.retain;
-        const bool wanted = is_status ? answer.token == status_tokens_[kept.outgoing.message.topic]
-                                      : ++kept.refusals < kRefusalsMax;
-        if (wanted && !is_permanent(answer.reason)) kept.resend_at = now + kResendDelay;
+        const bool wanted =
+            !is_status || answer.token == status_tokens_[kept.outgoing.message.topic];
+        const bool slow = !is_status && ++kept.refusals >= kQuickRefusals;
+        if (slow) set_aside(kept);
+        if (wanted && !is_permanent(answer.reason))
+            kept.resend_at = now + (slow ? kSlowResendDelay : kResendDelay);
         report_refusal(answer.reason, !kept.resend_at);
     } else if (kept.outgoing.dead_letter) {
         reporter_.count(Counter::DeadLettered, 1);
     }
-    if (!kept.resend_at) kept_.erase(found);
+    if (kept.resend_at) return std::nullopt;
+    if (kept.set_aside) --set_aside_;
+    kept_.erase(found);
     return std::nullopt;
 }
 

@@ -36,13 +36,15 @@ class Outlet {
     void publish_reading(std::size_t point, std::string topic, std::string payload, bool retain);
     // Retained. After a refusal it is sent again until the next one of its topic replaces it.
     void publish_status(std::string topic, std::string payload);
-    // These two are sent again a few times after a refusal.
+    // These two are sent again until the broker takes them, or refuses them for good.
     void publish_result(std::string topic, std::string payload);
     // The token of its Published event.
     uint64_t publish_dead_letter(Outgoing letter);
 
     [[nodiscard]] std::optional<RefusedReading> on_published(Milliseconds now,
                                                              const Published& answer);
+    // False once the broker has taken it, or refused it for good.
+    [[nodiscard]] bool keeps(uint64_t token) const { return kept_.contains(token); }
     // Sends again what is due. True: more waits for its time.
     [[nodiscard]] bool resend(Milliseconds now);
 
@@ -50,16 +52,19 @@ class Outlet {
     struct Kept {
         Outgoing outgoing;
         uint32_t refusals = 0;
+        bool set_aside = false;                   // it takes no room from readings
         std::optional<Milliseconds> resend_at{};  // none: it awaits its answer
     };
 
     void send_and_keep(Outgoing outgoing);
+    void set_aside(Kept& kept);
     void report_refusal(mqtt::ReasonCode reason, bool dropped);
 
     Session& session_;
     Reporter& reporter_;
     const std::size_t unanswered_max_;
     uint64_t last_token_ = 0;
+    std::size_t set_aside_ = 0;
     std::map<std::string, uint64_t> status_tokens_;  // the last one of each topic
     std::map<uint64_t, std::size_t> readings_;       // their points, by token
     std::map<uint64_t, Kept> kept_;                  // by token

@@ -63,6 +63,7 @@ void Writer::on_command(Message message) {
 }
 
 void Writer::on_published(uint64_t token) {
+    if (outlet_.keeps(token)) return;
     for (Command& command : commands_) {
         if (command.letter_token == token) command.letter_token = 0;
     }
@@ -145,7 +146,8 @@ void Writer::make_way() {
 }
 
 bool Writer::claim(Now now, bool connected) {
-    if (commands_.empty() || !outlet_.can_keep()) return false;
+    // A command that fails has left the queue, and its dead letter would wait in memory alone.
+    if (commands_.empty() || !outlet_.can_keep() || parts_.session.letters_wait()) return false;
     make_way();
     std::set<std::size_t> waiting;  // devices; kNone stands for commands without a point
     std::list<Command> taken;

@@ -73,7 +73,7 @@ void RulePump::take(Time now, Message message) {
 }
 
 bool RulePump::has_batch(const Lane& lane) const {
-    return lane.ready.size() >= options_.batch.messages ||
+    return lane.ready.size() >= std::min(options_.batch.messages, session_.info().window) ||
            lane.bytes >= std::min(options_.batch.bytes, session_.allowance()) ||
            lane.outputs >= Session::kForwardOutputsMax;
 }
@@ -131,6 +131,7 @@ RulePump::Time RulePump::send_queued(Time now) {
     if ((queued_.in_flight && !mutated(PumpMutant::TwoInFlight)) ||
         (!queued_.ready.empty() && follows_letter(queued_.ready.front()))) {
         // The session repeats the command by itself, and only its answer tells what has happened.
+        if (session_.letters_wait()) answer_due_ = now + kAnswerPatience;
         if (now >= answer_due_) {
             fail(cannot_forward_,
                  "the outputs are not committed yet: the rule's shard has no quorum, or the node "

@@ -1,5 +1,8 @@
 // Commits the dead letters of one attachment to its session's shard.
 //
+// A letter for which the shard has no room is held and repeated here. Its driver gets no answer
+// meanwhile, so it neither acknowledges the message nor publishes the letter again.
+//
 // Thread: the loop's. Owner: the LoopClient. Bounded: by the owner, which counts size().
 #pragma once
 
@@ -37,15 +40,21 @@ class DeadLetterWriter {
                                                 std::optional<mqtt::ReasonCode> published);
     // As far as the lane has room.
     void send(Client& client);
-    // Nothing: the session has another holder.
-    [[nodiscard]] std::optional<Published> on_stored(uint64_t operation, cluster::AnswerCode code);
-    [[nodiscard]] std::size_t size() const { return waiting_.size() + sent_.size(); }
+    struct Stored {
+        bool superseded = false;            // the session has another holder
+        std::optional<Published> answer{};  // none: the letter is held
+    };
+    [[nodiscard]] Stored on_stored(uint64_t operation, cluster::AnswerCode code);
+    [[nodiscard]] std::size_t size() const { return waiting_.size() + sent_.size() + held_.size(); }
+    // For operators, once a letter has been held for a second; otherwise empty.
+    [[nodiscard]] std::string obstacle() const;
 
   private:
     struct Waiting {
         Outgoing letter;
-        mqtt::ReasonCode if_refused;
+        std::optional<mqtt::ReasonCode> if_refused;  // none: it is held
         bool publishes = false;
+        bool was_held = false;
     };
 
     // See cluster::KeepDeadLetter::notice. Empty: the broker would refuse to publish it.
@@ -55,7 +64,12 @@ class DeadLetterWriter {
     const DeadLetterLimits limits_;
     const bool of_rule_;
     std::deque<Waiting> waiting_;
-    std::map<uint64_t, Published> sent_;  // by operation; the answer if there is no room
+    std::map<uint64_t, Waiting> sent_;  // by operation
+    // Only the first is repeated. The others follow when the shard has taken it.
+    std::deque<Waiting> held_;
+    std::optional<LoopTime> held_since_;
+    LoopTime retry_at_{0};
+    bool holds_inbound_ = false;
 };
 
 }  // namespace quorate::broker::connector

@@ -7,6 +7,11 @@ namespace quorate::broker::connector {
 void HeadSkipper::on_event(const SessionEvent& event) {
     if (const auto* answer = std::get_if<Published>(&event)) {
         if (unanswered_.erase(answer->token) == 0) return;
+        if (answer->reason == mqtt::ReasonCode::QuotaExceeded) {
+            return reporter_.warn(
+                "cannot skip a message, because there is no room for its dead letter: redrive or "
+                "purge the dead letters, or raise dead_letter_queue");
+        }
         if (mqtt::is_failure(answer->reason)) {
             return reporter_.warn(std::string("cannot skip a message; the broker refused its dead "
                                               "letter: ") +

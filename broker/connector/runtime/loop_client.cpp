@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cluster/sessions/redriven_mark.h"
 #include "proto/mqtt/origin.h"
 #include "proto/mqtt/publisher.h"
 
@@ -25,6 +26,9 @@ constexpr LoopTime kFenceRetry{20};
 constexpr LoopTime kLeasePatience{2000};
 // Session::mark() is this subscription.
 constexpr std::string_view kMarkFilter = "$connector/resend-retained";
+// Session::note() is a subscription to this and the text.
+constexpr std::string_view kNotePrefix = "$connector/note/";
+constexpr LoopTime kNotePeriod{2000};
 constexpr uint16_t kOpeningRequests = 2;  // they have the first packet IDs
 
 std::string connect_packet(const AttachPlan& plan) {
@@ -56,17 +60,17 @@ mqtt::DecodeLimits own_packet_limits() {
     return limits;
 }
 
-void encode_mark(std::string& out, PacketId id, bool marked) {
+void encode_mark(std::string& out, PacketId id, std::string_view filter, bool marked) {
     if (marked) {
         mqtt::Subscribe subscribe;
         subscribe.packet_id = id;
         subscribe.requests.push_back(
-            {kMarkFilter, 0, QoS::AtMostOnce, true, true, mqtt::RetainHandling::DoNotSend});
+            {filter, 0, QoS::AtMostOnce, true, true, mqtt::RetainHandling::DoNotSend});
         mqtt::append_subscribe(out, kVersion, subscribe);
     } else {
         mqtt::Unsubscribe unsubscribe;
         unsubscribe.packet_id = id;
-        unsubscribe.filters.emplace_back(kMarkFilter);
+        unsubscribe.filters.emplace_back(filter);
         mqtt::append_unsubscribe(out, kVersion, unsubscribe);
     }
 }
@@ -94,6 +98,7 @@ LoopClient::LoopClient(FrontEnd& front_end, AttachPlan plan, std::shared_ptr<Ses
 }
 
 LoopClient::~LoopClient() {
+    report_letters({});
     pipe_->on_ended("the event loop has stopped");
 }
 
@@ -139,8 +144,50 @@ void LoopClient::count_memory() {
 
 uint64_t LoopClient::grant(uint64_t bytes) {
     count_memory();
-    awaits_room_ = memory_.room() == 0;
-    return std::min(bytes, memory_.room());
+    awaits_room_ = room() == 0;
+    return std::min(bytes, room());
+}
+
+FlightLimit::Held LoopClient::in_flight() const {
+    return {memory_.messages(), memory_.bytes() - memory_.messages() * sizeof(Message),
+            memory_.room() == 0, plan_.session.window,
+            std::chrono::duration_cast<std::chrono::milliseconds>(front_end_.now() - began_)};
+}
+
+uint64_t LoopClient::room() const {
+    return std::min(memory_.room(), plan_.flight.room(in_flight()));
+}
+
+// The driver is only interrupted, so that its last acknowledgements still count.
+void LoopClient::fit_window() {
+    if (pipe_->interrupt().requested()) return;
+    if (const std::optional<uint16_t> window = plan_.flight.better_window(in_flight())) {
+        pipe_->set_next_window(*window);
+        pipe_->interrupt().request();
+    }
+}
+
+void LoopClient::report_letters(const std::string& obstacle) {
+    if (pipe_->letters_wait() == !obstacle.empty()) return;
+    pipe_->set_letters_wait(!obstacle.empty());
+    plan_.reporter->set_obstacle(obstacle);
+}
+
+// The old one goes only after the new one has come.
+bool LoopClient::encode_note() {
+    if (!old_notes_.empty()) {
+        encode_mark(input_, next_request_id(), old_notes_.back(), false);
+        old_notes_.pop_back();
+        return true;
+    }
+    if (!commands_.note || front_end_.now() < note_at_) return false;
+    std::string filter = std::string(kNotePrefix) + *std::exchange(commands_.note, std::nullopt);
+    if (filter == note_) return false;
+    if (!note_.empty()) old_notes_.push_back(note_);
+    note_ = std::move(filter);
+    note_at_ = front_end_.now() + kNotePeriod;
+    encode_mark(input_, next_request_id(), note_, true);
+    return true;
 }
 
 // A driver that waits for its far side takes nothing from the pipe.
@@ -173,6 +220,8 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
     for (const cluster::HeldSubscription& held : result.subscriptions) {
         if (held.filter == kMarkFilter) {
             marked = true;
+        } else if (held.filter.starts_with(kNotePrefix) && note_.empty()) {
+            note_ = held.filter;
         } else if (std::ranges::find(wanted, held.filter, &Subscription::filter) == wanted.end())
             unsubscribe.filters.emplace_back(held.filter);
     }
@@ -194,12 +243,15 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
          fmt::format("{}-{}-{}", plan_.cluster, shard.value(), result.session.value()),
          result.epoch.value(), front_end_.channel_context().limits.max_packet_size,
          mqtt::publisher_of(plan_.client_id, plan_.user), result.subscriptions.empty(), marked,
-         timelines_.spans_from(result.first_unacked.value())});
+         timelines_.spans_from(result.first_unacked.value()), plan_.session.window,
+         plan_.flight.bytes_max(), note_.substr(std::min(note_.size(), kNotePrefix.size()))});
     wake();
 }
 
 void LoopClient::on_message(const DirectMessage& direct) {
-    if (direct.number.value() == 0 && direct.message->topic == kMarkFilter) return;
+    const std::string_view topic = direct.message->topic;
+    if (direct.number.value() == 0 && (topic == kMarkFilter || topic.starts_with(kNotePrefix)))
+        return;
     if (direct.number.value() == 0 && !has_live_room(direct.retain))
         return plan_.reporter->count(Counter::Dropped, 1);
     // The shard settles a rule's input with its dead letter, and may use the packet ID again before
@@ -214,6 +266,7 @@ void LoopClient::on_message(const DirectMessage& direct) {
     message.packet_id = direct.packet_id.value();
     message.dup = direct.dup;
     message.outbound = true;
+    message.redriven = std::ranges::count(direct.subscription_ids, cluster::kRedrivenLetterId) > 0;
     mqtt::MessageView content = *direct.message;
     const auto origin = mqtt::decode_origin(content.origin);
     // A sink drops `birth` once it has decoded the message, and a dead letter still needs it.
@@ -249,9 +302,9 @@ void LoopClient::on_stored(uint64_t token, const cluster::Answer& stored) {
         if (!forwarder_.on_stored(stored)) return end("another node has taken the session");
         return wake();
     }
-    const std::optional<Published> published = letters_.on_stored(token, stored.code);
-    if (!published) return end("another node has taken the session");
-    answer(*published);
+    const DeadLetterWriter::Stored letter = letters_.on_stored(token, stored.code);
+    if (letter.superseded) return end("another node has taken the session");
+    if (letter.answer) answer(*letter.answer);
 }
 
 void LoopClient::on_published(Unanswered publish, std::optional<ReasonCode> reason) {
@@ -342,7 +395,9 @@ bool LoopClient::work(Client& client) {
     if (!commands_.acks.empty()) apply_acks(client);
     if (plan_.session.forwards && !ending_ && !commands_.close) run_forwarder(client);
     count_memory();
-    if ((awaits_drain_ && output_bytes() == 0) || (awaits_room_ && memory_.room() > 0)) {
+    fit_window();
+    report_letters(letters_.obstacle());
+    if ((awaits_drain_ && output_bytes() == 0) || (awaits_room_ && room() > 0)) {
         awaits_drain_ = awaits_room_ = false;
         front_end_.on_drained(client);
     }
@@ -420,6 +475,7 @@ bool LoopClient::next_packet(Client& client) {
         opening_.pop_front();
         return true;
     }
+    if (encode_note()) return true;
     if (unanswered_[0].size() + unanswered_[1].size() + letters_.size() >= kUnansweredMax)
         return false;
     const auto now = std::chrono::duration_cast<InboundRedrive::Time>(front_end_.now());
@@ -441,7 +497,7 @@ bool LoopClient::next_packet(Client& client) {
         return true;
     }
     if (const auto* mark = std::get_if<SessionCommands::Mark>(&input)) {
-        encode_mark(input_, next_request_id(), mark->marked);
+        encode_mark(input_, next_request_id(), kMarkFilter, mark->marked);
         return true;
     }
     const PacketId id(std::get<SessionCommands::Release>(input).packet_id);

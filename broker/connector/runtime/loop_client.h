@@ -12,12 +12,13 @@
 #include <string>
 #include <vector>
 
-#include "broker/connector/api/reporter.h"
 #include "broker/connector/runtime/dead_letter_writer.h"
+#include "broker/connector/runtime/flight_limit.h"
 #include "broker/connector/runtime/forwarder.h"
 #include "broker/connector/runtime/inbound_redrive.h"
 #include "broker/connector/runtime/partition_memory.h"
 #include "broker/connector/runtime/session_pipe.h"
+#include "broker/connector/runtime/status_reporter.h"
 #include "broker/frontend/front_end.h"
 
 namespace quorate::broker::connector {
@@ -32,7 +33,8 @@ struct AttachPlan {
     DeadLetterLimits dead_letter_queue;
     bool remove = false;  // ends the session instead of resuming it
     std::shared_ptr<MemoryPool> memory;
-    std::shared_ptr<Reporter> reporter;
+    std::shared_ptr<StatusReporter> reporter;
+    FlightLimit flight;
 };
 
 class LoopClient final : public InternalClient {
@@ -85,6 +87,12 @@ class LoopClient final : public InternalClient {
     void send_fences(Client& client);
     void watch_lease();
     void count_memory();
+    [[nodiscard]] FlightLimit::Held in_flight() const;
+    [[nodiscard]] uint64_t room() const;
+    void fit_window();
+    void report_letters(const std::string& obstacle);
+    // Puts the next change of the note into input_. False: none is due.
+    [[nodiscard]] bool encode_note();
     [[nodiscard]] bool has_live_room(bool retained) const;
     void feed(Client& client);
     // Puts the next packet into input_. False: there is none, or it has to wait.
@@ -114,7 +122,11 @@ class LoopClient final : public InternalClient {
     InboundRedrive redrive_{plan_.dead_letter};
     std::vector<SessionEvent> events_;
     PartitionMemory memory_{plan_.memory};
-    std::size_t live_bytes_ = 0;  // in events_
+    std::size_t live_bytes_ = 0;          // in events_
+    std::string note_;                    // the filter of the newest one
+    std::vector<std::string> old_notes_;  // still to be unsubscribed
+    LoopTime note_at_{0};
+    const LoopTime began_ = front_end_.now();
     LoopTime fence_at_{0};
     std::optional<LoopTime> unleased_since_;
     bool dead_letter_ = false;  // of input_

@@ -252,7 +252,9 @@ void Manager::run() {
             queues = read_queues();
             queues_due = SteadyClock::now() + kQueuePeriod;
         }
+        const bool keeps = parts_.cluster.has(cluster::Feature::KeptMessages);
         std::unique_lock lock(mutex_);
+        keeps_ = keeps_ || keeps;
         find_cycles(lock);
         if (stopping_) return;
         if (queues) watch_queues(std::move(*queues));
@@ -366,7 +368,8 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
     if (PartitionRunner* runner = slot.runner.get()) {
         runner->set_preferred(preferred);
         const bool outdated = claim == Claim::None || runner->record() != stored.record ||
-                              runner->cycle() != cycle || runner->hold() != hold;
+                              runner->cycle() != cycle || runner->hold() != hold ||
+                              runner->keeps() != keeps_;
         if (outdated && !runner->stopping()) {
             runner->stop();
             slot.stop_deadline = SteadyClock::now() + kStopPatience;
@@ -386,7 +389,7 @@ void Manager::run_or_stop(const Key& key, const StoredConnector& stored, const M
         slot.runner = std::make_unique<PartitionRunner>(PartitionRunner::Job{
             key.first, key.second, stored, members.cluster,
             parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()], &secrets_,
-            &parts_.cluster, slot.reporter, cycle, hold, memory_});
+            &parts_.cluster, slot.reporter, cycle, hold, memory_, keeps_});
     } catch (const std::exception& error) {
         slot.reporter->failed(std::string("cannot start a thread: ") + error.what());
         slot.retry_at = SteadyClock::now() + kStopPatience;

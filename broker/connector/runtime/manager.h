@@ -149,6 +149,7 @@ class Manager {
     std::map<std::string, std::string> cycles_;           // see looping_rules()
     bool reconciled_ = true;
     bool stopping_ = false;
+    bool keeps_ = false;  // see partition_limits(); a replay of `meta` does not take it back
     std::map<Key, Slot> slots_;
     std::set<std::pair<std::string, uint64_t>> prunes_;      // that the writer was given
     std::vector<std::unique_ptr<PartitionRunner>> retired_;  // until their threads have ended

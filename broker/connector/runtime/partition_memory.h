@@ -26,6 +26,8 @@ class PartitionMemory {
         : pool_(std::move(pool)), account_(pool_.get()) {}
 
     [[nodiscard]] bool holds(uint16_t packet_id) const { return open_.contains(packet_id); }
+    [[nodiscard]] uint64_t messages() const { return open_.size(); }
+    [[nodiscard]] uint64_t bytes() const { return bytes_; }
     void add(uint16_t packet_id, uint64_t bytes, mqtt::QoS qos) {
         bytes_ += bytes - std::exchange(open_[packet_id], {bytes, qos}).bytes;
     }

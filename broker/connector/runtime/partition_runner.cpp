@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include "broker/connector/api/crash_scope.h"
+#include "broker/connector/definition/partition_limits.h"
 #include "broker/connector/runtime/placement.h"
 #include "proto/base/environment.h"
 
@@ -82,16 +83,14 @@ AttachPlan PartitionRunner::attach_plan() const {
     plan.session.needs_origin = plan.session.needs_origin || settings.where.needs_origin();
     if (paused() || !cycle().empty() || !hold().empty()) plan.session.window = 1;
     if (record().sealed) plan.session.subscriptions.clear();
-    plan.queue = settings.queue;
-    plan.queue.messages_max = std::max(1U, settings.queue.messages_max / settings.partitions);
-    plan.queue.bytes_max /= settings.partitions;
-    plan.queue.partition = static_cast<uint16_t>(job_.partition);
-    plan.queue.partitions = static_cast<uint16_t>(settings.partitions);
-    plan.queue.queue_qos0 = settings.persist_qos0;
+    const PartitionLimits limits = partition_limits(settings, job_.partition, job_.keeps);
+    plan.queue = limits.queue;
     plan.dead_letter = settings.dead_letter;
-    plan.dead_letter_queue = {
-        std::max(1U, settings.dead_letter_queue.messages / settings.partitions),
-        settings.dead_letter_queue.bytes / settings.partitions};
+    plan.dead_letter_queue = limits.dead_letters;
+    if (settings.queue.policy == cluster::QueuePolicy::DropOldest && !definition->is_history()) {
+        plan.flight = FlightLimit(plan.queue, plan.session.window);
+        plan.session.window = std::min(plan.flight.window_max(), window_);
+    }
     return plan;
 }
 
@@ -114,6 +113,10 @@ void PartitionRunner::run() {
         const bool attached = attach_and_run(pipe, skip);
         if (attached && clock.now() - began > 5s) backoff.reset();
         if (removed_.load() || stop_.requested() || !preferred_.load()) break;
+        if (pipe->next_window() != 0) {
+            window_ = pipe->next_window();
+            continue;
+        }
         {
             const std::lock_guard lock(mutex_);
             if (skip && !attached && !skip_) skipping_ = 0;
@@ -134,7 +137,10 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
         return false;
     }
     AttachPlan plan = attach_plan();
-    if (skip) plan.session.window = skip->window;
+    if (skip) {
+        plan.session.window = skip->window;
+        plan.flight = {};
+    }
     job_.loop->post([loop = job_.loop, plan = std::move(plan), pipe]() mutable {
         loop->open_internal(std::make_unique<LoopClient>(*loop, std::move(plan), pipe));
     });

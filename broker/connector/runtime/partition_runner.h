@@ -33,6 +33,7 @@ class PartitionRunner {
         std::string cycle{};  // not empty: it is a rule on this loop, and only queues
         std::string hold{};   // not empty: why it is held and only queues
         std::shared_ptr<MemoryPool> memory{};
+        bool keeps = false;  // see partition_limits()
     };
 
     // Throws std::system_error if the process may have no more threads.
@@ -56,6 +57,7 @@ class PartitionRunner {
     [[nodiscard]] const Record& record() const { return job_.connector.record; }
     [[nodiscard]] const std::string& cycle() const { return job_.cycle; }
     [[nodiscard]] const std::string& hold() const { return job_.hold; }
+    [[nodiscard]] bool keeps() const { return job_.keeps; }
 
   private:
     void run();
@@ -84,6 +86,7 @@ class PartitionRunner {
     std::shared_ptr<SessionPipe> pipe_;
     std::optional<SkipRequest> skip_;  // for the next attachment
     uint64_t skipping_ = 0;            // the request that is under way or was the last to succeed
+    uint16_t window_ = UINT16_MAX;     // the thread's alone; see FlightLimit
     std::thread thread_;               // last: it uses the rest
 };
 

@@ -21,6 +21,7 @@ void move_append(SessionCommands& from, SessionCommands& to) {
     move_append(from.fences, to.fences);
     move_append(from.inputs, to.inputs);
     move_append(from.forwards, to.forwards);
+    if (from.note) to.note = std::exchange(from.note, std::nullopt);
     to.close = std::exchange(from.close, false) || to.close;
 }
 
@@ -76,7 +77,7 @@ void SessionPipe::take(std::vector<SessionEvent>& events) {
 
 void SessionPipe::flush() {
     if (staged_.acks.empty() && staged_.fences.empty() && staged_.inputs.empty() &&
-        staged_.forwards.empty() && !staged_.close)
+        staged_.forwards.empty() && !staged_.note && !staged_.close)
         return;
     {
         const std::lock_guard lock(mutex_);

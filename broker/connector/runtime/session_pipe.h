@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -33,6 +34,7 @@ struct SessionCommands {
     std::vector<uint64_t> fences;  // they follow `acks`
     std::vector<Input> inputs;
     std::vector<std::vector<RuleInput>> forwards;
+    std::optional<std::string> note;
     bool close = false;
 };
 
@@ -48,6 +50,8 @@ class SessionPipe final : public SessionLink {
     void publish(Outgoing outgoing) override;
     void release(uint16_t packet_id) override;
     [[nodiscard]] std::size_t publish_backlog() const override { return backlog_.load(); }
+    [[nodiscard]] bool letters_wait() const override { return letters_wait_.load(); }
+    void note(const std::string& text) override { staged_.note = text; }
     void forward(std::vector<RuleInput>&& inputs) override;
     void resubscribe(const Resubscription& request) override;
     void mark(bool marked) override;
@@ -57,11 +61,13 @@ class SessionPipe final : public SessionLink {
     void take(std::vector<SessionEvent>& events) override;
     void flush() override;
 
-    // False: it has ended instead. Thread: the connector's, as for close() and end_cause().
+    // False: it has ended instead. Thread: the connector's, as for the next three.
     [[nodiscard]] bool await_attached();
     // Sends the last commands and ends the attachment.
     void close();
     [[nodiscard]] std::string end_cause() const;
+    // Not 0: the attachment has ended only to be made again with this window.
+    [[nodiscard]] uint16_t next_window() const { return next_window_.load(); }
     // Thread: any, as for the next two.
     [[nodiscard]] Interrupt& interrupt() { return interrupt_; }
     [[nodiscard]] bool subscribed() const { return subscribed_.load(); }
@@ -74,6 +80,8 @@ class SessionPipe final : public SessionLink {
     [[nodiscard]] std::size_t live_bytes() const { return live_bytes_.load() + held_live_.load(); }
     [[nodiscard]] std::size_t untaken_live_bytes() const { return live_bytes_.load(); }
     void set_allowance(std::size_t bytes) { allowance_.store(bytes, std::memory_order_relaxed); }
+    void set_letters_wait(bool wait) { letters_wait_.store(wait); }
+    void set_next_window(uint16_t window) { next_window_.store(window); }
     void on_attached(SessionInfo info);
     void on_subscribed() { subscribed_.store(true); }
     void on_input_taken(std::size_t cost);
@@ -88,6 +96,8 @@ class SessionPipe final : public SessionLink {
     std::atomic<bool> attached_{false};
     std::atomic<bool> subscribed_{false};
     std::atomic<bool> has_commands_{false};
+    std::atomic<bool> letters_wait_{false};
+    std::atomic<uint16_t> next_window_{0};
     std::atomic<std::size_t> backlog_{0};
     std::atomic<std::size_t> live_bytes_{0};
     std::atomic<std::size_t> held_live_{0};

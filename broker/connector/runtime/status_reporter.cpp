@@ -8,6 +8,11 @@
 #include "proto/base/environment.h"
 
 namespace quorate::broker::connector {
+namespace {
+
+constexpr std::size_t kCursorsMax = 256;
+
+}  // namespace
 
 StatusReporter::StatusReporter(std::string name, uint32_t partition, const Log& log) : log_(log) {
     status_.name = std::move(name);
@@ -33,8 +38,14 @@ void StatusReporter::cursor_moved(std::string_view cursor, uint64_t first, uint6
     known->second.last = last;
 }
 
+void StatusReporter::cursor_noted(std::string_view cursor, uint64_t before, uint64_t last) {
+    const std::lock_guard lock(mutex_);
+    if (cursors_.size() >= kCursorsMax && !cursors_.contains(cursor)) cursors_.clear();
+    Stored& known = cursors_[std::string(cursor)];
+    if (last > known.last) known = {before, last};
+}
+
 void StatusReporter::cursor_found(std::string_view cursor, uint64_t number) {
-    constexpr std::size_t kCursorsMax = 256;
     const std::lock_guard lock(mutex_);
     if (cursors_.size() >= kCursorsMax && !cursors_.contains(cursor)) cursors_.clear();
     Stored& known = cursors_[std::string(cursor)];
@@ -104,6 +115,16 @@ void StatusReporter::session_ended(std::string_view cause) {
                {"error", error_without_quotes(status_.last_error)}});
 }
 
+void StatusReporter::set_obstacle(std::string_view cause) {
+    const std::lock_guard lock(mutex_);
+    const bool begins = std::exchange(obstacle_, cause).empty();
+    if (cause.empty()) return;
+    if (begins) logged_ms_ = 0;
+    if (!note_error(cause)) return;
+    log_.warn({"connector_retrying", "connector failed and will retry"},
+              {{"connector", status_.name}, {"partition", status_.partition}, {"error", cause}});
+}
+
 void StatusReporter::skipped(uint64_t messages, uint64_t through) {
     const std::lock_guard lock(mutex_);
     log_.info({"connector_skipped", "connector moved queued messages to its dead letters"},
@@ -121,6 +142,10 @@ void StatusReporter::set_state(RunState state) {
 RunStatus StatusReporter::status() const {
     const std::lock_guard lock(mutex_);
     RunStatus out = status_;
+    if (!obstacle_.empty()) {
+        out.last_error = obstacle_;
+        if (out.state == RunState::Running) out.state = RunState::Retrying;
+    }
     if (out.state != RunState::Running && out.state != RunState::Retrying) out.points = {};
     return out;
 }

@@ -24,11 +24,15 @@ class StatusReporter final : public Reporter {
     void warn(std::string_view cause) override;
     void set_points(const PointCounts& points) override;
     void cursor_moved(std::string_view cursor, uint64_t first, uint64_t last) override;
+    void cursor_noted(std::string_view cursor, uint64_t before, uint64_t last) override;
     void cursor_found(std::string_view cursor, uint64_t number) override;
 
     void set_state(RunState state);
     // The broker, not the far side, has ended an attachment or refused one.
     void session_ended(std::string_view cause);
+    // Until it is cleared with an empty text, this is the last error whatever the driver reports,
+    // and a partition that runs is retrying.
+    void set_obstacle(std::string_view cause);
     void skipped(uint64_t messages, uint64_t through);
     [[nodiscard]] RunStatus status() const;
 
@@ -45,6 +49,7 @@ class StatusReporter final : public Reporter {
     const Log log_;
     mutable std::mutex mutex_;
     RunStatus status_;
+    std::string obstacle_;
     int64_t logged_ms_ = 0;
     std::map<std::string, Stored, std::less<>> cursors_;
 };

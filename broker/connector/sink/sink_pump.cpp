@@ -170,8 +170,10 @@ SinkPump::Step SinkPump::next(Time now) {
 }
 
 SinkPump::Step SinkPump::next_batch(Time now) {
-    const bool full = queue_.size() >= limit_.messages() ||
-                      queue_.bytes() >= std::min(limit_.bytes(), session_.allowance() / 2);
+    const SessionInfo& info = session_.info();
+    const bool full = queue_.size() >= std::min(limit_.messages(), info.window / 2) ||
+                      queue_.bytes() >= std::min({limit_.bytes(), session_.allowance() / 2,
+                                                  info.window_bytes / 2});
     if (!full && now < batch_due_) return {Step::Kind::Wait, batch_due_ - now};
     std::size_t bytes = 0;
     const std::chrono::nanoseconds sql_until = maker_.sql_time() + kSqlTimeEnough;

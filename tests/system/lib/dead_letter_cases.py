@@ -93,7 +93,8 @@ class QueueCases:
         self.await_status(dead_letters_kept=0, lag=0)
 
     def test_a_full_queue_drops_its_oldest_and_a_purge_takes_what_it_names(self):
-        self.define(self.strict(), dead_letter_queue={"messages": 3})
+        self.define(self.strict(), queue={"bytes": "16MiB", "full": "drop_oldest"},
+                    dead_letter_queue={"messages": 3})
         self.publish("in/a", b"1", b"2", b"3", b"4")
         self.await_status(dead_letters_kept=3, dead_letters_dropped=1)
         self.publisher.publish("in/a", b"live", qos=0)

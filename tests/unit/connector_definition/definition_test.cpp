@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "broker/connector/definition/partition_limits.h"
 #include "cluster/sessions/queue.h"
 #include "cluster/topics/selector.h"
 #include "tests/unit/catch.h"
@@ -106,13 +107,40 @@ TEST_CASE("The common keys have defaults") {
     CHECK(settings.name == "c");
     CHECK(settings.nodes.empty());
     CHECK(settings.partitions == 1);
-    CHECK(settings.queue.messages_max == 1'000'000);
+    CHECK(settings.queue.messages_max == kQueueMessagesMax);
     CHECK(settings.queue.bytes_max == 16U << 20U);
-    CHECK(settings.queue.policy == cluster::QueuePolicy::DropOldest);
+    CHECK(settings.queue.policy == cluster::QueuePolicy::Reject);
+    CHECK(settings.queue.by_default);
     CHECK_FALSE(settings.persist_qos0);
     CHECK(settings.dead_letter == "$dead-letter/c");
     CHECK(settings.where.empty());
     CHECK(settings.retry.max == RetrySettings().max);
+}
+
+TEST_CASE("Limits that a definition leaves out depend on the feature level") {
+    using enum cluster::QueuePolicy;
+    const auto limits = [](const std::string& keys, bool keeps) {
+        return partition_limits(
+            only_definition(with_keys("mqtt:\npartitions: 2\n" + keys)).settings, 1, keeps);
+    };
+    constexpr uint64_t kHalf = uint64_t{1} << 30U;
+    const PartitionLimits now = limits("queue: {bytes: 2GiB}", true);
+    CHECK(now.queue == cluster::QueueLimits{12'000'000, kHalf, Reject, 1, 2, false, 0, 0, 0, true});
+    CHECK(now.dead_letters.messages == 12'000'000);
+    CHECK(now.dead_letters.bytes == kHalf);
+    const PartitionLimits before = limits("queue: {bytes: 2GiB}", false);
+    CHECK(before.queue == cluster::QueueLimits{500'000, kHalf, DropOldest, 1, 2});
+    CHECK(before.dead_letters.messages == 50'000);
+    CHECK(before.dead_letters.bytes == 32U << 20U);
+    for (const bool keeps : {false, true}) {
+        const PartitionLimits named = limits(
+            "queue: {bytes: 2GiB, messages: 10, full: reject}\n"
+            "dead_letter_queue: {messages: 4, bytes: 2KiB}",
+            keeps);
+        CHECK(named.queue == cluster::QueueLimits{5, kHalf, Reject, 1, 2});
+        CHECK(named.dead_letters.messages == 2);
+        CHECK(named.dead_letters.bytes == 1024);
+    }
 }
 
 TEST_CASE("What a kind queues decides whether queue.bytes is required, whatever its name") {

@@ -231,12 +231,25 @@ TEST_CASE("a refused status is sent again, but never after a newer one") {
     CHECK(rig.take("d/status") == Texts{"online", "online", "offline"});
 }
 
-TEST_CASE_METHOD(Running, "a refused result is sent again a bounded number of times") {
+TEST_CASE_METHOD(Running, "a refused result is sent again, later seldom, until it is taken") {
     rig.puback = mqtt::ReasonCode::QuotaExceeded;
     rig.deliver(rig.command("1"));
     rig.run(20'000);
     CHECK(rig.take("d/p/result") == Texts(10, "written"));
+    rig.puback = mqtt::ReasonCode::Success;
+    rig.run(60'000);
+    CHECK(rig.take("d/p/result") == Texts{"written"});
     CHECK(rig.calls == Texts{"ack", "fence", "write 1"});
+}
+
+TEST_CASE_METHOD(Running, "a rejected command stays queued while its dead letter is refused") {
+    rig.puback = mqtt::ReasonCode::QuotaExceeded;
+    rig.deliver(rig.command("no value"));
+    rig.run(20'000);
+    CHECK(rig.calls.empty());
+    rig.puback = mqtt::ReasonCode::Success;
+    rig.run(60'000);
+    CHECK(rig.take("d/p/result") == Texts{"rejected"});
 }
 
 TEST_CASE_METHOD(Running, "each command is acknowledged and fenced before its write") {
