@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/connector/postgres/partitions.h"
+#include "proto/base/hash.h"
 #include "proto/base/number.h"
 
 namespace quorate::broker::connector::postgres {
@@ -32,11 +33,15 @@ Status open_from_file(Connection& connection, const Secrets& secrets, const std:
 PostgresSink::PostgresSink(const PostgresSettings& settings, const RunContext& context)
     : settings_(settings),
       context_(context),
-      upsert_sql_(settings.tables.upsert_key.empty() ? "" : upsert_sql(settings.tables)),
       connection_(context.interrupt, settings.timeout),
       partition_wait_(settings.partition_wait) {
     for (const Timelines::Span& each : context.session.info().timelines)
         cursors_.try_emplace(each.token, context.session.info(), each);
+    note_.table = hash64(settings.tables.cursor.text());
+    const std::optional<CursorNote> noted = CursorNote::parse(context.session.info().note);
+    if (!noted || noted->table != note_.table) return;
+    note_ = *noted;
+    context.reporter.cursor_noted(name_of(note_.stream), note_.before, note_.last);
 }
 
 Result<uint64_t> PostgresSink::connect() {
@@ -55,6 +60,7 @@ Status PostgresSink::prepare() {
     if (!table.ok()) return table.error();
     table_ = std::move(table).value();
     check_sql_ = check_types_sql(settings_.tables, table_.declared);
+    choose_upsert();
     const Result<bool> exists = check_cursor_table(connection_, settings_.tables);
     if (!exists.ok()) return exists.error();
     if (*exists) return {};
@@ -63,6 +69,24 @@ Status PostgresSink::prepare() {
     // Another partition may have created it at the same moment.
     const Result<bool> raced = check_cursor_table(connection_, settings_.tables);
     return raced.ok() && *raced ? Status() : created.error();
+}
+
+// A key with a time names one sample, not a state, and its rows grow without a bound.
+void PostgresSink::choose_upsert() {
+    const Tables& tables = settings_.tables;
+    if (tables.upsert_key.empty()) return;
+    std::vector<std::size_t> key;
+    key.reserve(tables.upsert_key.size());
+    for (const std::string& name : tables.upsert_key) {
+        key.push_back(static_cast<std::size_t>(std::ranges::find(tables.columns, name) -
+                                               tables.columns.begin()));
+    }
+    const auto is_time = [this](std::size_t column) {
+        return table_.types[column].scalar == ScalarType::Time && table_.declared[column] != "date";
+    };
+    if (key.size() == tables.columns.size() || std::ranges::any_of(key, is_time)) key.clear();
+    upsert_sql_ = key.empty() ? upsert_sql(tables) : dated_upsert_sql(tables);
+    rows_.date_by(tables.rows.text(), std::move(key));
 }
 
 // The present timeline comes first, since only its row refuses a superseded holder.
@@ -74,7 +98,35 @@ Result<uint64_t> PostgresSink::claim() {
         if (!last.ok()) return last.error();
         stored = std::max(stored, *last);
     }
+    if (const Status checked = check_ended_cursor(); !checked.ok()) return checked.error();
     return stored;
+}
+
+Status PostgresSink::check_ended_cursor() {
+    const auto is_noted = [this](const auto& each) { return each.second.stream() == note_.stream; };
+    if (note_.last == 0 || std::ranges::any_of(cursors_, is_noted)) return {};
+    const Result<Rows> rows = connection_.query(read_cursor_sql(settings_.tables, note_.stream), 1);
+    if (!rows.ok()) return rows.error();
+    const auto last = parse_number<uint64_t>(rows->empty() ? "0" : rows->front().front());
+    if (!last) return Error{ErrorCode::Unavailable, "the cursor is not a message number"};
+    on_cursor_found(note_.stream, *last);
+    return {};
+}
+
+// The note follows a cursor that has gone back, so that no later holder reports the same loss.
+void PostgresSink::on_cursor_found(const std::string& stream, uint64_t last) {
+    context_.reporter.cursor_found(name_of(stream), last);
+    if (stream != note_.stream || last == note_.last) return;
+    note_.last = last;
+    context_.session.note(note_.text());
+}
+
+void PostgresSink::on_cursor_moved(const Cursor& cursor, uint64_t first) {
+    context_.reporter.cursor_moved(name_of(cursor.stream()), first, cursor.last());
+    if (note_.stream != cursor.stream() || note_.last == 0) note_.before = first - 1;
+    note_.stream = cursor.stream();
+    note_.last = cursor.last();
+    context_.session.note(note_.text());
 }
 
 Result<uint64_t> PostgresSink::claim(Cursor& cursor) {
@@ -91,12 +143,12 @@ Result<uint64_t> PostgresSink::claim(Cursor& cursor) {
     if (rows->empty()) return cursor.on_claimed(std::nullopt);
     const auto last = parse_number<uint64_t>(rows->front().front());
     if (!last) return Error{ErrorCode::Unavailable, "the cursor is not a message number"};
-    context_.reporter.cursor_found(name_of(cursor), *last);
+    on_cursor_found(cursor.stream(), *last);
     return cursor.on_claimed(last);
 }
 
-std::string PostgresSink::name_of(const Cursor& cursor) const {
-    return settings_.tables.cursor.text() + " " + cursor.stream();
+std::string PostgresSink::name_of(const std::string& stream) const {
+    return settings_.tables.cursor.text() + " " + stream;
 }
 
 WriteResult PostgresSink::write(std::span<const Message> batch) {
@@ -170,7 +222,7 @@ WriteResult PostgresSink::commit(std::span<const Message> batch) {
     WriteResult result = cursor.on_finished(finished, connection_.failure());
     const auto first = std::ranges::find_if(batch, [](const Message& m) { return m.number != 0; });
     if (result.kind == Outcome::Confirmed && first != batch.end())
-        context_.reporter.cursor_moved(name_of(cursor), first->number, cursor.last());
+        on_cursor_moved(cursor, first->number);
     return result;
 }
 

@@ -15,6 +15,7 @@
 #include "broker/connector/postgres/catalog.h"
 #include "broker/connector/postgres/connection.h"
 #include "broker/connector/postgres/cursor.h"
+#include "broker/connector/postgres/cursor_note.h"
 #include "broker/connector/postgres/partition_wait.h"
 #include "broker/connector/postgres/row_batch.h"
 #include "broker/connector/postgres/row_search.h"
@@ -42,7 +43,12 @@ class PostgresSink final : public Sink {
     [[nodiscard]] Status prepare();
     [[nodiscard]] Result<uint64_t> claim();
     [[nodiscard]] Result<uint64_t> claim(Cursor& cursor);
-    [[nodiscard]] std::string name_of(const Cursor& cursor) const;
+    void choose_upsert();
+    // Looks at the noted cursor if its timeline has no message left, and so is not claimed.
+    [[nodiscard]] Status check_ended_cursor();
+    void on_cursor_found(const std::string& stream, uint64_t last);
+    void on_cursor_moved(const Cursor& cursor, uint64_t first);
+    [[nodiscard]] std::string name_of(const std::string& stream) const;
     [[nodiscard]] std::chrono::milliseconds shortest_timeout() const;
     [[nodiscard]] WriteResult render(std::span<const Message> batch);
     [[nodiscard]] WriteResult finish(WriteResult result);
@@ -68,9 +74,10 @@ class PostgresSink final : public Sink {
 
     const PostgresSettings& settings_;
     const RunContext& context_;
-    const std::string upsert_sql_;  // empty: the rows are copied
+    std::string upsert_sql_;  // empty: the rows are copied
     Connection connection_;
     std::map<uint64_t, Cursor> cursors_;  // by timeline
+    CursorNote note_;                     // of the cursor that has moved last
     PartitionWait partition_wait_;
     TableDescription table_;
     std::string check_sql_;                  // that the table still fits it

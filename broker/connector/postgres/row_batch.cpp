@@ -1,5 +1,9 @@
 #include "broker/connector/postgres/row_batch.h"
 
+#include <fmt/format.h>
+
+#include "proto/base/hash.h"
+
 namespace quorate::broker::connector::postgres {
 
 std::vector<WriteResult::Rejection> RowBatch::render(std::span<const Message> batch,
@@ -14,6 +18,7 @@ std::vector<WriteResult::Rejection> RowBatch::render(std::span<const Message> ba
             Fields fields(batch[i], stream, record);
             if (const Status row = append_row(data_, fields, columns, types); row.ok()) {
                 rows_.push_back({i, data_.size()});
+                if (!key_.empty()) date_last_row(batch[i]);
             } else {
                 rejected.push_back({i, row.error().message, record});
             }
@@ -24,6 +29,17 @@ std::vector<WriteResult::Rejection> RowBatch::render(std::span<const Message> ba
         }
     }
     return rejected;
+}
+
+void RowBatch::date_last_row(const Message& message) {
+    const std::vector<std::optional<std::string>> fields = split_row(line(rows_.size() - 1));
+    std::string name = table_;
+    for (const std::size_t column : key_)
+        name.append(1, '\0').append(fields[column].value_or(""));
+    data_.pop_back();
+    data_ += fmt::format("\trow {:016x}\t{}\t{}\n", hash64(name), message.received_us,
+                         message.redriven ? 1 : 0);
+    rows_.back().end = data_.size();
 }
 
 void RowBatch::clear() {

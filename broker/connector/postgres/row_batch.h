@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/connector/postgres/copy_row.h"
@@ -21,6 +22,12 @@ class RowBatch {
                                                              std::string_view stream,
                                                              std::span<const Column> columns,
                                                              std::span<const ColumnType> types);
+    // Later rows end in the parameters of dated_upsert_sql(). `key` has the positions of the key's
+    // columns; if it is empty, they do not.
+    void date_by(std::string table, std::vector<std::size_t> key) {
+        table_ = std::move(table);
+        key_ = std::move(key);
+    }
     // Frees the memory of an unusually large batch.
     void clear();
 
@@ -37,6 +44,10 @@ class RowBatch {
         std::size_t end = 0;      // in data_
     };
 
+    void date_last_row(const Message& message);
+
+    std::string table_;
+    std::vector<std::size_t> key_;
     std::string data_;
     std::vector<Row> rows_;
 };

@@ -130,6 +130,11 @@ std::string claim_sql(const Tables& tables, const CursorClaim& claim) {
         update_sql(tables, claim.update));
 }
 
+std::string read_cursor_sql(const Tables& tables, std::string_view stream) {
+    return fmt::format("SELECT last FROM {} WHERE stream = {}", tables.cursor.quoted(),
+                       quote_literal(stream));
+}
+
 std::string begin_batch_sql(const Tables& tables, const CursorUpdate& update,
                             std::chrono::milliseconds timeout) {
     return fmt::format("{}; {}", begin_trial_sql(update, timeout), update_sql(tables, update));
@@ -194,6 +199,19 @@ std::string upsert_sql(const Tables& tables) {
     while (values.size() < tables.columns.size())
         values.push_back(fmt::format("${}", values.size() + 1));
     return insert_sql(tables, values);
+}
+
+// The queue's order decides among other messages, since the clocks of nodes differ. Messages can
+// share a receive time; redriven ones keep their order then, and any other stays.
+std::string dated_upsert_sql(const Tables& tables) {
+    const std::size_t columns = tables.columns.size();
+    return fmt::format(
+        "WITH quorate_newest AS (INSERT INTO {} AS known (stream, last, epoch) "
+        "VALUES (${}, ${}, ${}) ON CONFLICT (stream) DO UPDATE "
+        "SET last = excluded.last, epoch = excluded.epoch WHERE excluded.epoch = 0 "
+        "OR known.last < excluded.last + known.epoch RETURNING 1) "
+        "{} WHERE EXISTS (SELECT FROM quorate_newest)",
+        tables.cursor.quoted(), columns + 1, columns + 2, columns + 3, upsert_sql(tables));
 }
 
 }  // namespace quorate::broker::connector::postgres

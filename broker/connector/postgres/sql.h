@@ -42,6 +42,9 @@ struct Tables {
 // A whole transaction. It returns `last` if it has changed the row.
 [[nodiscard]] std::string claim_sql(const Tables& tables, const CursorClaim& claim);
 
+// Returns `last` of that row, if it exists.
+[[nodiscard]] std::string read_cursor_sql(const Tables& tables, std::string_view stream);
+
 // Begins a transaction, and returns a row if it has moved the cursor.
 [[nodiscard]] std::string begin_batch_sql(const Tables& tables, const CursorUpdate& update,
                                           std::chrono::milliseconds timeout);
@@ -61,5 +64,9 @@ struct Tables {
 [[nodiscard]] std::string insert_sql(const Tables& tables, std::span<const std::string> values);
 // The same with a parameter for each column.
 [[nodiscard]] std::string upsert_sql(const Tables& tables);
+// An upsert that also records in the cursor table when the row's message was received, and by which
+// a redriven message leaves a newer row alone. Three parameters follow the columns: a name of the
+// row, the receive time, and 1 for a redriven message or else 0. Requires: a column is updated.
+[[nodiscard]] std::string dated_upsert_sql(const Tables& tables);
 
 }  // namespace quorate::broker::connector::postgres

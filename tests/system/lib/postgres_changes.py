@@ -75,6 +75,26 @@ class Changes:
         self.assertRegex(self.assert_test_fails("password authentication failed"),
                          f"port {self.db.port}: .*password.*; 127.0.0.1 port {closed}: .*refused")
 
+    def test_a_redrive_leaves_a_newer_row_of_an_upsert_alone(self):
+        def rows():
+            return {row["k"]: row["v"] for row in self.db.rows("TABLE t")}
+
+        def define(pointer):
+            self.define({"k": "${json:/k}", "v": f"${{json:{pointer}}}"}, upsert_key=["k"])
+        self.create("k text PRIMARY KEY, v int")
+        self.db.sql("GRANT SELECT, UPDATE ON t TO quorate")
+        define("/old")
+        sent = (("overtaken", False), ("overtaken", True), ("newest", True), ("newest", False),
+                ("alone", False), ("alone", False))
+        self.publish(*(json.dumps({"k": key, "old": n if fits else "none", "new": n})
+                       for n, (key, fits) in enumerate(sent)))
+        self.await_drained()
+        self.assertEqual(rows(), {"overtaken": 1, "newest": 2})
+        define("/new")
+        self.assertEqual(self.ctl("dead-letters", "redrive", "pg")[0], 0)
+        self.await_drained()
+        self.assertEqual(rows(), {"overtaken": 1, "newest": 3, "alone": 5})
+
     def test_rows_that_a_failover_loses_are_reported_and_a_history_has_them(self):
         def lost():
             return self.metric("remote_messages_lost_total", "pg")
