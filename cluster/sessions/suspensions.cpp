@@ -50,11 +50,11 @@ bool Suspensions::any(State state) const {
 }
 
 std::size_t Suspensions::bytes() const {
-    constexpr std::size_t kOverhead = 64;
+    constexpr std::size_t kEntryOverhead = 64;
     std::size_t sum = 0;
     for (const auto list : kRightLists) {
         for (const auto& [name, right] : this->*list)
-            sum += name.size() + kOverhead;
+            sum += name.size() + kEntryOverhead;
     }
     return sum;
 }
