@@ -1,9 +1,9 @@
 #include "broker/inspect/backlog_watch.h"
 
-#include <algorithm>
 #include <array>
 #include <utility>
 
+#include "broker/connector/definition/partition_limits.h"
 #include "broker/connector/runtime/placement.h"
 #include "broker/metrics/families.h"
 #include "proto/base/hash.h"
@@ -142,14 +142,16 @@ void BacklogWatch::plan(const connector::StoredConnectors* connectors) {
             scan_.left.try_emplace(ShardId(shard));
     }
     if (connectors == nullptr) return;
+    const bool keeps = scan_.cluster->has(cluster::Feature::KeptMessages);
     for (const auto& [name, stored] : *connectors) {
         Backlog letters{.kind = Backlog::Kind::ConnectorDeadLetters,
                         .name = name,
                         .partitions = stored.record.partitions};
         if (stored.definition) {
-            const connector::DeadLetterLimits& all = stored.definition->settings.dead_letter_queue;
-            letters.messages_max = std::max(1U, all.messages / letters.partitions);
-            letters.bytes_max = all.bytes / letters.partitions;
+            const connector::DeadLetterLimits share =
+                connector::partition_limits(stored.definition->settings, 0, keeps).dead_letters;
+            letters.messages_max = share.messages;
+            letters.bytes_max = share.bytes;
         }
         for (; letters.partition < letters.partitions; ++letters.partition) {
             const std::string client_id = connector::client_id_of(name, letters.partition);
