@@ -363,9 +363,7 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     };
     options.publish_timeout = node_.config.mqtt.publish_timeout;
     options.may_publish_will = [this](const auto& will) { return will_rights_.judge(will); };
-    options.awaits_right = [this](const auto& message, std::chrono::milliseconds overdue) {
-        return will_rights_.awaits_right(message, overdue);
-    };
+    options.awaits_right = std::bind_front(&WillRights::awaits_right, &will_rights_);
     options.trace_will = [this](const auto& will) { return will_rights_.trace(will); };
     options.sightings = &node_.status.traces;
     node_.status.death_times.enable(node_.config.sparkplug.replace_death_time);
