@@ -9,7 +9,7 @@ from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL
 from lib.nodes import MOVE_DEADLINE
 from lib.tenants import add_users, create_tenant
 from lib.users import ctl
-from lib.wait import wait_until, wait_until_still
+from lib.wait import DEADLINE, wait_until, wait_until_still
 from lib.waiting_cases import DROPPED, OVER_QUOTA, WaitingCase
 
 REFUSALS = "quorate_publish_refused_total"
@@ -84,7 +84,8 @@ class FullQueueCases:
 
     def test_a_rule_waits_for_a_full_queue_and_loses_no_output(self):
         self.create("--max-messages", "20")
-        self.put({"rule": {"from": ["inputs/#"], "republish": {"topic": f"{self.name}/job"}}})
+        self.put({"rule": {"from": ["inputs/#"], "queue": {"bytes": "1MiB"},
+                           "republish": {"topic": f"{self.name}/job"}}})
         self.await_state("rule")
         writer, sent = self.client(None), []
 
@@ -252,9 +253,8 @@ class RefusedJobCases:
 
         def waits():
             self.feed("good")
-            if wait_until_still(lambda: self.queue()["queued"], "the job settles", 0.2):
-                return True
-            return not worker.message()
+            wait_until_still(lambda: self.queue()["queued"], "the job settles", 0.2, DEADLINE)
+            return self.queue()["queued"] or not worker.message()
         wait_until(waits, "a job stays in the queue")
         worker.silence()
         self.told("queue", "purge-dead", self.name, "--yes")
@@ -321,8 +321,7 @@ class BudgetCases:
         writer = self.client("acme")
         wait_until(lambda: writer.publish("data", "x" * 10000, qos=1) and
                    self.total(DROPPED, reason="queue_budget"), "new messages push out old ones")
-        left, = self.read("queue", "list")["queues"][:1]
-        self.assertGreater(int(left["messages"]), 280)
+        self.assertEqual(len(self.durable("acme", "away").messages(290)), 290)
 
     def test_a_queue_without_a_worker_refuses_at_the_budget(self):
         self.create()
