@@ -69,7 +69,7 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
         // The member's window is full, so the group shall pick another member.
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
-        no_room_.push_back({found->key(), delivery.shard});
+        no_room_.push_back({found->key(), delivery.shard, found->channel().credit() == 0});
         return;
     }
     const OfferResult result = found->channel().offer(loop_.now, offer);
@@ -144,7 +144,9 @@ void SharedDeliveries::tell_room() {
         Client* found = loop_.find(entry.who);
         if (found == nullptr) return true;
         if (!has_room(*found)) return false;
-        if (found->channel().credit() > 0 && found->channel().queued_messages() == 0)
+        // Output also drains for a member that hangs, which must not get a second window for that.
+        if (entry.window_full && found->channel().credit() > 0 &&
+            found->channel().queued_messages() == 0)
             note_progress(*found);
         loop_.port->shared_ack({entry.shard, 0, cluster::SharedAck::Kind::Room, found->ref()});
         return true;

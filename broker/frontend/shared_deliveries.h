@@ -22,7 +22,7 @@ class SharedDeliveries {
 
     void on_shared(const cluster::SharedDelivery& delivery);
     void shared_settled(uint64_t ticket, AckKind kind);
-    // Records that the member has settled a message or has room again. For the next second,
+    // Records that the member has settled a message or made room in its window. For a second,
     // messages may then queue behind its full window; see has_room().
     void note_progress(Client& client) const;
     // Sends Room to each group that got NoRoom from a member which has room again.
@@ -32,6 +32,7 @@ class SharedDeliveries {
     struct NoRoom {
         ClientKey who;
         ShardId shard;
+        bool window_full = false;  // otherwise only its output was
     };
 
     // Handles a command to a clean session, or a command's outcome for a waiting caller. Both

@@ -51,6 +51,11 @@ TEST_CASE("the checkers of a backlog run notice each known mistake", "[M14][M15]
     }
 }
 
+// In this run, a hung member of a spread group is refused messages while its output is full.
+TEST_CASE("a member that only reads its socket gets no second window", "[M14]") {
+    CHECK(simulate(draw_backlog_plan(870862)).violation == "");
+}
+
 TEST_CASE("a retained write that a full disk refused is not written after a fail-over", "[M5]") {
     for (uint64_t seed = 1; seed <= 6; ++seed) {
         Plan plan;
