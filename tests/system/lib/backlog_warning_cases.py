@@ -46,7 +46,7 @@ class OperatorCase(ConnectorCase):
 
 class WarningCases:
     def test_a_growing_queue_tells_how_long_its_room_lasts_and_is_critical_when_full(self):
-        self.told("queue", "create", "jobs", "jobs", "--max-messages", "1000", "--full", "reject")
+        self.told("queue", "create", "jobs", "jobs", "--max-messages", "1000")
         writer = self.client()
         for _ in range(251):
             writer.publish("jobs", b"x", qos=1)
@@ -57,8 +57,9 @@ class WarningCases:
         problem = wait_until(warned, "a warning below 80%", 60)
         self.assertRegex(problem["text"], r"^Queue jobs is [2-7]\d% full; .* the room lasts \w+")
         self.assertEqual(problem["severity"], "warning")
-        labels = {"kind": "queue", "name": "jobs"}
-        self.assertEqual(self.total("quorate_backlog_limit_messages", **labels), 1000)
+        labels = {"kind": "queue"}
+        self.assertIn('_limit_messages{kind="queue",name="jobs",tenant="",partition=""} 1000\n',
+                      "".join(node.http("/metrics")[1] for node in self.nodes))
         self.assertGreater(self.total("quorate_backlog_full_in_seconds", **labels), 0)
         self.assertGreater(self.total("quorate_queue_budget_full_in_seconds", budget="disk"), 0)
 
@@ -66,6 +67,8 @@ class WarningCases:
         self.assertEqual(writer.publish("jobs", b"x", qos=1).code, OVER_QUOTA)
         self.await_problem("queue_full", "critical", "Queue jobs is full")
         self.assertEqual(self.total("quorate_backlog_refusing", **labels), 1)
+        self.await_problem("publishes_refused", "critical", "refused 1 message ")
+        self.assertNotIn("messages_lost", self.problems())
         self.told("queue", "set", "jobs", "--max-messages", "100000")
         self.await_none("queue_full", "queue_filling")
 
@@ -79,12 +82,26 @@ class WarningCases:
         self.assertEqual(problem["connector"], "copy")
         writer.publish("in", b"x", qos=1)
         self.await_problem("connector_queue_full", "critical")
-        self.told("connector", "skip", "copy", "--count", "9", "--yes")
+        self.told("connector", "skip", "copy", "--count", "9")
         self.await_problem("connector_dead_letters_filling", "warning", "90% full")
         self.assertEqual(self.total("quorate_backlog_fill_ratio", kind="connector_dead_letters"),
                          0.9)
         self.told("connector", "dead-letters", "purge", "copy", "--yes")
         self.await_none("connector_queue_full", "connector_dead_letters_filling")
+
+    def test_the_dead_letters_of_a_declared_queue_are_watched(self):
+        self.told("queue", "create", "bad", "bad", "--max-messages", "3", "--max-deliveries", "1")
+        writer = self.client()
+        for _ in range(3):
+            worker = self.client()
+            worker.subscribe("$share/bad/bad", qos=1)
+            self.assertEqual(writer.publish("bad", b"x", qos=1).code, 0)
+            worker.next_publish()
+            worker.disconnect()
+        problem = self.await_problem("queue_dead_letters_full", "critical", "of queue bad is full")
+        self.assertIn("`quoratectl queue redrive bad`", problem["advice"])
+        self.told("queue", "purge-dead", "bad", "--yes")
+        self.await_none("queue_dead_letters_full")
 
     def test_a_size_lifts_the_default_count_but_none_that_was_given(self):
         for name, flags, count in (("a", ["--max-bytes", "20GiB"], 12_000_000),

@@ -44,7 +44,7 @@ def fill(ctl: str, node: Broker) -> None:
         for topic in ["calm"] * 5 + ["behind", "strict"] * 6:
             if code := writer.publish(topic, b"x", qos=1).code:
                 raise AssertionError(f"a message to {topic} was refused with {code}")
-    ask(ctl, node, "connector", "skip", "named", "--count", "3", "--yes")
+    ask(ctl, node, "connector", "skip", "named", "--count", "3")
 
 
 def check_findings(ctl: str, node: Broker, more_rules: list[dict[str, Any]],
