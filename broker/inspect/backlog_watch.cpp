@@ -38,7 +38,7 @@ void add_declared(const cluster::ShardState& state, std::vector<Backlog>& out) {
              .bytes_max = queue.limits.bytes_max,
              .drops = !queue.never_drops,
              .capped = queue.cap != 0 && queue.messages + queue.held >= queue.cap,
-             .keeps_old_policy = terms.keeps_old_policy});
+             .keeps_old_policy = queue.declared->keeps_old_policy});
     }
 }
 
