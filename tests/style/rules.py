@@ -136,7 +136,7 @@ MAY_INCLUDE = {
                          "cluster/sessions/queue_limits.h", "proto/pem", "proto/sparkplug",
                          "broker/history/history_directory.h", "broker/http"),
     "broker/connector/runtime": (*BROKER_PARTS, "broker/connector", "broker/metrics",
-                                 "broker/frontend"),
+                                 "broker/frontend", "cluster/sessions/redriven_mark.h"),
     "broker/edge/quic": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp/udp_host.h"),
     "broker/edge/publish": (*BROKER_PARTS, "broker/frontend"),
     "broker/edge/mqttsn": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp"),
