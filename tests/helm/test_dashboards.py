@@ -72,7 +72,9 @@ class Dashboards(chart.ChartCase):
         nodes = Nodes(3)
         self.addCleanup(nodes.stop)
         page = metrics_with_a_connector(nodes.start(), nodes[0].home)
-        labels = {}
+        # These have series only while something grows or is full.
+        labels = {name: set() for name in re.findall(
+            r"^# TYPE (\w+_full_in_seconds|quorate_backlog_\w+) ", page, re.MULTILINE)}
         for name, inner in re.findall(r"^(\w+)(?:\{(.*)\})? ", page, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', inner))
         given = {"namespace", "job", "cluster", "pod"}  # by Prometheus

@@ -77,8 +77,7 @@ class Serving(MetricsCase):
         self.addCleanup(self.nodes[0].ctl, "queue", "delete", "idle", "--yes")
         text += wait_until(lambda: next(
             (page for page in (node.http(PAGES[0])[1] for node in self.nodes)
-             if "quorate_declared_queue_messages{" in page and "quorate_backlog_" in page), ""),
-            "the queue has its series")
+             if "quorate_declared_queue_messages{" in page), ""), "the queue has its series")
         text += "".join(self.nodes[0].http(path)[1] for path in PAGES)
         with open(REFERENCE, encoding="utf-8") as guide:
             metrics, _ = guide.read().split("\n## Problem codes\n")

@@ -46,7 +46,7 @@ def metrics_with_a_connector(nodes, folder):
     def pages():
         text = "".join(node.http("/metrics")[1] for node in nodes)
         series = ("quorate_connector_queued_bytes{", "quorate_history_bytes{",
-                  "quorate_connector_points{")
+                  "quorate_connector_points{", "quorate_backlog_fill_ratio{")
         return text if all(each in text for each in series) else None
     return wait_until(pages, "the connector's queue and the history are reported")
 
