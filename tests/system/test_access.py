@@ -67,6 +67,8 @@ class Paths(AccessCase):
         old = self.client(broker, "d3", version=4)
         self.assertEqual(old.subscribe("#", "open/b").codes, [0x80, 0])
         self.assertGreater(broker.metric("quorate_acl_total", action="publish", result="denied"), 0)
+        self.assertEqual(broker.metric("quorate_publish_refused_total", reason="denied"), 6)
+        self.assertEqual(broker.metric("quorate_publish_dropped_total", reason="denied"), 0)
 
     def test_a_denied_publish_of_mqtt_3_is_never_acknowledged(self):
         broker = self.start()

@@ -100,6 +100,7 @@ class ContentRules(UsersCase):
         self.assertEqual(broker.metric(stale, file="content_rules"), 0)
         self.assertIn(client.publish("state/1", b"1", qos=1).code, (0, 0x10))
         self.assertEqual(client.publish("state/1", b"off", qos=1).code, 0x83)
+        self.assertEqual(broker.metric("quorate_publish_refused_total", reason="content"), 2)
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 """Subscriptions that lose their right, on one node."""
 
 import glob
+import json
 import subprocess
 import unittest
 
@@ -24,6 +25,22 @@ class Lapse(LapseCases, SuspensionCase):
 
 class Hook(HookCases, HookCase):
     pass
+
+
+class EmqxHook(HookCase):
+    """It is asked about filters, and not about messages."""
+
+    @classmethod
+    def prepare(cls, node):
+        super().prepare(node)
+        del node.options["auth.hook.superuser_url"]
+        body = json.dumps('{"name": "${username}"}')  # quoted, or it would be read as a mapping
+        node.options.update({"auth.hook.format": "emqx", "auth.hook.body": body,
+                             "auth.hook.acl_body": body.replace("username", "topic")})
+        cls.store.answer = lambda request: (request.path == "/acl" and cls.store.status) or 204
+
+    test_a_spell_of_403_costs_no_backlog = HookCases.test_a_spell_of_403_costs_no_backlog
+    test_a_404_of_a_proxy_denies_nothing = HookCases.test_a_404_of_a_proxy_denies_nothing
 
 
 class Restarts(SuspensionCase):

@@ -106,6 +106,16 @@ class RuleCases:
         self.assertEqual(texts(reader.messages(10)), numbers(10))
         self.assert_only_others_pass(reader)
 
+    def test_a_purge_takes_suspended_messages_too(self):
+        reader = self.subscribed()
+        self.deny()
+        self.send(numbers(10))
+        self.assert_only_others_pass(reader)
+        self.told("queue", "purge", self.name, "--yes")
+        self.allow()
+        self.send(["new"])
+        self.assertEqual(reader.until("new"), [])
+
     def test_a_group_keeps_its_backlog_for_a_suspended_member(self):
         reader = self.reader()
         reader.subscribe(self.share, f"{self.name}-other", qos=1)
