@@ -84,9 +84,13 @@ class Limits:
 
     def check_waits_for_room(self, dead):
         """The connector rejects everything, and has room for three dead letters."""
-        self.publish("in/a", b"1", b"2", b"3")
+        def publish(*payloads):
+            """No account causes most of them."""
+            for payload in payloads:
+                self.assertEqual(self.client(payload).publish("in/a", payload.encode(), 1).code, 0)
+        publish("1", "2", "3")
         self.await_status(dead_letters_kept=3, lag=0)
-        self.publish("in/a", b"4", b"5")
+        publish("4", "5")
         self.await_error(FULL)
         self.await_status(dead_letters_kept=3, dead_letters_dropped=0, lag=2)
         self.ask("dead-letters", "purge", self.name, "0-1", "0-2", "--yes")
@@ -100,6 +104,18 @@ class Limits:
         dead = self.subscriber("dead")
         self.define(self.strict(), dead_letter_queue={"messages": 3})
         self.check_waits_for_room(dead)
+
+    def test_only_the_account_that_has_filled_the_dead_letters_is_refused(self):
+        self.define(self.strict(), dead_letter_queue={"messages": 3})
+        codes = []
+
+        def refused():
+            codes.append(self.publisher.publish("in/a", b"bad", qos=1).code)
+            return codes[-1] == QUOTA_EXCEEDED
+        wait_until(refused, lambda: self.show(self.name))
+        self.assertEqual(self.client("other").publish("in/a", b'{"key": "k"}', qos=1).code, 0)
+        self.assertEqual(self.arrived(1), ['{"key": "k"}'])
+        self.await_status(dead_letters_kept=codes.count(0), dead_letters_dropped=0, lag=0)
 
     def test_a_rule_waits_while_its_dead_letters_are_full(self):
         dead = self.subscriber("dead")
