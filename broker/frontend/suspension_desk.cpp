@@ -13,6 +13,10 @@ constexpr LoopTime kCheckRightsEvery{1'000};
 // A release that was refused is tried again after this long, or as soon as the queue has moved.
 constexpr LoopTime kRepeatReleaseAfter{2'000};
 constexpr std::size_t kWatchesATick = 2048;
+// These bound Suspensions::bytes() for allowed and for suspended filters, as kBytesMax does for
+// topics. A filter that is not listed as allowed waits while a suspended one matches its topics.
+constexpr std::size_t kAllowedFilterBytesMax = cluster::Suspensions::kBytesMax;
+constexpr std::size_t kSuspendedFilterBytesMax = 2 * cluster::Suspensions::kBytesMax;
 
 }  // namespace
 
@@ -36,8 +40,13 @@ SuspensionDesk::Watch& SuspensionDesk::watch_of(const Client& client) {
 void SuspensionDesk::list_allowed(const Client& client, Watch& watch) {
     cluster::Suspensions::Rights& filters = watch.wanted.filters;
     std::erase_if(filters, [](const auto& each) { return each.second.state == State::Allowed; });
-    for (const auto& [filter, qos] : front_end_.subscriptions().held_by(client))
+    constexpr std::size_t kEntryBytes = 64;
+    std::size_t bytes = 0;
+    for (const auto& [filter, qos] : front_end_.subscriptions().held_by(client)) {
+        bytes += filter.size() + kEntryBytes;
+        if (bytes > kAllowedFilterBytesMax) break;
         filters.try_emplace(filter).first->second.qos = qos;
+    }
     watch.changed();
 }
 
@@ -61,6 +70,13 @@ void SuspensionDesk::on_subscriptions_changed(Client& client) {
 
 void SuspensionDesk::begin(Client& client, bool of_topic, std::string_view name, mqtt::QoS qos) {
     Watch& watch = watch_of(client);
+    const std::size_t most = of_topic ? cluster::Suspensions::kBytesMax : kSuspendedFilterBytesMax;
+    if (watch.wanted.bytes() + name.size() > most) {
+        return log_limit_on(
+            loop_, client,
+            {"suspension_limit", "denied messages dropped: too many filters or topics are denied"},
+            "suspensions of one session (not configurable)");
+    }
     (of_topic ? watch.wanted.topics : watch.wanted.filters)
         .insert_or_assign(std::string(name), Right{State::Suspended, qos, loop_.now.count()});
     watch.changed();
@@ -76,7 +92,7 @@ bool SuspensionDesk::suspend(Client& client, const std::string& filter, mqtt::Qo
     if (!applies_to(client)) return false;
     Watch& watch = watch_of(client);
     if (watch.wanted.state_of(filter) == State::Allowed) begin(client, false, filter, qos);
-    return watch.wanted.state_of(filter) != State::Lapsed ||
+    return watch.wanted.state_of(filter) == State::Suspended ||
            watch.told.state_of(filter) == State::Suspended;
 }
 
@@ -122,14 +138,7 @@ SuspensionDesk::Verdict SuspensionDesk::judge_denied(Client& client, std::string
     const bool had_right = !matched || exact || (own && access.was_allowed(client, topic));
     if (had_right && !wanted().withholds(topic) && !wanted().has_lapsed(topic) &&
         access.right_to_topic(client, topic) == Clearance::Denied) {
-        if (wanted().bytes() + topic.size() < cluster::Suspensions::kBytesMax) {
-            begin(client, true, topic, mqtt::QoS::AtMostOnce);
-        } else {
-            log_limit_on(
-                loop_, client,
-                {"suspension_limit", "denied messages dropped: too many topics are denied"},
-                "suspended topics of a session (not configurable)");
-        }
+        begin(client, true, topic, mqtt::QoS::AtMostOnce);
     }
     return judge(client, topic, stays);
 }

@@ -236,7 +236,7 @@ class Devices:
         def test_changed_access_rules_reach_the_last_of_many(self) -> None:
             allow = 'rules:\n  - {allow: [publish, subscribe], topic: "t/#"}\n'
             path = self.file(allow)
-            self.start({"auth.acl": path})
+            self.start({"auth.acl": path, "auth.suspend_for": "1s"})
             filters = [(f"t/{n:05}", 0x20) for n in range(10_000)]
             clients = (self.client("memory"), self.durable("durable"))
             for client in clients:
