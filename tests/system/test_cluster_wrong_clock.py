@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Three nodes with default options, of which one returns from an outage with a wrong wall clock."""
+"""Three nodes, of which one returns from an outage with a wrong wall clock."""
 
 import signal
 import unittest
@@ -25,7 +25,7 @@ class WrongClock(unittest.TestCase):
             sender.disconnect()
 
     def test_nothing_is_early_while_a_replica_kept_running(self):
-        nodes = DefaultNodes(3, {"cluster.shards": 8}, SlowNode)
+        nodes = DefaultNodes(3, {"cluster.shards": 8, "mqtt.delayed_publish": True}, SlowNode)
         self.addCleanup(nodes.stop)
         nodes.start()
         lost, wrong, running = nodes

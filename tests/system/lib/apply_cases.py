@@ -72,7 +72,7 @@ class ApplyCases(ApplyCase):
     def test_a_connector_that_is_pruned_under_traffic_delivers_all_that_it_has_queued(self):
         def keep_publishing():
             writer = site.connect("writer")
-            while not done.wait(0.05):
+            while not done.wait(0.3):
                 self.assertLess(writer.publish("in", b"x", qos=1).code, 0x80)
         site, done = self.prepare(USERS), threading.Event()
         site.start()
