@@ -1,4 +1,5 @@
 // What feature level 18 adds to shards so that full queues keep what was acknowledged.
+#include "cluster/sessions/outbox.h"
 #include "tests/unit/formats/recorded_shard.h"
 #include "tests/unit/shard/harness.h"
 
