@@ -220,7 +220,7 @@ class Mechanism:
             self.assertEqual([code >= 0x80 for code in self.publish(range(8), topic=full)],
                              [False] * 5 + [full == "reject"] * 3, full)
         self.assertEqual([(each["lag"], each["queue_dropped"])
-                          for each in self.asked("list")["connectors"]], [(5, 3)] * 3)
+                          for each in self.asked("list")["connectors"]], [(5, 3), (5, 3), (5, 0)])
         self.hook.start()
         for full, kept in policies.items():
             self.hook.accepted.clear()

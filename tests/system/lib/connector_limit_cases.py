@@ -74,8 +74,9 @@ class Limits:
     def test_many_dead_letters_of_a_rule_beside_an_empty_queue_are_all_redriven(self):
         reader, count = self.subscriber("out/#"), 140
         self.rule("/misspelt")
-        self.publish("in/a", *(numbered(n, 500_000) for n in range(count)))
-        self.await_status(dead_letters_kept=count, dead_letters_dropped=0, lag=0)
+        for end in range(20, count + 1, 20):
+            self.publish("in/a", *(numbered(n, 500_000) for n in range(end - 20, end)))
+            self.await_status(dead_letters_kept=end, dead_letters_dropped=0, lag=0)
         self.assertGreater(self.status()["dead_letters_kept_bytes"], 64 << 20)
         self.rule("/n")
         wait_until(lambda: self.ctl("dead-letters", "redrive", self.name)[0] == 0, "all move")
