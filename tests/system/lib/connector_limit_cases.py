@@ -7,6 +7,7 @@ from lib.bridge_connector import Case, bridge, distinct_payloads
 from lib.connectors import Standalone
 from lib.dead_letter_cases import LetterCase
 from lib.nodes import MOVE_DEADLINE
+from lib.ports import free_port
 from lib.wait import wait_until
 
 QUOTA_EXCEEDED = 0x97
@@ -83,19 +84,19 @@ class Limits:
         self.assertEqual(sorted(int(each.topic[4:]) for each in reader.messages(count)),
                          list(range(count)))
 
-    def check_waits_for_room(self, dead):
+    def check_waits_for_room(self, dead, topic="in/a", state="running"):
         """The connector rejects everything, and has room for three dead letters."""
         def publish(*payloads):
             """No account causes most of them."""
             for payload in payloads:
-                self.assertEqual(self.client(payload).publish("in/a", payload.encode(), 1).code, 0)
+                self.assertEqual(self.client(payload).publish(topic, payload.encode(), 1).code, 0)
         publish("1", "2", "3")
         self.await_status(dead_letters_kept=3, lag=0)
         publish("4", "5")
         self.await_error(FULL)
         self.await_status(dead_letters_kept=3, dead_letters_dropped=0, lag=2)
         self.ask("dead-letters", "purge", self.name, "0-1", "0-2", "--yes")
-        self.await_status(state="running", dead_letters_kept=3, dead_letters_dropped=0, lag=0)
+        self.await_status(state=state, dead_letters_kept=3, dead_letters_dropped=0, lag=0)
         self.assertCountEqual(self.payloads_of_letters(), [b"3", b"4", b"5"])
         self.publish("dead", b"end")
         self.assertCountEqual([each.payload for each in dead.messages(6)],
@@ -122,6 +123,14 @@ class Limits:
         dead = self.subscriber("dead")
         self.rule("/misspelt", dead_letter="dead", dead_letter_queue={"messages": 3})
         self.check_waits_for_room(dead)
+
+    def test_a_gateway_waits_while_its_dead_letters_are_full(self):
+        dead = self.subscriber("dead")
+        self.put({self.name: {
+            "to": "in", "dead_letter": "dead", "dead_letter_queue": {"messages": 3},
+            "modbus": {"address": f"127.0.0.1:{free_port()}",
+                       "points": [{"name": "p", "holding": 0, "write": {"max_age": "5s"}}]}}})
+        self.check_waits_for_room(dead, "in/unknown/set", "retrying")
 
     def test_a_bridge_waits_while_its_dead_letters_are_full(self):
         dead, remote = self.subscriber("dead"), Standalone(9, {})
