@@ -284,7 +284,7 @@ TEST_CASE("An attempt for another term is refused", "[R-2]") {
     CHECK(setup.back());
 }
 
-TEST_CASE("Only QoS 2 carries a name by which it is known again", "[R-5]") {
+TEST_CASE("QoS 1 and 2 carry a name by which they are known again", "[R-5]") {
     Setup setup;
     setup.desk.lead(kShard, Term(1));
     setup.stream.begin(Term(1));
@@ -294,7 +294,8 @@ TEST_CASE("Only QoS 2 carries a name by which it is known again", "[R-5]") {
     setup.carry();
     setup.confirm();
     REQUIRE(setup.host.published.size() == 3);
-    CHECK_FALSE(setup.host.published.at(0).source);
+    REQUIRE(setup.host.published.at(0).source);
+    CHECK(setup.host.published.at(0).source->number == OutboxNumber(1));
     REQUIRE(setup.host.published.at(1).source);
     CHECK(setup.host.published.at(1).source->number == OutboxNumber(2));
     CHECK(setup.host.published.at(2).token == 0);
