@@ -96,10 +96,15 @@ void MetaAsker::ask(uint64_t token, const MetaCommandBody& body, std::chrono::na
 
 Result<MetaAnswer> MetaAsker::ask_and_wait(uint64_t token, const MetaCommandBody& body,
                                            std::chrono::nanoseconds limit) {
-    std::promise<Result<MetaAnswer>> answered;
+    // style-exempt(shared_ptr): the answer may come after the caller has given up
+    const auto answered = std::make_shared<std::promise<Result<MetaAnswer>>>();
+    std::future<Result<MetaAnswer>> future = answered->get_future();
     ask(token, body, limit,
-        [&answered](Result<MetaAnswer> answer) { answered.set_value(std::move(answer)); });
-    return answered.get_future().get();
+        [answered](Result<MetaAnswer> answer) { answered->set_value(std::move(answer)); });
+    // The worker watches the limit, but it answers nothing once the node has begun to stop.
+    if (future.wait_for(limit + kAnswerWithin) != std::future_status::ready)
+        return Error{ErrorCode::Unavailable, "timed out waiting for this node's worker of meta"};
+    return future.get();
 }
 
 void MetaAsker::add(uint64_t token, std::string command, bool report, Time limit, Done done) {
