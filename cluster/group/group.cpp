@@ -370,7 +370,7 @@ void Group::store_applied() {
 
 void Group::apply_entries(storage::StateBatch& batch) {
     batch.set_prefix(state_->prefix());
-    const ClusterTime before = time_;
+    const std::size_t commands_before = commands_applied_;
     for (const raft::Entry& entry : committed_) {
         ASSERT(entry.id.index == applied_.index.next(), "an entry applied out of order");
         const storage::StateBatch::Mark mark = batch.mark();
@@ -389,8 +389,9 @@ void Group::apply_entries(storage::StateBatch& batch) {
         terms_.write(batch);  // no part of the digest, which older releases compare too
     }
     committed_.clear();
-    // An entry without commands, as each new leader begins with, says nothing of the time.
-    if (time_ != before) time_seen_ = context_.clock.now();
+    // An entry without commands, as each new leader begins with, says nothing of the time. One with
+    // an unchanged stamp does: a new leader's clock may be behind what this replica has counted.
+    if (commands_applied_ != commands_before) time_seen_ = context_.clock.now();
     write_applied(batch);
 }
 
