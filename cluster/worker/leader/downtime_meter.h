@@ -81,8 +81,10 @@ class DowntimeMeter {
             if (!kept_running(voter.first_term, stored, now)) continue;
             Gap ahead(static_cast<int64_t>(voter.message_ms - (now.at.value() + now.downtime_ms)));
             // It continues an earlier leader's clock. A later one may have lost time, and messages
-            // that were accepted since would be early by that. So this is only an upper bound.
-            if (voter.clock_term != stored.term) ahead = std::min(ahead, by_wall);
+            // that were accepted since would be early by that. So this is only an upper bound,
+            // and if the wall clocks exceed it, nothing is known for certain.
+            if (voter.clock_term != stored.term)
+                ahead = by_wall - kTolerance > ahead ? Gap() : std::min(ahead, by_wall);
             measured = std::max(ahead, measured.value_or(Gap()));
         }
         return measured.value_or(by_wall);

@@ -60,7 +60,7 @@ TEST_CASE("A voter that has missed the last leader's clock only bounds the gap",
     SECTION("the last leader's wall clock was behind") {
         election.stored.wall_ms -= kHour_ms;
         election.voters = {3, {{Term(2), Term(3), 15'007, kTrueWall_ms}}};
-        CHECK(election.downtime(kTrueWall_ms) == 12'007);
+        CHECK(election.downtime(kTrueWall_ms) == 7);
     }
     SECTION("the last leader had lost time") {
         election.voters = {3, {{Term(2), Term(3), 15'007 + kHour_ms, kTrueWall_ms}}};
