@@ -233,6 +233,10 @@ void Client::on_dropped(DropCause cause, uint64_t count) {
     front_end_.memory_queues().dropped(*this, cause, count);
 }
 
+void Client::on_queue_refused(DropCause cause) {
+    front_end_.memory_queues().refused(*this, cause);
+}
+
 void Client::on_backlog(DropCause cause) {
     front_end_.memory_queues().backlog(*this, cause);
 }

@@ -292,6 +292,7 @@ class Client : public ChannelHost {
     void on_window_resized() override;
     bool reads_output() const override;
     void on_dropped(DropCause cause, uint64_t count) override;
+    void on_queue_refused(DropCause cause) override;
     void on_backlog(DropCause cause) override;
     void on_evicted(DropCause cause, uint64_t lost) override;
     void on_sent(const mqtt::PublishFields& publish) override;

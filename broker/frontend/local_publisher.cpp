@@ -114,7 +114,7 @@ PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish
     awaited > 0 ? loop_.note_passed_on(message.qos) : loop_.note_handled_here();
     if (mqtt::is_traced(message)) [[unlikely]]
         loop_.status.traces.report(route_sighting(message, plan, to_owner));
-    const auto [receivers, code, hold_ms] = offer_local(plan, message);
+    const auto [receivers, code, hold_ms] = offer_local(plan, message, answered);
     if (look_due(plan.local.size())) loop_.look_at_time();
     if (plan.remote.loops != 0) pass_to_loops(loop_, plan.remote.loops, ticket, message);
     if (answered) awaited += static_cast<uint32_t>(std::popcount(plan.remote.loops));

@@ -82,6 +82,14 @@ void MemoryQueues::dropped(const Client& client, DropCause cause, uint64_t count
                      count});
 }
 
+void MemoryQueues::refused(const Client& client, DropCause cause) {
+    loop_.note_refused(cause == DropCause::Budget ? RefusalReason::QueueBudget
+                                                  : RefusalReason::QueueFull);
+    loop_.log_limit({{"messages_refused", "messages refused: a queue limit was reached"},
+                     client.client_id(),
+                     option_behind(cause)});
+}
+
 void MemoryQueues::backlog(Client& client, DropCause cause) {
     pacer_.backlogged(client, LoopTime(0));
     if (!client.channel().flow()->pacer.pacing()) return;

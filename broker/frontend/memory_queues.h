@@ -48,8 +48,9 @@ class MemoryQueues {
     // command. Returns nothing if no rule matches.
     [[nodiscard]] std::optional<cluster::QueueLimits> apply_rules(Client& client);
 
-    // These handle ChannelHost::on_dropped(), on_backlog(), on_evicted() and on_crowded().
+    // These handle what ChannelHost is told about the pending queue.
     void dropped(const Client& client, DropCause cause, uint64_t count);
+    void refused(const Client& client, DropCause cause);
     void backlog(Client& client, DropCause cause);
     void evicted(const Client& client, DropCause cause, uint64_t lost);
     void hold_rule(const Client& client, ShardId rule_shard, uint64_t publisher);

@@ -47,22 +47,21 @@ void PublishDesk::settle_order(Waiting& waiting) {
 }
 
 PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
-                                              const mqtt::MessageView& message) {
+                                              const mqtt::MessageView& message, bool refusable) {
     if (!mqtt::is_traced(message)) [[likely]]
-        return plan.local.empty() ? Offered() : offer_to_clients(plan, message, nullptr);
+        return plan.local.empty() ? Offered() : offer_to_clients(plan, message, refusable, nullptr);
     mqtt::Sighting sighting{.mark = mqtt::trace_mark(message), .reached = 1};
     const Offered offered =
-        plan.local.empty() ? Offered() : offer_to_clients(plan, message, &sighting);
+        plan.local.empty() ? Offered() : offer_to_clients(plan, message, refusable, &sighting);
     loop_.status.traces.report(sighting);
     return offered;
 }
 
 PublishDesk::Offered PublishDesk::offer_to_clients(const RoutePlan& plan,
-                                                   const mqtt::MessageView& message,
+                                                   const mqtt::MessageView& message, bool refusable,
                                                    mqtt::Sighting* sighting) {
     const LoopTime now = loop_.now;
-    Offer offer;
-    offer.message = &message;
+    Offer offer{.message = &message, .subscription_ids = {}, .refusable = refusable};
     SharedBytes shared;
     if (plan.local.size() >= kShareFrom) {
         encoded_.begin(message);
@@ -149,17 +148,19 @@ bool PublishDesk::look_due(std::size_t receivers) {
 
 bool PublishDesk::on_publishes(cluster::PublishBatch& batch) {
     const PayloadPool::Sources sources(loop_.channels.payloads, batch.blocks);
-    return batch.read_on([&](cluster::Ticket ticket, uint8_t, const mqtt::MessageView& message) {
-        const uint64_t before = cache_.matches();
-        // An outbox entry passes its owner without the step limit, and cannot be refused here.
-        const RoutePlan& plan =
-            cache_.local_plan(message.topic, message.qos != mqtt::QoS::AtMostOnce);
-        const bool matched = cache_.matches() != before;
-        const std::size_t cost = matched ? kReceiversPerLook : plan.local.size() + 1;
-        const auto [receivers, code, hold_ms] = offer_local(plan, message);
-        if (ticket != 0) loop_.port->taken(batch.from, {ticket, receivers, code, hold_ms});
-        return !look_due(cost) || loop_.has_time_for_mail();
-    });
+    return batch.read_on(
+        [&](cluster::Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
+            const uint64_t before = cache_.matches();
+            // An outbox entry passes its owner without the step limit, and cannot be refused here.
+            const RoutePlan& plan =
+                cache_.local_plan(message.topic, message.qos != mqtt::QoS::AtMostOnce);
+            const bool matched = cache_.matches() != before;
+            const std::size_t cost = matched ? kReceiversPerLook : plan.local.size() + 1;
+            const bool refusable = ticket != 0 && flags != cluster::PublishBatch::kOwed;
+            const auto [receivers, code, hold_ms] = offer_local(plan, message, refusable);
+            if (ticket != 0) loop_.port->taken(batch.from, {ticket, receivers, code, hold_ms});
+            return !look_due(cost) || loop_.has_time_for_mail();
+        });
 }
 
 void PublishDesk::on_taken(const cluster::TakenBatch& batch) {

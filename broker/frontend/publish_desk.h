@@ -94,7 +94,9 @@ class PublishDesk {
     // A ticket with Waiting::held is closed.
     virtual void release_topic(const std::string& /*topic*/) {}
 
-    [[nodiscard]] Offered offer_local(const RoutePlan& plan, const mqtt::MessageView& message);
+    // `refusable`: see Offer.
+    [[nodiscard]] Offered offer_local(const RoutePlan& plan, const mqtt::MessageView& message,
+                                      bool refusable);
     // Whether so many receivers more are reason to look at the time: a few bytes of a client may
     // be worth thousands of them.
     [[nodiscard]] bool look_due(std::size_t receivers);
@@ -112,7 +114,7 @@ class PublishDesk {
   private:
     // `sighting`: null unless the message is traced.
     [[nodiscard]] Offered offer_to_clients(const RoutePlan& plan, const mqtt::MessageView& message,
-                                           mqtt::Sighting* sighting);
+                                           bool refusable, mqtt::Sighting* sighting);
     void arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::ReasonCode code);
     void answer(Waiting& waiting);
     void settle_order(Waiting& waiting);

@@ -73,7 +73,7 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
         return;
     }
     const OfferResult result = found->channel().offer(loop_.now, offer);
-    const bool dropped = result == OfferResult::Dropped || result == OfferResult::Rejected;
+    const bool dropped = result == OfferResult::Dropped;
     if (answered && dropped) shared_settled(ticket, AckKind::Dropped);
 }
 
@@ -95,8 +95,7 @@ void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& 
     if (!access_.may_receive(*client, *message))
         return shared_settled(offer.shared_ticket, AckKind::Denied);
     const OfferResult result = client->channel().offer(loop_.now, offer);
-    if (result == OfferResult::Dropped || result == OfferResult::Rejected)
-        shared_settled(offer.shared_ticket, AckKind::Dropped);
+    if (result == OfferResult::Dropped) shared_settled(offer.shared_ticket, AckKind::Dropped);
 }
 
 // The member's window may be full because its other subscriptions share it. While the member makes

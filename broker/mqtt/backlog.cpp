@@ -63,19 +63,21 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
     const std::size_t cost = PendingQueue::cost(offer);
     const std::size_t counted = cost - mqtt::uncounted_size(*offer.message);
     if (!pending_) pending_ = std::make_unique<PendingQueue>(context_);
-    // What a rule has committed cannot be refused any more, so the rule is held back.
-    const auto rule =
-        limits.policy == QueueFull::Reject ? mqtt::rule_shard_of(*offer.message) : std::nullopt;
-    if (rule && crowded()) host_.on_crowded(ShardId(*rule), offer.message->publisher);
+    // What was acknowledged earlier cannot be refused any more, so only the budget limits it
+    // . A rule is held back before its outputs get that far.
+    const bool rejects = limits.policy == QueueFull::Reject;
+    const bool owed = rejects && !offer.refusable && offer.shared_ticket == 0;
+    if (const auto rule = owed && crowded() ? mqtt::rule_shard_of(*offer.message) : std::nullopt)
+        host_.on_crowded(ShardId(*rule), offer.message->publisher);
     while (true) {
         const bool count_full = pending_->size() >= messages_max;
         const bool bytes_full =
             pending_->counted_bytes() + counted > bytes_max && !(paces && pending_->empty());
         const bool memory_full = pending_->bytes() + cost > memory_max;
-        if (!memory_full && (rule || (!count_full && !bytes_full))) break;
-        DropCause cause =
-            !bytes_full || memory_max < bytes_max ? DropCause::Budget : DropCause::QueueBytes;
-        if (count_full) cause = DropCause::QueueMessages;
+        if (!memory_full && (owed || (!count_full && !bytes_full))) break;
+        DropCause cause = owed || !bytes_full || memory_max < bytes_max ? DropCause::Budget
+                                                                        : DropCause::QueueBytes;
+        if (count_full && !owed) cause = DropCause::QueueMessages;
         if (paces) {
             evict(cause);
             return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
@@ -85,11 +87,11 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
             disconnect(mqtt::ReasonCode::QuotaExceeded, "the session's queue is full");
             return OfferResult::Dropped;
         }
-        if (limits.policy == QueueFull::Reject) {
-            drop(cause, AckKind::Dropped, offer.shared_ticket);
+        if (rejects && offer.refusable) {
+            host_.on_queue_refused(cause);
             return OfferResult::Rejected;
         }
-        if (limits.policy == QueueFull::DropNewest || pending_->empty())
+        if (rejects || limits.policy == QueueFull::DropNewest || pending_->empty())
             return drop(cause, AckKind::Dropped, offer.shared_ticket);
         PendingQueue::Entry oldest;
         pending_->front(oldest);

@@ -94,7 +94,8 @@ struct Offer {
     EncodedPublishCache* cache = nullptr;  // holds `message`, for fan-out; null: encode here
     // encode_message(*message), for fan-out: queues that must wait share it instead of copying.
     const SharedBytes* shared = nullptr;
-    bool cleared = false;  // the host has allowed it. Requires: writes_at_once()
+    bool cleared = false;    // the host has allowed it. Requires: writes_at_once()
+    bool refusable = false;  // its publisher awaits the result
 
     // The pool's block with the message's payload.
     [[nodiscard]] const SharedBytes& payload_in(PayloadPool& pool) const {
@@ -106,7 +107,7 @@ enum class OfferResult : uint8_t {
     Sent,
     Queued,    // QoS 1 and 2: taken into the session's memory queue
     Dropped,   // by a limit, counted
-    Rejected,  // the same, by QueueFull::Reject: its publisher is to be told
+    Rejected,  // by QueueFull::Reject: its publisher is to be told
 };
 
 class Channel {

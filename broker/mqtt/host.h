@@ -278,6 +278,8 @@ class ChannelHost {
     [[nodiscard]] virtual bool reads_output() const { return false; }
     // Messages for this client were dropped.
     virtual void on_dropped(DropCause /*cause*/, uint64_t /*count*/) {}
+    // A publish is refused because the pending queue is full.
+    virtual void on_queue_refused(DropCause /*cause*/) {}
     // The pending queue has passed its threshold; `cause` names the limit (G11).
     virtual void on_backlog(DropCause /*cause*/) {}
     // A rule's output has come while Channel::crowded().

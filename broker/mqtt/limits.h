@@ -31,7 +31,7 @@ enum class QueueFull : uint8_t {
     DropOldest,  // the front of the queue makes room
     DropNewest,  // the message that came is dropped
     Disconnect,  // the client is told 0x97 and the connection closed
-    Reject,      // as DropNewest, and who offered it learns: OfferResult::Rejected
+    Reject,      // a publisher is refused; what nobody can be refused is taken beyond the limit
     Pace,        // its publishers are slowed; at 1.25 times the limit the client is evicted (G11)
 };
 

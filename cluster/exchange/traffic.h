@@ -63,6 +63,9 @@ struct PublishBatch {
         std::optional<std::size_t> payload;  // in its payloads; nothing: at its first message
     };
 
+    // A flag for a loop: the message was acknowledged earlier, so no queue can refuse it.
+    static constexpr uint8_t kOwed = 1;
+
     PortRef from;
     uint32_t count = 0;
     std::string bytes;

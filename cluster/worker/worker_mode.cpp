@@ -89,9 +89,11 @@ bool WorkerMode::disk_full(ShardId shard) {
 
 // Parcels within a node are never lost or resent, so its own loops need no source to drop repeats.
 void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
-                         const OutboxSource* /*source*/) {
+                         const OutboxSource* source) {
     if (ticket == 0 && !outbound_.admit(loop, message.payload.size())) return;
-    outbound_.loop(loop).publishes.add(ticket, 0, message);
+    const bool owed =
+        source != nullptr && source->stream.target.kind != OutboxTargetKind::Publisher;
+    outbound_.loop(loop).publishes.add(ticket, owed ? PublishBatch::kOwed : 0, message);
 }
 
 void WorkerMode::enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) {

@@ -303,7 +303,7 @@ void WorkerNodes::pass_to_loops(std::string_view run) {
     });
 }
 
-uint32_t WorkerNodes::to_loops(uint64_t ticket, const mqtt::MessageView& message) {
+uint32_t WorkerNodes::to_loops(uint64_t ticket, const mqtt::MessageView& message, bool owed) {
     destinations_.clear();
     (void)services_.match(message.topic, destinations_, true);
     if (mqtt::is_traced(message)) [[unlikely]]
@@ -311,7 +311,7 @@ uint32_t WorkerNodes::to_loops(uint64_t ticket, const mqtt::MessageView& message
     uint32_t loops = 0;
     for (uint64_t mask = destinations_.loops; mask != 0; mask &= mask - 1) {
         const LoopId loop(static_cast<uint16_t>(std::countr_zero(mask)));
-        outbound_.loop(loop).publishes.add(ticket, 0, message);
+        outbound_.loop(loop).publishes.add(ticket, owed ? PublishBatch::kOwed : 0, message);
         ++loops;
     }
     return loops;

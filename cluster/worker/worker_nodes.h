@@ -145,7 +145,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     void answer(const PortRef& owner, const NodeCopyAnswer& answer) override;
     using WorkerMode::pass_to_loops;
     void pass_to_loops(std::string_view run) override;
-    uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) override;
+    uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message, bool owed) override;
     void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) override;
 
     [[nodiscard]] bool down(Incarnation incarnation) const { return is_down(peers_, incarnation); }

@@ -135,6 +135,8 @@ LIMITS = {
         constants("cluster/shard/shard_flow.cpp", "kQueueMessagesMax"),
     "Live messages held behind a durable session's retained ones":
         constants("cluster/shard/shard_replay.cpp", "kHeldMax"),
+    "Names of the topics that are [suspended](access-control.md#suspended-subscriptions) for one "
+    "session": constants("cluster/sessions/suspensions.h", "kBytesMax"),
     "Members that may not read a shared group's message":
         constants("cluster/sessions/denials.h", "kMembersMax"),
     "A worker's record of where unfinished QoS 1 and 2 went": [UNREAD[0] // 2],
@@ -158,6 +160,9 @@ LIMITS = {
     "QoS 0 that a shard has yet to store for connectors": constants(SHARD, "promoted_bytes_max"),
     "QoS 0 that a bridge has yet to send; if retained": constants(
         "broker/connector/bridge/core/outbound.cpp", "kLiveBytesMax", "kLiveRetainedBytesMax"),
+    "Retained topics of a two-way bridge that are watched for crossing changes; their values":
+        constants("broker/connector/bridge/core/crossings.cpp", "kCrossingTopicsMax",
+                  "kWinnerBytesMax"),
     "SCRAM iterations that PostgreSQL asks for":
         constants("broker/connector/postgres/scram_limit.h", "kIterationsMax"),
     "Timelines of a connector's queue or a history": constants("proto/base/timelines.h", "kMax"),

@@ -10,7 +10,7 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.shared_group import Group, spread
 from lib.spread_case import EAGER, SpreadCase
-from lib.wait import let_pass
+from lib.wait import let_pass, wait_until
 
 LIMIT = 200
 BUDGET = 4 << 20
@@ -159,11 +159,14 @@ class Limits(PacedCase):
         group = self.workers
         self.assert_paces(group)
         set_all(group.members, hung=True)
-        before = self.dropped("refused")
+
+        def refused():
+            return self.total("quorate_publish_refused_total", reason="queue_full")
+        before = refused()
         accepted = sum(len(each.acknowledged) for each in group.publish(3 * LIMIT))
         # Twice the limit, and for each member a window from its part and one from the home.
         self.assertIn(accepted, range(3 * LIMIT, 2 * 3 * (LIMIT + 10) + 1))
-        self.await_dropped("refused", before + group.refused())
+        wait_until(lambda: refused() == before + group.refused(), "the refusals are counted")
         set_all(group.members, hung=False)
         group.await_delivery()
 

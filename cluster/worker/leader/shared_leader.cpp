@@ -512,7 +512,7 @@ void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
         return;
     }
     if (publish.ticket == 0) {
-        if (!taken) drop(DropReason::Refused, publish.group.group);
+        if (!taken) drop(DropReason::Qos0Queue, publish.group.group);
         return;
     }
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded

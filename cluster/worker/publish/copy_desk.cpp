@@ -100,7 +100,7 @@ void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy)
     if (waiting.answer.verdict == CopyVerdict::Queue) {
         waiting.answer.verdict = CopyVerdict::Taken;
         const uint64_t ticket = kTicketBit | next_ticket_++;
-        waiting.awaited = host_.to_loops(ticket, *message);
+        waiting.awaited = host_.to_loops(ticket, *message, copy.source && !waiting.source);
         if (waiting.awaited > 0) {
             waiting_.emplace_hint(waiting_.end(), ticket, std::move(waiting));
             return;

@@ -36,7 +36,9 @@ class CopyDeskHost {
     virtual void send(const NodeCopy& copy) = 0;
     virtual void answer(const PortRef& owner, const NodeCopyAnswer& answer) = 0;
     // To this node's loops that have subscribers; the number of loops that answer taken(ticket).
-    [[nodiscard]] virtual uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) = 0;
+    // `owed`: see PublishBatch::kOwed.
+    [[nodiscard]] virtual uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message,
+                                            bool owed) = 0;
     // The same with a run of QoS 0, which none answers.
     virtual void pass_to_loops(std::string_view run) = 0;
     // QoS 0 messages of a former owner, which are dropped.

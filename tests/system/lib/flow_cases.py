@@ -391,7 +391,7 @@ class SharedGroups(FlowCase):
         self.assertEqual(set(codes.result(PATIENCE)), {0})
         self.assert_logged("paced", f"$share/g/{topic}", "mqtt.max_queued_messages")
 
-    def test_a_full_group_with_a_connected_member_refuses_and_logs_what_an_outbox_brings(self):
+    def test_a_full_group_with_a_connected_member_refuses_and_keeps_what_an_outbox_brings(self):
         topic = self.topic()
         member = self.subscriber("c", f"$share/g/{topic}", window=5)
         codes = upload(self.client(), topic, range(LIMIT + 100))
@@ -399,12 +399,10 @@ class SharedGroups(FlowCase):
         self.assertEqual(set(codes), {0, QUOTA_EXCEEDED})
         self.assert_logged("refused", f"$share/g/{topic}", "mqtt.max_queued_messages")
 
-        def refused():
-            return self.total("quorate_publish_dropped_total", reason="refused")
-        wait_until(lambda: refused() == len(codes) - len(taken), "the refusals are counted")
+        wait_until(lambda: self.total("quorate_publish_refused_total", reason="queue_full") ==
+                   len(codes) - len(taken), "the refusals are counted")
         self.assertEqual(upload(self.durable(), topic, [9999], qos=2), [0])
-        wait_until(lambda: refused() == len(codes) - len(taken) + 1, "the drop is counted")
-        self.assertEqual(download(member, len(taken)), taken)
+        self.assertEqual(download(member, len(taken) + 1), [*taken, 9999])
 
     def test_a_full_group_without_a_connected_member_drops_its_oldest(self):
         topic = self.topic()

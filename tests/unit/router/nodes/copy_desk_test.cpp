@@ -52,13 +52,13 @@ class Host final : public CopyDeskHost {
         answers.push_back(answer);
         answers.back().at = kHere;
     }
-    uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) override {
+    uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message, bool) override {
         to_loop.emplace_back(ticket, message.payload);
         return loops;
     }
     void pass_to_loops(std::string_view run) override {
         for_each_series(run, [this](const Series& series) {
-            series.for_each([this](const auto& message) { (void)to_loops(0, message); });
+            series.for_each([this](const auto& message) { (void)to_loops(0, message, false); });
         });
     }
     void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence&) override {
