@@ -89,9 +89,9 @@
 #define QUORATE_LABEL_DROP_REASON(VALUE) \
     VALUE(QueueMessages, "queue_messages") VALUE(QueueBytes, "queue_bytes") \
     VALUE(Qos0Queue, "qos0_queue") VALUE(Expired, "expired") VALUE(TooLarge, "too_large") \
-    VALUE(Denied, "denied") VALUE(OutboxFull, "outbox_full") VALUE(Timeout, "publish_timeout") \
-    VALUE(NoQuorum, "no_quorum") VALUE(Purged, "purged") VALUE(SessionEnded, "session_ended") \
-    VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy") \
+    VALUE(Denied, "denied") VALUE(OutboxFull, "outbox_full") VALUE(Purged, "purged") \
+    VALUE(SessionEnded, "session_ended") VALUE(Refused, "refused") \
+    VALUE(ThreadBusy, "thread_busy") \
     VALUE(QueueBudget, "queue_budget") VALUE(LeaderChange, "leader_change") \
     VALUE(DiskFull, "disk_full") VALUE(Rejected, "rejected")
 #define QUORATE_LABEL_REFUSAL_REASON(VALUE) \
