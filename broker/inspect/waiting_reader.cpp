@@ -44,6 +44,15 @@ void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestio
         added.set_next(group->next.value());
         added.set_held(state.outbox().of_group(name).entries);
     }
+    // A durable member keeps its messages in its own shard, which reports them like a part.
+    for (const std::string& name : asked.also()) {
+        const uint64_t held = state.held_by_members(name);
+        if (held == 0) continue;
+        v1::WaitingPart::Group& added = *out.add_groups();
+        added.set_group(name);
+        added.set_part(true);
+        added.set_held(held);
+    }
 }
 
 // Fills one page, and says where the next begins.

@@ -153,6 +153,15 @@ std::vector<RouteKey> SubscriptionIndex::parts(const std::string& filter) const 
     return keys;
 }
 
+std::vector<SessionId> SubscriptionIndex::members(const std::string& filter) const {
+    std::vector<SessionId> sessions;
+    for (auto at = shared_.upper_bound({filter, SessionId()});
+         at != shared_.end() && at->first.filter == filter && !at->first.is_part(); ++at) {
+        sessions.push_back(at->first.member);
+    }
+    return sessions;
+}
+
 const OwedRoute* SubscriptionIndex::find(const RouteKey& key) const {
     if (is_shared(key.filter)) {
         const auto found = shared_.find(key);

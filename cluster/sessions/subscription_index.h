@@ -92,6 +92,7 @@ class SubscriptionIndex {
     void renew_shared(const RouteKey& key, storage::StateBatch& batch);
     // Of the group with this "$share/..." filter.
     [[nodiscard]] std::vector<RouteKey> parts(const std::string& filter) const;
+    [[nodiscard]] std::vector<SessionId> members(const std::string& filter) const;
     [[nodiscard]] OwedRoute route(const RouteKey& key) const;
     // made never falls; a route that is removed and made is forgotten. False: unknown or not newer.
     bool made(const RouteKey& key, RouteSerial serial, storage::StateBatch& batch);

@@ -158,12 +158,15 @@ TopicHold ShardState::Impl::topics_of(const Session& session, std::string_view t
 }
 
 // Whoever has a source is held back, which bounds what can still come. Wills and events have none,
-// so they may exceed the limits only by as much as an outbox holds.
+// so they may exceed the limits only by as much as an outbox holds. A cap stands for a quota or a
+// share of a budget, which they may take once more.
 bool ShardState::Impl::has_reserve(const GroupQueue& queue, const OutboxSource& source) const {
-    return source.mark != OutboxMark::Sourceless ||
-           (queue.messages < (queue.cap != 0 ? queue.cap : queue.limits.messages_max) +
-                                 options_.outbox_entries_max &&
-            queue.bytes < queue.limits.bytes_max + options_.outbox_bytes_max);
+    if (source.mark != OutboxMark::Sourceless) return true;
+    const uint64_t entries = options_.outbox_entries_max;
+    const uint64_t most = queue.cap != 0 ? queue.cap + std::min<uint64_t>(queue.cap, entries)
+                                         : queue.limits.messages_max + entries;
+    return queue.messages < most &&
+           queue.bytes < queue.limits.bytes_max + options_.outbox_bytes_max;
 }
 
 bool ShardState::Impl::admit(Session& session, const EntryRecord& entry, const Incoming& incoming,

@@ -402,7 +402,10 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
         case AckKind::PubrecError:
             // Of QoS 1 it is a PUBACK with a failure: done as well.
             if (!open) return false;
-            lost = DropReason::Rejected;
+            // What a connector has kept as a dead letter is not lost.
+            if (const DeadLetters::Queue* kept = dead_letters_.find(session.id);
+                kept == nullptr || kept->letter_of(item.number) == 0)
+                lost = DropReason::Rejected;
             break;
         case AckKind::Pubcomp:
             if (!exactly_once || open) return false;

@@ -176,6 +176,14 @@ void ShardState::add_declared_backlogs(std::map<std::string, uint64_t>& sums) co
     }
 }
 
+uint64_t ShardState::held_by_members(std::string_view group) const {
+    const std::string filter = share_filter_of(group);
+    uint64_t held = 0;
+    for (const SessionId member : impl_->subscriptions_.members(filter))
+        held += shared_messages(member, filter);
+    return held;
+}
+
 std::map<std::string, QueueTerms> ShardState::declared_queues() const {
     std::map<std::string, QueueTerms> found;
     for (const auto& [name, group] : impl_->groups_.all()) {

@@ -622,6 +622,8 @@ class ShardState {
     [[nodiscard]] std::pair<BodyId, BodyId> picked_bodies(std::string_view group) const;
     // The messages in a session's queue that came by this "$share/..." filter.
     [[nodiscard]] uint32_t shared_messages(SessionId session, std::string_view filter) const;
+    // Counts the group's messages in the queues of this shard's durable sessions.
+    [[nodiscard]] uint64_t held_by_members(std::string_view group) const;
     // Whether the group's queue has had it, also when nothing of the group is left.
     [[nodiscard]] bool group_had(std::string_view group, const OutboxSource& source) const;
     // As queue_page_before().

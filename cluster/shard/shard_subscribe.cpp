@@ -253,7 +253,11 @@ void ShardState::Impl::set_queue_limits(Session& session, std::optional<QueueLim
     if (limits && limits->by_default && flow.limits &&
         flow.limits->policy == QueuePolicy::DropOldest) {
         const DeadLetterCounts letters = dead_letter_counts(session.id);
-        if (flow.limits->by_default || queue_of(session).beyond_half() > 0 ||
+        const GroupQueue queue = queue_of(session);
+        // The shard does not know a budget or a quota, but sees that one has trimmed a backlog.
+        constexpr uint64_t kBacklogBytes = uint64_t{256} << 10U;
+        const bool trimmed = flow.dropped > 0 && queue.bytes > kBacklogBytes;
+        if (flow.limits->by_default || queue.beyond_half() > 0 || trimmed ||
             (letters.dropped > 0 && letters.messages > 0))
             limits->policy = QueuePolicy::DropOldest;
     }

@@ -193,9 +193,11 @@ std::size_t BudgetEnforcer::cut_all(Walk& walk, const ShardRunner& shard,
         const uint64_t due = cost - std::min(cost, verdicts[at].allowed);
         const auto key = [&] { return CapKey{shard.group_id(), each.session, each.group}; };
         // A proven round may leave out shards, so its sums cannot show that a cap may be lifted.
-        if (of_totals && round.basis != Basis::Proven && capped_by_total_.contains(key())) {
-            if (verdicts[at].has_room) send(shard, CapQueue{each.session, each.group, 0});
-            if (!verdicts[at].has_room) walk.capped.insert(key());
+        if (of_totals && round.basis != Basis::Proven) {
+            const bool known = capped_by_total_.contains(key());
+            if (known && verdicts[at].has_room) send(shard, CapQueue{each.session, each.group, 0});
+            // After a restart, this takes over the caps that a total still needs.
+            if ((known || each.cap != 0) && !verdicts[at].has_room) walk.capped.insert(key());
         }
         if (due == 0 || each.kind == Holding::Kind::Untrimmed) continue;
         if (of_totals) {
@@ -257,15 +259,18 @@ bool BudgetEnforcer::cut(const ShardRunner& shard, const Holding& holding, uint6
     }
     const auto status = state.queue_status(session);
     const bool never_trimmed = !status || status->limits.policy == QueuePolicy::Reject;
-    // A shared group (it has no `status`) can become subject to a total merely because a member
-    // leaves. That must not cost it messages, so it is capped at its present size.
-    if (!status && budget == QueueBudget::Total) keep = holding.messages;
+    // An ordinary group (it has no `status`) can become subject to a rule's total merely because a
+    // member leaves. That must not cost it messages, so it is capped at its present size.
+    if (!status && budget == QueueBudget::Total && holding.total_bytes != 0 &&
+        !state.group_queue(holding.group).never_drops)
+        keep = holding.messages;
     // Messages that may have been sent cannot be dropped, and a connector's window can hold
     // gigabytes. So a queue with a drop policy is capped too if its window is larger than `keep`.
     const bool capped = never_trimmed || (status->limits.policy != QueuePolicy::Pace &&
                                           status->receive_maximum > keep);
     const auto cap = static_cast<uint32_t>(std::max<uint64_t>(keep, 1));
-    if (capped && (holding.cap == 0 || (!status && cap < holding.cap)))
+    // A cap is a count, so it has to fall when the messages get larger.
+    if (capped && (holding.cap == 0 || (never_trimmed && cap < holding.cap)))
         send_cut(shard, CapQueue{session, holding.group, cap, budget});
     if (never_trimmed || (capped && holding.messages <= status->receive_maximum)) return true;
     if (status->limits.policy == QueuePolicy::Pace && status->connection && !status->evicted)

@@ -59,7 +59,9 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
     if (!request.queues().empty() && total > kDeclaredQueuesMax)
         return {kRefused, "the cluster would have more than its limit of 2,000 declared queues"};
     if (aliased.empty() && pruned.empty()) return grpc::Status::OK;
-    const QueueSurvey survey(target, aliased, QueueSurvey::Shards::All);
+    std::vector<cluster::QueueRecord> asked = aliased;
+    asked.insert(asked.end(), pruned.begin(), pruned.end());
+    const QueueSurvey survey(target, asked, QueueSurvey::Shards::All);
     for (const cluster::QueueRecord& each : aliased) {
         if (grpc::Status taken = survey.check_aliases(each); !taken.ok()) return taken;
     }

@@ -152,8 +152,8 @@ QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::Que
     for (const cluster::QueueRecord& each : queues) {
         std::vector<std::string> names = aliased_groups(each);
         names.push_back(each.group());
-        asked.mutable_also()->Add(names.begin(), names.end());
         names.push_back(cluster::dead_letter_group(each.group()));
+        asked.mutable_also()->Add(names.begin(), names.end());
         for (const std::string& name : names)
             wanted.insert(cluster::shard_of_group(name, target.layout));
     }
@@ -268,7 +268,8 @@ grpc::Status QueueSurvey::check_aliases(const cluster::QueueRecord& record) cons
 
 grpc::Status QueueSurvey::check_empty(const cluster::QueueRecord& record) const {
     const v1::WaitingPart::Group& own = group(record.group());
-    const uint64_t letters = group(cluster::dead_letter_group(record.group())).queued();
+    const v1::WaitingPart::Group& dead = group(cluster::dead_letter_group(record.group()));
+    const uint64_t letters = dead.queued() + dead.held();
     if (own.queued() + own.held() + letters == 0) return check_complete();
     return {grpc::StatusCode::FAILED_PRECONDITION,
             fmt::format("queue {} holds messages ({} waiting, {} unacknowledged, {} dead); "

@@ -145,7 +145,7 @@ class QueueService final : public v1::Queues::Service {
     grpc::Status with_queue(const Named& request, Reply& reply, const Act& act) const {
         const auto record = stored_queue(*target_.users(), name_of(request));
         if (!record) return not_found("queue", request.name());
-        const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
+        const QueueSurvey survey(target_, {&*record, 1}, QueueSurvey::Shards::All);
         survey.describe(*record, *reply.mutable_queue());
         *reply.mutable_missing() = survey.missing();
         return act(*record, survey);

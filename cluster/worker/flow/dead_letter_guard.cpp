@@ -30,6 +30,7 @@ bool DeadLetterGuard::refuses(const ShardState& state, const KeepDeadLetter& let
     if (repeat) return false;
     const auto found = watched_.try_emplace({letter.session, {}}).first;
     found->second.limit = {letter.messages_max, letter.bytes_max};
+    if (const auto queue = state.queue_status(letter.session)) found->second.epoch = queue->epoch;
     // No queue is ahead of a letter that was not queued, so no account can be refused for it.
     if (review(state, found->first, found->second, now))
         return found->second.waits || letter.kind == DeadLetterKind::Inbound;
@@ -38,9 +39,7 @@ bool DeadLetterGuard::refuses(const ShardState& state, const KeepDeadLetter& let
 }
 
 void DeadLetterGuard::over_budget(SessionId connector, ClusterTime now) {
-    const auto [found, is_new] = watched_.try_emplace({connector, {}});
-    if (is_new) found->second.limit = {UINT64_MAX, UINT64_MAX};
-    found->second.over_budget_until = ClusterTime(now.value() + kOverBudgetForMs);
+    watched_[{connector, {}}].over_budget_until = ClusterTime(now.value() + kOverBudgetForMs);
 }
 
 void DeadLetterGuard::touch(const ShardState& state, std::string_view group, ClusterTime now) {
@@ -72,6 +71,8 @@ bool DeadLetterGuard::review(const ShardState& state, const Name& name, Watch& w
         size = {letters.messages, letters.bytes};
         behind = {queue->limits.messages_max, queue->limits.bytes_max};
         kept = queue->limits.policy == QueuePolicy::Reject;
+        // A new connection may have another definition, whose limits come with its next letter.
+        if (watch.epoch != queue->epoch) watch.limit = {UINT64_MAX, UINT64_MAX};
     }
     const bool by_bytes = size.bytes >= watch.limit.bytes;
     const bool at_limit = by_bytes || size.messages >= watch.limit.messages;
@@ -85,11 +86,12 @@ bool DeadLetterGuard::review(const ShardState& state, const Name& name, Watch& w
         watch.sampled_at = size.messages;
         watch.culprit = find_culprit(state, name, by_bytes, now);
     }
-    // What the account has queued already may still fail. Anything beyond that is from others, who
-    // could otherwise take turns at being the largest.
+    // What the account has queued, or its workers hold, may still fail. Twice that is from others,
+    // who could otherwise take turns at being the largest.
+    const Size half{size.messages / 2, size.bytes / 2};
     const bool beyond_queue =
-        size.messages - std::min(size.messages, behind.messages) >= watch.limit.messages ||
-        size.bytes - std::min(size.bytes, behind.bytes) >= watch.limit.bytes;
+        half.messages - std::min(half.messages, behind.messages) >= watch.limit.messages ||
+        half.bytes - std::min(half.bytes, behind.bytes) >= watch.limit.bytes;
     watch.waits = watch.culprit == 0 || over_budget || beyond_queue;
     std::optional<TopicHold> hold;
     if (!watch.waits) {

@@ -45,6 +45,7 @@ class DeadLetterGuard {
     };
     struct Watch {
         Size limit;
+        Epoch epoch;  // of the connector's connection that has named `limit`
         ClusterTime over_budget_until;
         uint64_t sampled_at = 0;  // how many letters there were
         uint64_t culprit = 0;     // 0: no account has most of them

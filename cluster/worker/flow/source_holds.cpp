@@ -92,14 +92,15 @@ const TopicHold* SourceHolds::covering(std::string_view flat, bool of_account) c
     return nullptr;
 }
 
-bool SourceHolds::holds_rule(const ShardState& state, const Forward& forward) const {
-    const auto rule = state.session(forward.session);
+bool SourceHolds::holds_rule(const ShardState& state, SessionId session,
+                             std::span<const std::string_view> outputs) const {
+    const auto rule = state.session(session);
     if (!rule) return false;
     const uint64_t publisher = mqtt::publisher_of(rule->client_id, rule->identity);
     const auto old = held_at_.lower_bound({std::nullopt, publisher});
     if (old != held_at_.end() && !old->first.topics && old->first.publisher == publisher)
         return true;
-    return std::ranges::any_of(forward.outputs, [&](std::string_view flat) {
+    return std::ranges::any_of(outputs, [&](std::string_view flat) {
         auto output = mqtt::decode_message(flat);
         if (!output || output->qos == mqtt::QoS::AtMostOnce) return false;
         output->publisher = publisher;  // as the shard will store it
@@ -116,7 +117,7 @@ std::optional<SourceHolds::Refusal> SourceHolds::refusal(const ShardState& state
     } else if (const auto* sent = std::get_if<SendCommand>(&command.body)) {
         hold = covering(sent->audience.receipt, false);
     } else if (const auto* forward = std::get_if<Forward>(&command.body)) {
-        waits = holds_rule(state, *forward);
+        waits = holds_rule(state, forward->session, forward->outputs);
     } else if (const auto* enqueue = std::get_if<Enqueue>(&command.body)) {
         // A full queue refuses these two by itself, but knows nothing of accounts.
         hold = covering(enqueue->message, true);

@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -48,6 +49,9 @@ class SourceHolds {
     [[nodiscard]] bool has(const TopicHold& hold) const;
     // Returns a hold that covers the message, or null. It lives until the next change.
     [[nodiscard]] const TopicHold* covering(const mqtt::MessageView& message) const;
+    // Returns whether the rule with this session has to wait with these flat outputs.
+    [[nodiscard]] bool holds_rule(const ShardState& state, SessionId session,
+                                  std::span<const std::string_view> outputs) const;
     [[nodiscard]] bool stops_reader(std::string_view group) const;
     // Returns and forgets the groups whose workers may read again.
     [[nodiscard]] std::vector<std::string> take_freed_readers() {
@@ -72,7 +76,6 @@ class SourceHolds {
     };
 
     [[nodiscard]] const TopicHold* covering(std::string_view flat, bool of_account) const;
-    [[nodiscard]] bool holds_rule(const ShardState& state, const Forward& forward) const;
     void note_end(const Held& held);
 
     ShardId shard_;

@@ -1030,7 +1030,10 @@ bool ShardRunner::lacks_room(std::string_view encoded, const Command& command) {
                state_->may_refuse(command);
     }
     if (const auto* letter = std::get_if<KeepDeadLetter>(&command.body)) {
-        return leading() && state_->is_new(command.header) &&
+        if (!leading() || !state_->is_new(command.header)) return false;
+        // A rule's notice of a dead letter is an output like any other.
+        return (!letter->notice.empty() &&
+                holds_.holds_rule(*state_, letter->session, {&letter->notice, 1})) ||
                letters_.refuses(*state_, *letter, group_->time());
     }
     const auto refusal = holds_.refusal(*state_, command);

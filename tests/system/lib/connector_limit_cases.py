@@ -63,6 +63,20 @@ class Limits:
         self.await_numbers(range(len(sent)))
         self.publish("in/a", b"{}")
 
+    def test_kept_dead_letters_are_no_losses_and_a_higher_limit_ends_the_refusal(self):
+        def lost():
+            return sum(node.metric("quorate_publish_dropped_total", reason="rejected")
+                       for node in self.nodes)
+        before = lost()
+        self.define(self.strict(), dead_letter_queue={"messages": 3})
+        wait_until(lambda: self.publisher.publish("in/a", b"bad", qos=1).code == QUOTA_EXCEEDED,
+                   "the account is refused")
+        self.await_status(lag=0)
+        self.assertEqual(lost(), before)
+        self.define(self.strict(), dead_letter_queue={"messages": 100_000})
+        wait_until(lambda: self.publisher.publish("in/a", b'{"key": "k"}', qos=1).code == 0,
+                   "the account may publish")
+
     def test_drop_oldest_keeps_the_newest_while_the_server_is_down(self):
         self.hook.answer = lambda request: 503
         self.define(self.lenient(), queue={"bytes": "2MiB", "full": "drop_oldest"})

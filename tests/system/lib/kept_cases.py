@@ -83,16 +83,22 @@ class FullQueueCases:
         self.assertEqual(self.texts(reader.messages(len(accepted))), accepted)
 
     def test_a_rule_waits_for_a_full_queue_and_loses_no_output(self):
+        self.assert_rule_waits("rule", {"republish": {"topic": f"{self.name}/job"}})
+
+    def test_a_rule_waits_for_a_full_queue_on_the_topic_of_its_dead_letters(self):
+        self.assert_rule_waits("failing", {"republish": {"topic": "out/${json:/missing}"},
+                                           "dead_letter": f"{self.name}/job"})
+
+    def assert_rule_waits(self, rule, keys):
         self.create("--max-messages", "20")
-        self.put({"rule": {"from": ["inputs/#"], "queue": {"bytes": "1MiB"},
-                           "republish": {"topic": f"{self.name}/job"}}})
-        self.await_state("rule")
+        self.put({rule: {"from": [f"{rule}/#"], "queue": {"bytes": "1MiB"}, **keys}})
+        self.await_state(rule)
         writer, sent = self.client(None), []
 
         def waits():
             sent.append(str(len(sent)))
-            self.assertEqual(writer.publish("inputs/1", sent[-1], qos=1).code, 0)
-            return self.metric("queued_messages", "rule") > 50
+            self.assertEqual(writer.publish(f"{rule}/1", sent[-1], qos=1).code, 0)
+            return self.metric("queued_messages", rule) > 50
         wait_until(waits, "the rule's own queue grows", MOVE_DEADLINE)
         self.expect_jobs(sent)
 
@@ -165,6 +171,19 @@ class FullQueueCases:
         self.told("queue", "set", self.name, "--max-messages", "5")
         self.assertEqual(self.feed("more"), [OVER_QUOTA])
         self.expect_jobs(numbered(30))
+
+    def test_delete_needs_the_flag_while_a_durable_worker_holds_jobs(self):
+        self.create()
+        worker = self.durable(None, self.name, node=1)
+        worker.subscribe(self.share, qos=1)
+        self.feed("held")
+        job = worker.next_publish()
+        code, _, errors = ctl(self.nodes[0], "queue", "delete", self.name, "--yes")
+        self.assertNotEqual(code, 0)
+        self.assertIn("unacknowledged", errors)
+        worker.acknowledge(job)
+        wait_until(lambda: ctl(self.nodes[0], "queue", "delete", self.name, "--yes")[0] == 0,
+                   "the queue is deleted")
 
     def test_delete_without_the_flag_discards_nothing_that_arrives_meanwhile(self):
         before, writer, stop = self.losses(), self.client(None), threading.Event()
@@ -243,6 +262,17 @@ class RefusedJobCases:
         self.expect_jobs(letters, self.dead_share())
         wait_until(lambda: self.feed("again", user="plain") == [0], "the account may publish")
 
+    def test_the_backlog_of_the_refused_account_does_not_stop_the_workers(self):
+        self.create("--max-messages", "10")
+        self.until_refused(lambda _: self.feed("poison", user="plain")[0])
+        worker = self.listener(self.share, props={"receive_maximum": 1})
+        left = 10
+        while left:
+            self.refuse_jobs(worker, 1)
+            left += self.feed("poison", user="plain").count(0) - 1
+        self.assertEqual(self.feed("good", user="narrow"), [0])
+        self.assertEqual(worker.message().payload, b"good")
+
     def test_dead_letters_that_many_have_filled_stop_the_workers(self):
         self.create("--max-messages", "4")
         worker = self.listener(self.share)
@@ -308,6 +338,32 @@ class BudgetCases:
         self.assertLess(len(self.until_refused(send, 150)), 100)
         self.assertEqual(len(self.durable("bolt", "away").messages(1500)), 1500)
         self.assertEqual(self.total(DROPPED, reason="queue_budget"), 0)
+
+    def fill_quota_of_acme(self):
+        create_tenant(self.nodes, "acme", "--max-queued-bytes", "1MiB")
+        self.told("queue", "create", "jobs", "jobs", "--tenant", "acme")
+        writer = self.client("acme")
+        self.until_refused(lambda _: writer.publish("jobs", "x" * 10_000, qos=1).code, 3000)
+        return writer
+
+    def test_larger_jobs_do_not_pass_a_quota(self):
+        writer = self.fill_quota_of_acme()
+        worker = self.listener("$share/jobs/jobs", user="acme", props={"receive_maximum": 1})
+        for _ in range(50):
+            worker.message()
+            writer.publish("jobs", "x" * 200_000, qos=1)
+            size = int(self.queue_of_acme()["queued_bytes"])
+        self.assertLess(size, 5 << 20)
+
+    def test_wills_beyond_the_reserve_of_a_quota_are_counted(self):
+        self.fill_quota_of_acme()
+        will = {"topic": "jobs", "payload": b"w" * 60_000, "qos": 1}
+
+        def lost():
+            self.attempt("acme", will=will).abort()
+            return self.total(DROPPED, reason="refused")
+        wait_until(lost, "the reserve is used up", MOVE_DEADLINE)
+        self.assertLess(int(self.queue_of_acme()["queued_bytes"]), 12 << 20)
 
     def queue_of_acme(self):
         return self.read("queue", "declared", "--tenant", "acme")["queues"][0]
