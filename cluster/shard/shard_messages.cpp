@@ -36,10 +36,13 @@ bool ShardState::Impl::take_from_outbox(const std::optional<OutboxSource>& sourc
             answer(AnswerCode::Applied, repeat);
             return false;
         case RepeatVerdict::Refused:
-            drop(DropReason::Refused,
-                 {stream.kind == OutboxTargetKind::Publisher ? LimitAction::Kind::Refused
-                                                             : LimitAction::Kind::Dropped,
-                  QueueLimit::RepeatFilter, SessionId(), owner_name(identity_.shard), 1});
+            if (const LimitAction what{LimitAction::Kind::Dropped, QueueLimit::RepeatFilter,
+                                       SessionId(), owner_name(identity_.shard), 1};
+                stream.kind == OutboxTargetKind::Publisher) {
+                counters_.dropped.refuse(RefusalReason::OutboxFull, what, actions_->limited);
+            } else {
+                drop(DropReason::Refused, what);
+            }
             answer(AnswerCode::LimitExceeded);
             return false;
     }

@@ -62,6 +62,7 @@ void ShardState::Impl::begin_keeping_queues() {
         // Dead letters had DropOldest, whatever their queue's policy was.
         if (group.declared->dead_letters) limits.policy = QueuePolicy::Pace;
         group.declared->keeps_old_policy = limits.policy == QueuePolicy::Pace &&
+                                           !group.declared->chosen &&
                                            (group.messages.size() > limits.messages_max / 2 ||
                                             group.bytes > limits.bytes_max / 2 || group.cap != 0);
         groups_.mark(group);

@@ -228,8 +228,8 @@ Violation parts_are_full() {
     cluster.trickle(100);
     // Each part holds the limit of its member, and the home that of both.
     if (cluster.owed() != 80) return std::to_string(cluster.owed()) + " are acknowledged";
-    if (cluster.state(cluster.home).counters().dropped[DropReason::Refused] != 20 ||
-        cluster.state(cluster.a).counters().dropped[DropReason::Refused] != 0) {
+    if (cluster.state(cluster.home).counters().dropped[RefusalReason::QueueFull] != 20 ||
+        cluster.state(cluster.a).counters().dropped[RefusalReason::QueueFull] != 0) {
         return "refusals are not counted once";
     }
     cluster.connect(cluster.in_b);

@@ -69,7 +69,7 @@ TEST_CASE(
     CHECK(run_line(harness, "enqueue-group g/t b").starts_with("  limit"));
     CHECK(run_line(harness, "enqueue-group g/t c source=0,group,0,1,0")
               .starts_with("  ok queued n=2"));
-    CHECK(harness.state().counters().dropped[DropReason::Refused] == 1);
+    CHECK(harness.state().counters().dropped[RefusalReason::QueueFull] == 1);
     run_line(harness, "route $share/g/t session,0,1 serial=2 remove");
     CHECK(harness.state().counters().dropped[DropReason::SessionEnded] == 2);
     CHECK(run_line(harness, "enqueue-group g/t d source=0,group,0,2,1") == "  ok repeat\n");
