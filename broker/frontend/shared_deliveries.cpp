@@ -4,6 +4,7 @@
 
 #include "broker/frontend/envelope_sender.h"
 #include "broker/frontend/subscription_desk.h"
+#include "broker/mqtt/pending_queue.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {

@@ -62,6 +62,7 @@ void TenantAccountant::run_round(Round round) {
     auto report = std::make_shared<TenantReport>();
     report->tenants = ledger_.tenants();
     std::map<uint64_t, uint64_t> totals;
+    std::map<uint64_t, uint64_t> held;
     if (report->tenants != nullptr) {
         const std::span<const Tenant> all = report->tenants->all();
         std::vector<Share> shares(all.size());
@@ -76,8 +77,9 @@ void TenantAccountant::run_round(Round round) {
             share.use.amounts = census->led[at];
             share.use.amounts.connections = share.reading.connections;
             const uint64_t most = all[at].record.quotas.queued_bytes;
-            if (most != 0 && share.held.queued_bytes > most / 2)
-                totals[share.account->holder()] = most;
+            if (most == 0) continue;
+            totals[share.account->holder()] = most;
+            held[share.account->holder()] = share.held.queued_bytes;
         }
         offer(*report->tenants, shares);
         std::vector<Others> others(all.size());
@@ -88,7 +90,7 @@ void TenantAccountant::run_round(Round round) {
         }
     }
     // Trimming cannot be undone, so it never goes by a quota that has been changed meanwhile.
-    if (ledger_.tenants() == report->tenants) cluster_.set_tenant_totals(std::move(totals));
+    if (ledger_.tenants() == report->tenants) cluster_.set_tenant_totals(std::move(totals), held);
     const std::lock_guard lock(mutex_);
     if (report->tenants == nullptr) part_.clear();
     report_ = std::move(report);

@@ -716,8 +716,9 @@ std::vector<link::LinkState> Cluster::links() const {
     return impl_->nodes->link_states();
 }
 
-void Cluster::set_tenant_totals(std::map<uint64_t, uint64_t> totals) {
-    impl_->budgets->rounds().set_tenant_totals(std::move(totals));
+void Cluster::set_tenant_totals(std::map<uint64_t, uint64_t> totals,
+                                const std::map<uint64_t, uint64_t>& held) {
+    impl_->budgets->rounds().set_tenant_totals(std::move(totals), held);
 }
 
 const UserTally* Cluster::tally() const {

@@ -639,6 +639,12 @@ class ShardInvariants {
             slack.disk += std::max(each.disk, each.bytes);
             slack.index += each.messages * QueueUsage::kBodyIndexBytes;
         }
+        // A group is charged the whole of what its members hold, even of a body that is shared.
+        shard_.outbox_.for_each([&](const OutboxEntry& entry) {
+            if (entry.group.empty() || shard_.bodies_.references(entry.body) == 1) return;
+            slack.disk += shard_.bodies_.bytes(entry.body);
+            slack.index += QueueUsage::kBodyIndexBytes;
+        });
         const QueueUsage used = state_.usage();
         const auto near = [](uint64_t one, uint64_t other, uint64_t distance) {
             return std::max(one, other) - std::min(one, other) <= distance;

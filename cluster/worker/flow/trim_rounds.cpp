@@ -40,15 +40,25 @@ bool TrimRounds::totals_due() const {
            (watches_tenants_ && stored_ != budgets_.used(QueueBudget::Disk));
 }
 
-void TrimRounds::set_tenant_totals(std::map<uint64_t, uint64_t> totals) {
+void TrimRounds::set_tenant_totals(std::map<uint64_t, uint64_t> totals,
+                                   const std::map<uint64_t, uint64_t>& held) {
     const std::lock_guard lock(mutex_);
+    if (relearn_.exchange(false)) ceilings_.clear();
+    const bool outdated = held_outdated_.exchange(false);
+    std::erase_if(ceilings_, [&](const auto& each) {
+        const auto now = totals.find(each.first);
+        return now == totals.end() || now->second < all_totals_.at(each.first);
+    });
+    all_totals_ = totals;
+    std::erase_if(totals, [&](const auto& each) {
+        const bool has_room = held.at(each.first) <= each.second / 2;
+        // Otherwise a burst would count as what the tenant had when its total was set.
+        if (has_room && !outdated) ceilings_[each.first] = 0;
+        return has_room;
+    });
     watches_tenants_ = !totals.empty();
     if (watches_tenants_) recount_ = true;
     totals_changed_ = totals_changed_ || totals != tenant_totals_;
-    std::erase_if(ceilings_, [&](const auto& each) {
-        const auto now = totals.find(each.first);
-        return now == totals.end() || now->second < tenant_totals_.at(each.first);
-    });
     tenant_totals_ = std::move(totals);
 }
 

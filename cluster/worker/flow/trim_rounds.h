@@ -68,13 +68,15 @@ class TrimRounds {
     [[nodiscard]] bool begin(std::chrono::milliseconds now, const DiskCeiling::Reading& disk,
                              Basis basis);
     // Notes that a replica is behind or has just loaded a state, which alone may fill the disk.
-    void catching_up() { catching_up_ = relearn_ = true; }
+    void catching_up() { catching_up_ = relearn_ = held_outdated_ = true; }
     // Requests another round for totals, even if no queue grows.
     void recount() { recount_ = true; }
-    // Sets how many bytes the queues of each tenant may hold, keyed by mqtt::tenant_holder(). While
-    // any tenant has a total, every change of the queues is followed by a round. A tenant that is
-    // found above a new or lower total keeps what it has, and may only shrink.
-    void set_tenant_totals(std::map<uint64_t, uint64_t> totals);
+    // Sets how many bytes the queues of each tenant may hold, and how many they have held just now,
+    // keyed by mqtt::tenant_holder(). While any tenant holds over half of its total, every change
+    // of the queues is followed by a round. A tenant that is found above a new or lower total keeps
+    // what it has, and may only shrink.
+    void set_tenant_totals(std::map<uint64_t, uint64_t> totals,
+                           const std::map<uint64_t, uint64_t>& held);
 
     // A worker may call the methods below only while it has not finished the present phase.
     [[nodiscard]] const Round& round() const { return round_; }
@@ -106,12 +108,14 @@ class TrimRounds {
     std::atomic<bool> watches_tenants_{false};
     std::atomic<bool> recount_{false};
     std::atomic<bool> catching_up_{false};
-    std::atomic<bool> relearn_{false};  // the ceilings, since the node holds other states
+    std::atomic<bool> relearn_{false};        // the ceilings, since the node holds other states
+    std::atomic<bool> held_outdated_{false};  // the same for the next set_tenant_totals()
     std::atomic<bool> cut_{false};
     std::atomic<bool> unproven_{false};
     std::mutex mutex_;  // guards the rest
     Round round_;
-    std::map<uint64_t, uint64_t> tenant_totals_;
+    std::map<uint64_t, uint64_t> all_totals_;
+    std::map<uint64_t, uint64_t> tenant_totals_;  // of those that hold over half of theirs
     // The least that each tenant has held since its total was set. It counts if it is above that.
     std::map<uint64_t, uint64_t> ceilings_;
     bool totals_changed_ = false;  // since the last round for totals began

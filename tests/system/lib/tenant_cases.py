@@ -316,6 +316,9 @@ class QuotaCases:
             away.subscribe("news", qos=1)
             away.disconnect()
         self.told("tenant", "set", self.a, "--max-queued-bytes", "300000")
+        # What the first count under a quota finds is kept, so that count has to come first.
+        self.client(self.a).publish("counted", qos=1)
+        self.await_use(self.a, published=1)
         for tenant in self.a, self.b:
             publisher = self.client(tenant)
             for _ in range(30):

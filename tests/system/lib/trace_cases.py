@@ -173,7 +173,7 @@ class TraceCases(TraceSteps):
         self.assert_outcome(refused, "refused", "queue")
         self.assertEqual((refused["reason_code"], receivers(refused)),
                          (0x97, {"rejecting": "queue_full"}))
-        self.assert_outcome(self.line("publish", topic="open/full", bytes=3), "dropped")
+        self.assert_outcome(self.line("publish", topic="open/full", bytes=3), "queued")
         self.assert_outcome(self.line("publish", topic="open/kept/1", reason_code=0x97), "refused",
                             "retained")
         self.assert_outcome(self.line("publish", topic="open/large"), "refused",

@@ -115,14 +115,17 @@ TEST_CASE("The queues of a tenant are trimmed together, and only those", "[G17]"
         queues[at].of_tenant = true;
         queues[at].bytes = 800;
     }
-    rounds.set_tenant_totals({{7, 1'000}});
+    // What a tenant has when its total is set stays. What a later burst brings does not.
+    const bool burst = GENERATE(false, true);
+    if (burst) rounds.set_tenant_totals({{7, 1'000}}, {{7, 100}});
+    rounds.set_tenant_totals({{7, 1'000}}, {{7, 1'600}});
     REQUIRE(rounds.begin(GateTime(0), {}, TrimRounds::Basis::Alone));
     rounds.add_tenant_totals(queues);
     rounds.count(queues, 3, 2'400);
     REQUIRE(rounds.finish(GateTime(0)));
     const auto verdicts = rounds.judge(queues);
-    CHECK(verdicts.at(0).allowed == 475);
-    CHECK(verdicts.at(1).allowed == 475);
+    CHECK(verdicts.at(0).allowed == (burst ? 475 : UINT64_MAX));
+    CHECK(verdicts.at(1).allowed == verdicts.at(0).allowed);
     CHECK(verdicts.at(2).allowed == UINT64_MAX);
 }
 

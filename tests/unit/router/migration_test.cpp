@@ -18,6 +18,7 @@ struct UnstartedShard : WithOthers, LedShard {
     explicit UnstartedShard(ShardRules rules) : LedShard(&others.nodes, 1, {}, Start::Later) {
         const Incarnation other = make_incarnation(NodeId(2), 1);
         others.peers.learn(NodeId(2), other, other);
+        others.peers.learn_feature_level(kFeatureLevel);
         if (rules == ShardRules::Original) return;
         CommandHeader header;
         header.lane.lane_class = LaneClass::Leader;
