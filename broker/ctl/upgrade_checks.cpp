@@ -296,14 +296,21 @@ void find_lone_node(const UpgradeFacts& facts, const UpgradeReport& out) {
     const auto expects_peers = [](const std::string& value) {
         return broker::parse_integer(value).value_or(1) > 1;
     };
+    const auto names_others = [&facts](const std::string& value) {
+        const YAML::Node seeds = yaml_root(value);
+        return seeds.IsSequence() && std::any_of(seeds.begin(), seeds.end(), [&](const auto& seed) {
+                   return seed.Scalar() != facts.nodes.nodes(0).address();
+               });
+    };
     if (facts.nodes.nodes_size() != 1 ||
-        !has_option(facts, "cluster.bootstrap_expect", expects_peers))
+        !(has_option(facts, "cluster.bootstrap_expect", expects_peers) ||
+          has_option(facts, "cluster.seeds", names_others)))
         return;
     out.add("node " + facts.nodes.nodes(0).name(),
-            "It has never had a peer, and its cluster.bootstrap_expect is above 1, so it will "
-            "serve no client.",
-            "Set cluster.bootstrap_expect to 1 if it is meant to be alone. Otherwise let it reach "
-            "its peers first.");
+            "It has never had a peer, and its cluster.bootstrap_expect is above 1 or its "
+            "cluster.seeds names another node, so it will serve no client.",
+            "If it is meant to be alone, set the first option to 1 and empty the second. Otherwise "
+            "let it reach its peers first.");
 }
 
 struct UpgradeCheck {

@@ -421,9 +421,10 @@ Result<bool> Store::empties_for_good(const std::string& name, const StoredConnec
         return Status();
     });
     if (!sealed.ok()) return sealed.error();
-    if (!still_pruned || !barrier_.await({{name, sealed->revision, partitions}}).empty() ||
-        !is_empty())
-        return false;
+    if (!still_pruned) return false;
+    const std::vector<StartBarrier::Consumer> late =
+        barrier_.await({{name, sealed->revision, partitions}});
+    if (!late.empty() || !is_empty()) return false;
     if (pruned.definition && pruned.definition->driver->remote_filters().empty() &&
         pruned.definition->driver->output_filters().empty())
         return true;

@@ -103,7 +103,12 @@ TEST_CASE("a node that expects peers is found only while it is alone", "[ctl]") 
     OldCluster old;
     old.nodes.add_nodes()->set_name("n1");
     v1::Option& expect = old.option("cluster.bootstrap_expect", "1");
+    old.nodes.mutable_nodes(0)->set_address("n1:7000");
+    v1::Option& seeds = old.option("cluster.seeds", "[\"n1:7000\"]");
     CHECK(old.found().empty());
+    seeds.set_value("[\"n1:7000\", \"n2:7000\"]");
+    CHECK(old.found() == Lines{"lone_node node n1"});
+    seeds.set_value("[]");
     expect.set_value("3");
     CHECK(old.found() == Lines{"lone_node node n1"});
     old.nodes.add_nodes()->set_state("gone");
