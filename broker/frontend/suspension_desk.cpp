@@ -1,5 +1,7 @@
 #include "broker/frontend/suspension_desk.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -55,6 +57,18 @@ void SuspensionDesk::resumed(Client& client, const cluster::Suspensions& stored)
     Watch& watch = watches_[client.slot()];
     watch.told = stored;
     watch.told.shift(loop_.now.count());
+    // Nobody has checked while the client was away, so a denial now may be a new mistake. It gets a
+    // little time, unless the client has used that to stay suspended for very long.
+    constexpr int kLongestSuspensions = 24;
+    const LoopTime most = loop_.options.suspend_for;
+    const LoopTime grace = std::min<LoopTime>(most / 2, std::chrono::minutes(5));
+    for (cluster::Suspensions::Rights* rights : {&watch.told.filters, &watch.told.topics}) {
+        for (auto& [name, right] : *rights) {
+            if (right.state == State::Suspended &&
+                loop_.now - LoopTime(right.since_ms) < kLongestSuspensions * most)
+                right.since_ms = std::max(right.since_ms, (loop_.now - most + grace).count());
+        }
+    }
     watch.wanted = watch.told;
     list_allowed(client, watch);
     check(client, watch);

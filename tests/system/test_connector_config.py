@@ -101,6 +101,31 @@ class ConnectorConfig(unittest.TestCase):
             shown = json.loads(node.ctl("-o", "json", "connector", "show", "hook")[1])["connector"]
             self.assertEqual((shown["state"] == "paused", int(shown["lag"])), (not flags, 1))
 
+    def test_a_restored_bridge_that_only_the_file_defines_keeps_its_client_id(self):
+        remote, old, new = nodes = [Standalone(1, {}) for _ in range(3)]
+        for node in nodes:
+            self.addCleanup(node.stop)
+        backup = os.path.join(self.folder, "backup")
+        self.assertEqual(old.start().ctl("backup", "create", backup)[0], 0)
+        old.stop()
+        with open(self.file, "w", encoding="utf-8") as out:
+            json.dump({"connectors": {"up": {
+                "mqtt": {"url": f"tcp://127.0.0.1:{remote.start().ports['tcp']}"},
+                "queue": {"bytes": "1MiB"}, "in": [{"topic": "down/#", "qos": 1}]}}}, out)
+        for node in old, new:
+            node.arguments += ["--config", self.file]
+
+        def bridges():
+            listed = json.loads(remote.ctl("-o", "json", "client", "list")[1])["clients"]
+            return [each["client_id"] for each in listed]
+        old.start()
+        before = wait_until(bridges, "the bridge connects")
+        old.stop()
+        wait_until(lambda: not bridges(), "it has gone")
+        self.assertEqual(offline_ctl(new, "backup", "restore", "--resume-connectors", backup)[0], 0)
+        new.start()
+        self.assertEqual(wait_until(bridges, "the restored bridge connects"), before)
+
     def test_a_reload_applies_a_change_and_keeps_the_connectors_after_a_mistake(self):
         self.write_hook("1MiB")
         node = Standalone(1, {})

@@ -13,7 +13,7 @@ namespace quorate::broker::connector {
 
 Restorer::Restorer(bool resume, const DefinitionSource& file, std::string node)
     : resume_(resume), node_(std::move(node)) {
-    if (resume || file.bytes.empty()) return;
+    if (file.bytes.empty()) return;
     // No node starts with a file that cannot be read.
     if (auto read = read_definitions(file, all_kinds()); read.ok())
         of_file_ = std::move(read).value();
@@ -29,12 +29,10 @@ void Restorer::restore(cluster::MetaTexts& records, uint64_t old_cluster) {
             records.size() >= kConnectorsMax)
             continue;
         Record record;
-        record.state = Record::State::Paused;
         record.source = node_;
         record.partitions = each.settings.partitions;
         record.text = each.text;
-        records.emplace(name, encode_record(record));
-        paused_.push_back(name);
+        records.emplace(name, restored(name, encode_record(record), old_cluster));
     }
 }
 

@@ -343,7 +343,13 @@ class BudgetCases:
         create_tenant(self.nodes, "acme", "--max-queued-bytes", "1MiB")
         self.told("queue", "create", "jobs", "jobs", "--tenant", "acme")
         writer = self.client("acme")
-        self.until_refused(lambda _: writer.publish("jobs", "x" * 10_000, qos=1).code, 3000)
+        writer.publish("jobs", "x" * 600_000, qos=1)
+        # From half of the quota on, a node follows every change, and not only its next count.
+        wait_until(lambda: all(
+            int(json.loads(ctl(node, "-o", "json", "tenant", "show", "acme")[1])
+                ["tenant"]["usage"]["queued_bytes"]) for node in self.nodes), "it is counted")
+        wait_until(lambda: OVER_QUOTA in [writer.publish("jobs", "x" * 10_000, qos=1).code
+                                          for _ in range(10)], "the quota is reached")
         return writer
 
     def test_larger_jobs_do_not_pass_a_quota(self):
@@ -360,7 +366,8 @@ class BudgetCases:
         will = {"topic": "jobs", "payload": b"w" * 60_000, "qos": 1}
 
         def lost():
-            self.attempt("acme", will=will).abort()
+            for _ in range(5):
+                self.attempt("acme", will=will).abort()
             return self.total(DROPPED, reason="refused")
         wait_until(lost, "the reserve is used up", MOVE_DEADLINE)
         self.assertLess(int(self.queue_of_acme()["queued_bytes"]), 12 << 20)

@@ -5,7 +5,7 @@ import json
 from lib import mqtt_wire as wire
 from lib.connectors import ConnectorCase
 from lib.go_auth import DURABLE, READ, UserStore, log_in
-from lib.wait import wait_until
+from lib.wait import let_pass, wait_until
 from lib.waiting_cases import DROPPED, WaitingCase
 
 
@@ -144,7 +144,7 @@ class RuleCases:
     def test_delayed_messages_wait_for_their_right_and_hold_up_no_others(self):
         reader, writer = self.listener(f"{self.name}/#"), self.client(None)
         for payload in numbers(5):
-            writer.publish(f"$delayed/5/{self.name}/a", payload, qos=1)
+            writer.publish(f"$delayed/3/{self.name}/a", payload, qos=1)
         self.put_acl({"deny": "publish", "topic": f"{self.name}/a"})
         writer.publish(f"$delayed/5/{self.name}/b", "other", qos=1)
         self.assertEqual(reader.until("other", 30), [])
@@ -156,7 +156,21 @@ class RuleCases:
 class LapseCases:
     """Mix it into a SuspensionCase."""
 
-    options = {"auth.suspend_for": "2s"}
+    options = {"auth.suspend_for": "5s"}
+
+    def test_a_second_mistake_after_a_long_absence_gets_time_of_its_own(self):
+        reader = self.subscribed()
+        self.deny()
+        self.assert_only_others_pass(reader)
+        reader.disconnect()
+        self.allow()
+        self.send(numbers(20))
+        let_pass(6)
+        self.deny()
+        reader = self.reader()
+        self.assert_only_others_pass(reader)
+        self.allow()
+        self.assertEqual(texts(reader.messages(20)), numbers(20))
 
     def test_a_right_that_does_not_return_ends_in_counted_drops(self):
         self.subscribed().disconnect()
