@@ -297,7 +297,13 @@ void HookAcl::tick() {
     send_next();
     constexpr int kForgottenATick = 4096;
     for (int left = kForgottenATick; left > 0 && !answers_.empty(); --left) {
-        if (loop_.now - answers_.back().at < hook->options().acl_remember) break;
+        const Answer& oldest = answers_.back();
+        // A right to receive is outdated like any answer, but shows that a later denial is new.
+        const bool shows_right = oldest.key.front() == static_cast<char>(HookAct::Receive) &&
+                                 (oldest.allowed || oldest.allowed_until);
+        const LoopTime age = loop_.now - oldest.at;
+        if (age < hook->options().acl_remember || (shows_right && age < loop_.options.suspend_for))
+            break;
         forget(std::prev(answers_.end()));
     }
     loop_.metrics.set<Metric::AuthHookAclCache>(bytes_);

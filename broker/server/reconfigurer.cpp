@@ -1,5 +1,7 @@
 #include "broker/server/reconfigurer.h"
 
+#include <algorithm>
+#include <chrono>
 #include <csignal>
 #include <future>
 #include <utility>
@@ -14,6 +16,16 @@ namespace {
 constexpr std::chrono::seconds kOrderWithin{4};  // less than other nodes wait for an answer
 constexpr std::size_t kOrdersMax = 64;           // that wait for the main thread
 constexpr LogMessage kOptionChanged{"option_changed", "option changed"};
+
+// Declared queues offer their denied jobs again when this changes. Nothing tells when the auth hook
+// has changed its mind, so that is assumed whenever its answers have run out.
+uint64_t rights_version(const Config& config, uint64_t acl_version) {
+    if (!config.auth.hook.checks_access()) return acl_version;
+    const auto period = 2 * std::max<std::chrono::milliseconds>(config.auth.hook.acl_remember,
+                                                                std::chrono::seconds(2));
+    return acl_version +
+           static_cast<uint64_t>(std::chrono::steady_clock::now().time_since_epoch() / period);
+}
 
 }  // namespace
 
@@ -224,6 +236,10 @@ void Reconfigurer::follow_rights() {
     const uint64_t version = parts_.acl.version();
     if (take_rights(records)) apply_limits();
     parts_.credentials.resume_clients();
+    if (node_.config.auth.hook.checks_access()) {
+        parts_.cluster.set_queues(parts_.credentials.queues(),
+                                  rights_version(node_.config, parts_.acl.version()));
+    }
     if (parts_.acl.version() != version && loops_have_rules()) {
         node_.log.info({"cluster_acl_changed", "cluster ACL rules changed"},
                        {{"lists", parts_.acl.cluster_rules()->size()}});
@@ -255,7 +271,8 @@ void Reconfigurer::note_will_rights() {
     known.tenants = parts_.credentials.tenants();
     known.suspend_for = node_.config.auth.suspend_for;
     parts_.wills.set(std::move(known));
-    parts_.cluster.set_queues(parts_.credentials.queues(), parts_.acl.version());
+    parts_.cluster.set_queues(parts_.credentials.queues(),
+                              rights_version(node_.config, parts_.acl.version()));
     parts_.acl.follow_users(auth.files.chain, parts_.credentials.tenants());
 }
 

@@ -49,8 +49,8 @@ class Beside:
     def send(self, topic, numbers, size=0, **more):
         self.assertEqual(set(send_all(self.writer, topic, numbers, size, **more)), {0})
 
-    def await_disk_below(self, limit):
-        wait_until(lambda: self.site.metric("quorate_publish_dropped_total", reason="queue_budget")
+    def await_disk_below(self, limit, by="dropped"):
+        wait_until(lambda: self.site.metric(f"quorate_publish_{by}_total", reason="queue_budget")
                    and all(0 < node.metric("quorate_queue_budget_used_bytes", budget="disk") < limit
                            for node in self.site), "the queues are trimmed", MOVE_DEADLINE)
 
@@ -89,10 +89,10 @@ class BudgetCases(Beside):
         send_all(self.writer, "big/{}", range(900), 20_000)
         site.await_log("queue_capped", "$connector/down/")
         send_all(self.writer, "big/{}", range(900), 20_000)
-        self.await_disk_below(24 * MIB)  # all of it is in the windows
+        self.await_disk_below(24 * MIB, "refused")
         site.ask("connector", "pause", "down")  # it stays connected, so what it was sent stays
         send_all(self.writer, "big/{}", range(900), 20_000)
-        self.await_disk_below(24 * MIB)
+        self.await_disk_below(24 * MIB, "refused")
         for number in range(0, 100, 10):
             self.assertEqual(read_through(site.connect("ann", f"device-{number}", True), 1), [0, 1])
 

@@ -262,6 +262,31 @@ class HookCases:
             self.assertEqual(reader.until("open"), [])
         wait_until(lambda: self.denied() - self.denied_before == 40, "all are counted")
 
+    def test_a_quiet_topic_that_was_allowed_earlier_is_suspended(self):
+        reader, topic = self.reader(), f"{self.name}/a"
+        reader.subscribe(f"{self.name}/#", qos=1)
+        send_all(self.writer, topic, ["first"])
+        self.assertEqual(reader.until("first"), [])
+        let_pass(1.5)
+        self.store.denied.add((READ, topic))
+        send_all(self.writer, topic, numbers(20))
+        send_all(self.writer, f"{self.name}/b", ["other"])
+        self.assertEqual(reader.until("other"), [])
+        self.store.denied.clear()
+        self.assertEqual(texts(reader.messages(20)), numbers(20))
+
+    def test_a_declared_queue_offers_its_denied_jobs_again(self):
+        self.assertEqual(self.nodes[0].ctl("queue", "create", "jobs", f"{self.name}/#")[0], 0)
+        worker, topic = self.reader(), f"{self.name}/a"
+        worker.subscribe(f"$share/jobs/{self.name}/#", qos=1)
+        self.store.denied.add((READ, topic))
+        send_all(self.writer, topic, numbers(20))
+        send_all(self.writer, f"{self.name}/b", ["other"])
+        self.assertEqual(worker.until("other"), [])
+        self.store.denied.clear()
+        worker.deadline = 30
+        self.assertCountEqual(texts(worker.messages(20)), numbers(20))
+
     def test_a_subscription_whose_only_topic_is_denied_is_suspended(self):
         reader, topic = self.reader(), f"{self.name}/a"
         reader.subscribe(topic, f"{self.name}/b/#", qos=1)
