@@ -80,7 +80,7 @@ TEST_CASE("A leader of a shard with today's rules serves at once, whatever its l
 TEST_CASE("A standalone node migrates a shard before it starts to serve", "[upgrade]") {
     LedShard shard(nullptr, 1, {}, LedShard::Start::Later);
     CHECK(shard.runner().led());
-    CHECK(shard.state().limits().rules == kShardRules);
+    CHECK(shard.state().limits().rules == kFloorShardRules);  // The node runs at the floor.
     CHECK_FALSE(shard.runner().serving());
     shard.runner().start_serving();
     CHECK(shard.runner().serving());
@@ -93,7 +93,7 @@ TEST_CASE("A leader proposes no older rules, whatever its options say", "[upgrad
     shard.runner().set_client_events(true, false);
     shard.settle();
     CHECK(shard.state().limits().client_events);
-    CHECK(shard.state().limits().rules == kShardRules);
+    CHECK(shard.state().limits().rules == kFloorShardRules);  // The node runs at the floor.
 }
 
 }  // namespace
