@@ -107,7 +107,7 @@ class ConnectorConfig(unittest.TestCase):
             self.addCleanup(node.stop)
         backup = os.path.join(self.folder, "backup")
         self.assertEqual(old.start().ctl("backup", "create", backup)[0], 0)
-        old.stop()
+        old.kill()
         with open(self.file, "w", encoding="utf-8") as out:
             json.dump({"connectors": {"up": {
                 "mqtt": {"url": f"tcp://127.0.0.1:{remote.start().ports['tcp']}"},
@@ -120,7 +120,7 @@ class ConnectorConfig(unittest.TestCase):
             return [each["client_id"] for each in listed]
         old.start()
         before = wait_until(bridges, "the bridge connects")
-        old.stop()
+        old.kill()
         wait_until(lambda: not bridges(), "it has gone")
         self.assertEqual(offline_ctl(new, "backup", "restore", "--resume-connectors", backup)[0], 0)
         new.start()
