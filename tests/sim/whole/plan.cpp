@@ -80,7 +80,8 @@ void draw_features(Plan& plan) {
     // Its heirs have no user, and no event has announced them.
     if (plan.seed % 5 == 4 && !plan.rules && !plan.events) {
         plan.old_rules = static_cast<cluster::ShardRules>(
-            named_random(plan.seed, "old rules").below(static_cast<uint8_t>(cluster::kShardRules)));
+            named_random(plan.seed, "old rules")
+                .below(static_cast<uint8_t>(cluster::kFloorShardRules)));
     }
 }
 

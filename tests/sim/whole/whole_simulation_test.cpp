@@ -69,7 +69,7 @@ TEST_CASE("a retained write that a full disk refused is not written after a fail
 
 TEST_CASE("shards with old rules migrate through crashes, and deliver what they hold",
           "[M1][upgrade]") {
-    constexpr auto kOldRules = static_cast<uint64_t>(cluster::kShardRules);
+    constexpr auto kOldRules = static_cast<uint64_t>(cluster::kFloorShardRules);
     Counts counts;
     for (uint64_t seed = 1; seed <= 2 * kOldRules; ++seed) {
         Plan plan;
