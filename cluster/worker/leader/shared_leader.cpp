@@ -238,7 +238,8 @@ bool SharedLeader::may_drop_head(const Group& group) const {
     if (!group.drops_oldest()) return false;
     if (group.limits.policy == QueuePolicy::DropOldest)
         return !group.dispatcher.any_takes() && group.picking.empty();
-    return !group.dispatcher.any_connected() && clock_() >= members_known_at_;
+    return group.dispatcher.members() == 0 ||
+           (!group.dispatcher.any_connected() && clock_() >= members_known_at_);
 }
 
 bool SharedLeader::drops_oldest(std::string_view name) const {

@@ -378,6 +378,8 @@ class BudgetCases:
     def test_a_lower_quota_stops_the_growth_and_deletes_nothing(self):
         create_tenant(self.nodes, "acme")
         self.hoard("acme", 300)
+        wait_until(lambda: all(node.metric("quorate_queue_budget_used_bytes", budget="disk") > 3e6
+                               for node in self.nodes), "every replica has the backlog")
         self.told("tenant", "set", "acme", "--max-queued-bytes", "1MiB")
         self.told("queue", "create", "jobs", "jobs", "--tenant", "acme")
         self.assertEqual(self.total(DROPPED, reason="queue_budget"), 0)
