@@ -24,7 +24,8 @@ CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
                   "cluster/link/transport.h", "cluster/link/system/bounded_port.h",
                   "cluster/meta/features.h", "cluster/history/history_query.h",
                   "cluster/topics/tenant_meter.h", "cluster/meta/user_table.h",
-                  "cluster/meta/queue_table.h", "cluster/sessions/queue_terms.h")
+                  "cluster/meta/queue_table.h", "cluster/sessions/queue_terms.h",
+                  "cluster/sessions/redriven_mark.h")
 CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/history",
                 "cluster/sessions", "cluster/topics", "cluster/shard",
                 "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
@@ -136,7 +137,7 @@ MAY_INCLUDE = {
                          "cluster/sessions/queue_limits.h", "proto/pem", "proto/sparkplug",
                          "broker/history/history_directory.h", "broker/http"),
     "broker/connector/runtime": (*BROKER_PARTS, "broker/connector", "broker/metrics",
-                                 "broker/frontend", "cluster/sessions/redriven_mark.h"),
+                                 "broker/frontend"),
     "broker/edge/quic": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp/udp_host.h"),
     "broker/edge/publish": (*BROKER_PARTS, "broker/frontend"),
     "broker/edge/mqttsn": (*BROKER_PARTS, "broker/frontend", "broker/edge/udp"),
