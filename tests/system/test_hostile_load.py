@@ -310,7 +310,7 @@ class DropNewest(AttackCase):
 class Reject(AttackCase):
     options = {**SMALL_STORES, "mqtt.max_queued_messages": 20, "mqtt.queue_full": "reject"}
 
-    @counted("publish_dropped", reason="queue_messages")
+    @counted("publish_refused", reason="queue_full")
     def test_the_publisher_is_told_0x97_until_the_queue_has_room(self):
         topic, reader, writer = self.topic(), self.durable(), self.client()
         reader.subscribe(topic, qos=1)
