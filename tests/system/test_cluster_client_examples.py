@@ -118,7 +118,7 @@ class Examples:
 
         # Nobody reads the queue, so it fills. The publisher dies while it is refused.
         self.order(QUEUE + 5)
-        self.wait(lambda: self.total("quorate_publish_dropped_total", reason="queue_messages") >= 2,
+        self.wait(lambda: self.total("quorate_publish_refused_total", reason="queue_full") >= 2,
                   "two refusals")
         kill(publisher)
         self.assertTrue(any(self.outbox.iterdir()), "refused orders have left the outbox")
