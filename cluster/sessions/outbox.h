@@ -55,7 +55,7 @@ struct OutboxEntry {
     bool delayed = false;    // of Topic: it has waited for its time, and its expiry begins now
     bool attempted = false;  // of Group: a member was sent it and did not acknowledge it
     OutboxMark mark = OutboxMark::None;  // of Group: why `member` has given it back
-    // Of an entry without a group, for budgets alone. Not stored: load() derives it from the body.
+    // Budgets charge an entry without a group to this account. load() derives it from the body.
     Account account{};
 
     [[nodiscard]] bool is_will() const { return (awaited.value() & 1U) != 0; }

@@ -1,5 +1,5 @@
 // Finishes the removal of tenants: it deletes their users, queues and data, and then their records.
-// Of a closing tenant it deletes nothing but the record, and only if the tenant holds nothing.
+// For a closing tenant, it deletes only the record, and only if the tenant holds nothing.
 //
 // The node that leads `meta` does it. Each step can be repeated and the record says what is to be
 // done, so another node goes on after a failure.

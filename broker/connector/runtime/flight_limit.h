@@ -18,7 +18,7 @@ namespace quorate::broker::connector {
 
 class FlightLimit {
   public:
-    // Of one attachment.
+    // Describes what one attachment has in flight.
     struct Held {
         uint64_t messages = 0;
         uint64_t bytes = 0;
