@@ -9,13 +9,16 @@
 namespace quorate::mqtt {
 namespace {
 
-constexpr std::string_view kActiveTenant = "1 active ";
-constexpr std::string_view kRemovedTenant = "1 removing ";
-constexpr std::string_view kClosingTenant = "1 closing ";
-
 std::string_view state_text(const TenantRecord& record) {
-    if (record.removing) return kRemovedTenant;
-    return record.closing ? kClosingTenant : kActiveTenant;
+    if (record.removed) return "removed ";
+    if (record.removing) return "removing ";
+    return record.closing ? "closing " : "active ";
+}
+
+bool take_word(std::string_view& text, std::string_view word) {
+    if (!text.starts_with(word)) return false;
+    text.remove_prefix(word.size());
+    return true;
 }
 
 bool is_letter_or_digit(char c) {
@@ -53,7 +56,10 @@ std::string tenant_key(std::string_view name) {
 }
 
 std::string tenant_text(const TenantRecord& record) {
-    std::string text(state_text(record));
+    const bool marked = record.access != TenantAccess::Unmarked;
+    std::string text(marked ? "2 " : "1 ");
+    text.append(state_text(record));
+    if (marked) text.append(record.access == TenantAccess::Open ? "open " : "closed ");
     for (const TenantQuota& quota : kTenantQuotas)
         text.append(std::to_string(record.quotas.*quota.field)).append(" ");
     return text.append(record.prefix);
@@ -61,12 +67,19 @@ std::string tenant_text(const TenantRecord& record) {
 
 std::optional<TenantRecord> parse_tenant(std::string_view key, std::string_view text) {
     TenantRecord record;
-    record.removing = text.starts_with(kRemovedTenant);
-    record.closing = text.starts_with(kClosingTenant);
-    if (!key.starts_with(kTenantKeyPrefix) || !text.starts_with(state_text(record)))
+    const bool marked = take_word(text, "2 ");
+    if (!key.starts_with(kTenantKeyPrefix) || (!marked && !take_word(text, "1 ")))
         return std::nullopt;
     record.name = key.substr(kTenantKeyPrefix.size());
-    text.remove_prefix(state_text(record).size());
+    record.removing = text.starts_with("removing ");
+    record.closing = text.starts_with("closing ");
+    record.removed = text.starts_with("removed ");
+    if (!take_word(text, state_text(record))) return std::nullopt;
+    if (marked) {
+        const bool open = take_word(text, "open ");
+        if (!open && !take_word(text, "closed ")) return std::nullopt;
+        record.access = open ? TenantAccess::Open : TenantAccess::Closed;
+    }
     for (const TenantQuota& quota : kTenantQuotas) {
         const auto [end, error] =
             std::from_chars(text.data(), text.data() + text.size(), record.quotas.*quota.field);

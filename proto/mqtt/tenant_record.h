@@ -1,8 +1,10 @@
 // A tenant as `meta` keeps it: beside the users, under the name `#tenant NAME`, as the text
 //
 //   1 STATE CONNECTIONS SESSIONS RETAINED RETAINED_BYTES QUEUED_BYTES PUBLISH_RATE PREFIX
+//   2 STATE ACCESS CONNECTIONS ... PREFIX
 //
-// STATE is `active`, `removing` or, from level 18, `closing`. The quotas are decimal numbers.
+// STATE is `active` or `removing`, and the quotas are decimal numbers. Level 18 adds the states
+// `closing` and `removed`, and the second form, whose ACCESS is `open` or `closed`.
 //
 // Pure. Thread: any. Errors: a text of another form gives no record.
 #pragma once
@@ -50,6 +52,13 @@ inline constexpr auto kTenantQuotas = std::to_array<TenantQuota>({
     {&TenantQuotas::publish_rate, "publish_rate", "publish_rate"},
 });
 
+// What a tenant's clients may do where an ACL applies and no rule decides.
+enum class TenantAccess : uint8_t {
+    Unmarked,  // stored below level 18: open while no rule selects the tenant
+    Closed,
+    Open,
+};
+
 struct TenantRecord {
     std::string name;
     std::string prefix;
@@ -59,8 +68,11 @@ struct TenantRecord {
     // It is to go only if it holds nothing, and becomes active again otherwise. It takes nothing
     // new meanwhile, and loses nothing. Never together with `removing`.
     bool closing = false;
+    // Only its tombstone is left, which guards its name and prefix. Never with the two above.
+    bool removed = false;
+    TenantAccess access = TenantAccess::Unmarked;
 
-    [[nodiscard]] bool active() const { return !removing && !closing; }
+    [[nodiscard]] bool active() const { return !removing && !closing && !removed; }
     bool operator==(const TenantRecord&) const = default;
 };
 
