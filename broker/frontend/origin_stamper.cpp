@@ -55,7 +55,12 @@ std::string_view OriginStamper::brief(const Client& client, LoopTime now) {
 }
 
 std::string_view OriginStamper::exact(const Client& client, std::string_view birth) {
-    mqtt::Origin origin = origin_of(client, origin_time_us());
+    // Messages within one tick of the clock still get rising times. They follow a clock that is set
+    // back.
+    constexpr uint64_t kAheadMaxUs = 10'000;
+    const uint64_t now_us = origin_time_us();
+    exact_us_ = now_us <= exact_us_ && exact_us_ - now_us < kAheadMaxUs ? exact_us_ + 1 : now_us;
+    mqtt::Origin origin = origin_of(client, exact_us_);
     origin.birth = birth;
     exact_.clear();
     mqtt::encode_origin(exact_, origin);

@@ -37,7 +37,8 @@ class OriginStamper {
     std::vector<uint64_t> unmatched_;
     Filters filters_;
     LoopTime read_at_{-1};
-    uint64_t wall_us_ = 0;  // the wall-clock time at read_at_
+    uint64_t wall_us_ = 0;   // the wall-clock time at read_at_
+    uint64_t exact_us_ = 0;  // the time of the last exact origin
     ClientKey brief_of_;
     std::string brief_;
     std::string exact_;

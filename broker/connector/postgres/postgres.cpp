@@ -31,8 +31,10 @@ class PostgresDriver final : public SinkDriver {
     std::unique_ptr<Sink> make_sink(const RunContext& context) const override {
         return std::make_unique<PostgresSink>(postgres_, context);
     }
+    // An upsert orders a redriven message by its own receive time, which a brief origin lacks.
     bool needs_origin() const override {
-        return std::ranges::any_of(postgres_.columns,
+        return !postgres_.tables.upsert_key.empty() ||
+               std::ranges::any_of(postgres_.columns,
                                    [](const Column& each) { return each.value.needs_origin(); });
     }
     Status check_records(const Message& message, std::string_view stream) const override {
