@@ -39,14 +39,11 @@ void RuleReader::read_list(const RuleText& from, const YAML::Node& root) {
         fmt::format("the file has no rules; {}, such as rules: [{}]", kForm, from.example);
     if (root.IsNull()) return fail(root, empty);
     if (!root.IsMap()) return fail(root, kForm);
-    bool seen = false;
     for (const auto& item : root) {
         if (item.first.Scalar() != "rules") return fail(item.first, kForm);
-        if (std::exchange(seen, true))
-            return fail(item.first, "rules: set twice; join the two lists");
     }
     const YAML::Node list = root["rules"];
-    if (!seen || list.IsNull() || (list.IsSequence() && list.size() == 0)) return fail(root, empty);
+    if (!list || list.IsNull() || (list.IsSequence() && list.size() == 0)) return fail(root, empty);
     if (!list.IsSequence()) return fail(list, kForm);
     if (list.size() > from.rules_max) {
         return fail(list, fmt::format("the file has {} rules, more than the limit of {}",
@@ -64,7 +61,7 @@ void RuleReader::read_rule(const RuleText& from, const YAML::Node& rule) {
     begin(static_cast<uint32_t>(line_of(rule.Mark())));
     for (const auto& item : rule) {
         const std::string key = item.first.IsScalar() ? item.first.Scalar() : std::string();
-        if (!keys_.insert(key).second) fail(item.first, key + ": set twice");
+        keys_.insert(key);
         take(key, item.first, item.second);
         if (wrong_) return;
     }

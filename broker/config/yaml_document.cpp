@@ -156,6 +156,35 @@ class YamlSurvey final : public YAML::EventHandler {
     bool merge_key_ = false;
 };
 
+// A key may be a misplaced `password=SECRET`, so it is shown only up to that sign.
+std::string path_to(const std::string& parent, std::string_view key) {
+    constexpr std::size_t kShownBytesMax = 64;
+    std::string shown(key.substr(0, std::min(key.find_first_of(":="), kShownBytesMax)));
+    std::ranges::replace_if(
+        shown, [](char c) { return c < ' ' || c > '~'; }, '?');
+    return parent.empty() ? shown : parent + "." + shown;
+}
+
+// yaml-cpp keeps both values, and each reader would have to notice that. `listed`: the node is an
+// entry of a list, where a forgotten dash joins two entries.
+void refuse_repeated_keys(const YAML::Node& node, const std::string& path, bool listed) {
+    std::set<std::string> seen;
+    for (const auto& item : node) {
+        if (node.IsSequence()) {
+            refuse_repeated_keys(item, path, true);
+            continue;
+        }
+        const std::string& key = item.first.Scalar();
+        if (item.first.IsScalar() && key != kMergeKey && !seen.insert(key).second) {
+            throw RefusedYaml(
+                item.first.Mark(),
+                fmt::format("{}: set twice{}", path_to(path, key),
+                            listed ? "; if another entry begins here, it needs a dash" : ""));
+        }
+        if (item.second.size() > 0) refuse_repeated_keys(item.second, path_to(path, key), false);
+    }
+}
+
 // A mapping's own keys win, then those of the earlier source (yaml.org/type/merge.html).
 void merge_mapping(YAML::Node& into, const YAML::Node& from) {
     if (!from.IsMap()) {
@@ -209,6 +238,7 @@ YAML::Node parse_document(const std::string& text) {
     }
     for (YAML::Node& root : YAML::LoadAll(text)) {
         if (root.IsNull()) continue;
+        refuse_repeated_keys(root, "", false);
         if (survey.has_merge_key()) resolve_merges(root);
         drop_anchor_holders(root, survey);
         return root;

@@ -26,7 +26,7 @@ struct YamlSource {
 
 // The only document that has content; a null node if there is none. Merge keys (<<) are resolved,
 // and top-level keys that start with `x-` are dropped if they define an anchor. Nodes keep their
-// lines. A key that is written twice stays twice, for the caller to name.
+// lines. A key that is written twice in one mapping is refused.
 [[nodiscard]] Result<YAML::Node> read_yaml(const YamlSource& source);
 
 // What read_yaml() refuses, for callers that pass the text on.

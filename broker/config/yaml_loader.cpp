@@ -2,6 +2,7 @@
 #include "broker/config/yaml_loader.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <system_error>
 #include <utility>
@@ -157,17 +158,14 @@ class Reader {
             wrong(node, path.empty() ? "file" : path, "expected a mapping of options");
             return;
         }
-        std::set<std::string> seen;
         for (const auto& item : node) {
             const std::string key = item.first.IsScalar() ? item.first.Scalar() : std::string();
             const std::string here = path.empty() ? key : path + "." + key;
             if (key.empty()) {
                 wrong(item.first, here, "expected the name of an option");
-            } else if (!seen.insert(key).second) {
-                wrong(item.first, here, "set twice");
             } else if (find_option(here) == nullptr && !is_section(here)) {
                 unknown(item.first, here, nearest_option(here));
-            } else {
+            } else if (has_value(item.first, item.second, here)) {
                 read(item.second, here);
             }
         }
@@ -199,6 +197,16 @@ class Reader {
     }
     void wrong_value(const YAML::Node& node, std::string_view option, const std::string& expected) {
         wrong(node, option, fmt::format("expected {}, got {}", expected, yaml_value_text(node)));
+    }
+    // A key without a value keeps its default. For these keys that would lift a restriction, and a
+    // template leaves just that behind when its variable is unset.
+    bool has_value(const YAML::Node& key, const YAML::Node& value, std::string_view option) {
+        constexpr auto kRestrictions = std::to_array<std::string_view>(
+            {".acl", ".password_file", ".tenant", ".mount_point", ".allow_from"});
+        if (!value.IsNull()) return true;
+        if (std::ranges::any_of(kRestrictions, [&](auto end) { return option.ends_with(end); }))
+            wrong(key, option, "the value is missing; give one, or remove the key");
+        return false;
     }
     void unknown(const YAML::Node& node, std::string_view option, std::string_view nearest) {
         if (option.substr(0, option.find('.')) == kConnectorsKey) {
@@ -337,7 +345,6 @@ class Reader {
             wrong_value(node, option, "a mapping");
             return;
         }
-        std::set<std::string> seen;
         for (const auto& item : node) {
             const std::string key = item.first.IsScalar() ? item.first.Scalar() : std::string();
             const std::string here = option + "." + key;
@@ -345,9 +352,7 @@ class Reader {
                 wrong(item.first, here,
                       fmt::format("unknown key; expected one of {}",
                                   fmt::join(known.begin(), known.end(), ", ")));
-            } else if (!seen.insert(key).second) {
-                wrong(item.first, here, "set twice");
-            } else if (!item.second.IsNull()) {
+            } else if (has_value(item.first, item.second, here)) {
                 places_[here] = place_of(item.second);
                 take(key, item.second, here);
             }

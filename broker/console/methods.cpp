@@ -14,6 +14,7 @@
 
 #include "broker/admin/method_table.h"
 #include "broker/console/json_text.h"
+#include "proto/base/json_request.h"
 
 namespace quorate::broker::console {
 namespace {
@@ -92,6 +93,8 @@ std::optional<Method> find_method(std::string_view name, Caller caller) {
 Result<std::string> request_from_json(const Method& method, const std::string& json) {
     const auto members = read_json_object(json);
     if (!members.ok()) return members.error();
+    if (const Status clear = check_json_request(method.request_type, json); !clear.ok())
+        return clear.error();
     std::string bytes;
     if (encode_json(method.request_type, json, bytes)) return bytes;
     return Error{ErrorCode::InvalidArgument, wrong_field(method.request_type, *members)};

@@ -108,8 +108,12 @@ class OpenApiWriter {
             add_parameter(operation, each, comment_of(field), value_schema(field));
             fields.erase(each.field);
         }
-        if (route.takes_body() && !fields.empty())
-            operation["requestBody"] = content_of("The request.", object_with(fields));
+        if (route.takes_body() && !fields.empty()) {
+            Json body = object_with(fields);
+            if (!route.required.empty()) body["required"] = Json::array({route.required});
+            operation["requestBody"] = content_of("The request.", body);
+            if (!route.required.empty()) operation["requestBody"]["required"] = true;
+        }
         Json& answers = operation["responses"];
         if (route.body == Body::Empty) {
             answers["204"] = {{"description", "Done."}};

@@ -123,7 +123,10 @@ Status read_body(const std::string& body, const Arguments& of_url, ApiCall& call
     }
     const Result<std::string> bytes = request_from_json(call.method, body.empty() ? "{}" : body);
     if (!bytes.ok()) return bytes.error();
-    if (!required.empty() && std::ranges::count(*members, required, &JsonMember::name) == 0)
+    const auto gives_it = [required](const JsonMember& each) {
+        return each.name == required && each.string;
+    };
+    if (!required.empty() && std::ranges::none_of(*members, gives_it))
         return bad_call(fmt::format("the body needs the field {}, which may be empty", required));
     call.request.insert(0, *bytes);
     return {};

@@ -482,11 +482,11 @@ Result<JsonSchema> JsonSchema::parse(std::string_view bytes, std::string_view fi
     if (const Status syntax = check_json(*text, file); !syntax.ok()) return syntax.error();
     Json root = Json::parse(*text);
     mend_numbers(root);
-    auto whole = std::make_shared<Compiled>();
     if (members(root) != members_written(*text)) {
-        whole->warnings.add(
-            fmt::format("{}: an object has a key twice, and only the last one counts", file));
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("{}: an object has a key twice; remove one of them", file)};
     }
+    auto whole = std::make_shared<Compiled>();
     Cutter cutter(root, file, *whole);
     try {
         cutter.run();

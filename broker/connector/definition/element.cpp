@@ -49,8 +49,7 @@ class ElementCopier {
         }
         name_ = out.key;
         bytes_ = 0;
-        if (!names_.insert(name_).second) return error(out, "it is defined twice");
-        if (names_.size() > kConnectorsMax)
+        if (++connectors_ > kConnectorsMax)
             return error(out, fmt::format("there can be at most {} connectors", kConnectorsMax));
         if (!body.IsMap()) return error(out, "expected a mapping of its keys");
         if (const Status copied = copy(body, out); !copied.ok()) return copied.error();
@@ -89,7 +88,6 @@ class ElementCopier {
 
     [[nodiscard]] Status copy_map(const YAML::Node& node, Element& out) {
         out.type = Element::Type::Map;
-        std::set<std::string> seen;
         for (const auto& item : node) {
             Element& child = out.children.emplace_back();
             child.line = line_of(item.first);
@@ -100,9 +98,7 @@ class ElementCopier {
                                                 "[] or {{}}, put a value with ${{...}} in quotes",
                                                 kMapKeyBytesMax));
             }
-            if (!seen.insert(child.key).second)
-                return error(child, fmt::format("{} is set twice", shown_key(child.key)));
-            if (seen.size() > kMapKeysMax)
+            if (out.children.size() > kMapKeysMax)
                 return error(child, fmt::format("a mapping has at most {} keys", kMapKeysMax));
             if (Status copied = copy(item.second, child); !copied.ok()) return copied;
         }
@@ -110,7 +106,7 @@ class ElementCopier {
     }
 
     const DefinitionSource& source_;
-    std::set<std::string> names_;
+    std::size_t connectors_ = 0;
     std::string name_;
     std::size_t bytes_ = 0;  // of this connector
     std::size_t elements_ = 0;
@@ -131,7 +127,6 @@ Result<YAML::Node> connectors_node(const DefinitionSource& source, const YAML::N
                          fmt::format("unknown key {}; definitions stand below the key connectors",
                                      shown_key(item.first.Scalar())));
         }
-        if (found) return error(item.first, "connectors is set twice");
         if (!item.second.IsMap() && !item.second.IsNull())
             return error(item.first, "connectors: expected a mapping from names to definitions");
         found.emplace(item.second);

@@ -18,6 +18,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "cluster/meta/features.h"
+#include "proto/base/json_request.h"
 #include "proto/base/json_text.h"
 #include "proto/base/metrics.h"
 
@@ -100,6 +101,8 @@ std::optional<Refusal> parse_request(const std::string& json, const std::string&
                        fmt::format("{}: JSON is nested deeper than the limit of {} levels", source,
                                    kJsonNestingMax)};
     }
+    if (const Status clear = check_json_request(out.GetDescriptor()->full_name(), json); !clear)
+        return Refusal{ExitCode::Usage, source + ": " + clear.error().message};
     const auto read = pb::util::JsonStringToMessage(json, &out);
     if (read.ok()) return std::nullopt;
     std::string text = "invalid JSON request: " + std::string(read.message());

@@ -219,7 +219,7 @@ TEST_CASE("A wrong common key is refused with its line") {
 TEST_CASE("A wrong key of a kind is refused with its line") {
     check_mistakes({
         {"mqtt:\n  url: [a]", "f:4: connector c: mqtt.url: expected a text, got a list"},
-        {"mqtt:\n  url: a\n  url: b", "f:5: connector c: url is set twice"},
+        {"mqtt:\n  url: a\n  url: b", "f:5: connectors.c.mqtt.url: set twice"},
         {"mqtt:\n  url: \"\\0\"", "f:4: connector c: expected UTF-8 text without NUL"},
         {"mqtt:\n  url: caf\xE9", "f:4: connector c: expected UTF-8"},
         {"mqtt:\n  points:\n  - name: a\n  - unit: 1", "f:6: connector c: mqtt.points.name is req"},
@@ -274,11 +274,11 @@ TEST_CASE("The document has only definitions, unless it is a configuration") {
     const std::vector<std::pair<std::string, std::string>> cases{
         {"- a", "f:1: expected a mapping"},
         {"connectors: [a]", "f:1: connectors: expected a mapping"},
-        {"connectors:\nconnectors:", "f:2: connectors is set twice"},
+        {"connectors:\nconnectors:", "f:2: connectors: set twice"},
         {"connectors:\n  a: b", "f:2: connector a: expected a mapping"},
         {"connectors:\n  a/b: {mqtt: }", "f:2: the name of a connector"},
         {"connectors:\n  " + std::string(65, 'a') + ": {mqtt: }", "f:2: the name of a connector"},
-        {"connectors:\n  a: {mqtt: }\n  a: {mqtt: }", "f:3: connector a: it is defined twice"}};
+        {"connectors:\n  a: {mqtt: }\n  a: {mqtt: }", "f:3: connectors.a: set twice"}};
     for (const auto& [text, start] : cases)
         CHECK(mistake_of({text, "f", true}).substr(0, start.size()) == start);
 }
