@@ -13,6 +13,7 @@
 #include <openssl/sha.h>
 
 #include "broker/admin/console_channel.h"
+#include "broker/admin/local_peer.h"
 #include "proto/base/ascii.h"
 #include "proto/base/environment.h"
 #include "proto/base/hex.h"
@@ -242,10 +243,29 @@ AdminLogin AdminAccess::log_in(const grpc::ServerContext& context) const {
     if (context.peer().starts_with("unix:")) return {Verdict::Accepted, "socket", AdminRole::Admin};
     if (auto certificate = certificate_of(context))
         return {Verdict::Accepted, std::move(*certificate), AdminRole::Admin};
-    const std::lock_guard lock(mutex_);
-    if (!tokens_ && jwt_ == nullptr) return {Verdict::Accepted, "loopback", AdminRole::Admin};
-    return {.refusal =
-                "authentication required: pass a token with --token-file or QUORATECTL_TOKEN"};
+    return log_in_locally(context);
+}
+
+AdminLogin AdminAccess::log_in_locally(const grpc::ServerContext& context) const {
+    const auto refused = [](std::string_view why) {
+        return AdminLogin{.refusal = fmt::format("authentication required{}: pass a token with "
+                                                 "--token-file or QUORATECTL_TOKEN",
+                                                 why)};
+    };
+    if (const std::lock_guard lock(mutex_); tokens_ || jwt_ != nullptr) return refused("");
+    if (has_logins_.load()) {
+        // The account of a proxy says nothing about its client.
+        for (const char* header : {"forwarded", "x-forwarded-for", "x-real-ip", "via"}) {
+            if (context.client_metadata().contains(header)) return refused(" behind a proxy");
+        }
+        const auto account = tcp_peer_account(context.peer(), address_);
+        if (!account) return refused(", because the caller's account is unknown");
+        if (!is_own_account(*account)) {
+            return refused(fmt::format(
+                ", because user {} is neither root nor the broker's own account", *account));
+        }
+    }
+    return {Verdict::Accepted, "loopback", AdminRole::Admin};
 }
 
 grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole needed,

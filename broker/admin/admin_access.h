@@ -1,10 +1,11 @@
 // Who administers, and how much he may: tokens with roles, and those that need none.
 //
-//     admin.socket          whom the system lets open it: everything
+//     admin.socket          root and the broker's own account: everything
 //     a certificate         of admin.tls.ca: everything
 //     a token               what its role says; "authorization: Bearer TOKEN"
 //     a JWT, sent likewise  what admin.jwt.roles gives its groups
-//     loopback, else        everything, but nothing with admin.tokens_file or admin.jwt.keys
+//     loopback, else        everything; once a login method is set, only for root and the broker's
+//                           own account; nothing with admin.tokens_file or admin.jwt.keys
 //
 // A file of tokens has lines such as name:role:HASH, as `quorate --hash-token` makes them. A token
 // is random and long, so a fast hash will do. Those that `quoratectl token issue` has made count
@@ -15,6 +16,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -121,6 +123,10 @@ class AdminAccess {
 
     // Those of before count no longer.
     void use(AdminTokens tokens);
+    // The address of the admin port, with the port that it got. Requires: no call has come yet.
+    void listens_on(std::string address) { address_ = std::move(address); }
+    // See AdminOptions::has_logins.
+    void set_has_logins(bool has) { has_logins_.store(has); }
     // Ok, and for the log who it is; UNAUTHENTICATED, PERMISSION_DENIED without the role, or
     // UNAVAILABLE. Like log_in() for a call, it may wait some seconds for the key of a JWT.
     [[nodiscard]] grpc::Status admit(const grpc::ServerContext& context, AdminRole needed,
@@ -137,10 +143,13 @@ class AdminAccess {
 
   private:
     [[nodiscard]] static std::string random_key();
+    [[nodiscard]] AdminLogin log_in_locally(const grpc::ServerContext& context) const;
 
     const std::string console_key_ = random_key();
     const IssuedTokens issued_;
     const JwtLogin jwt_;
+    std::string address_;
+    std::atomic<bool> has_logins_{false};
     mutable std::mutex mutex_;
     std::optional<AdminTokens> tokens_;  // guarded by mutex_
 };

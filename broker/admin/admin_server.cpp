@@ -13,6 +13,7 @@
 #include "broker/admin/admin_access.h"
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_socket.h"
 #include "broker/admin/client_views.h"
 #include "broker/admin/node_views.h"
 #include "broker/admin/services/acl_calls.h"
@@ -314,6 +315,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     AdminAccess access;
     std::unique_ptr<grpc::Server> server;
     std::optional<link::BoundedPort> listener;
+    std::optional<AdminSocket> socket;
     uint16_t port = 0;
 
   private:
@@ -399,6 +401,18 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
                      "admin.listen: cannot listen on " + options.listen +
                          "; the address is in use or does not belong to this machine"};
     }
+    impl->access.set_has_logins(options.has_logins);
+    if (impl->listener) {
+        impl->port = impl->listener->port();
+        impl->access.listens_on(
+            fmt::format("{}:{}", link::BoundedPort::host_of(options.listen), impl->port));
+    }
+    if (options.socket_of_node &&
+        !impl->socket.emplace().listen(*options.socket_of_node, impl->port, builder)) {
+        return Error{ErrorCode::Io,
+                     "admin.socket: cannot listen on an abstract Unix socket; set it to a path, "
+                     "or to \"\" for none"};
+    }
     if (!options.socket.empty())
         builder.AddListeningPort("unix:" + options.socket, grpc::InsecureServerCredentials());
     impl->offer(builder);
@@ -414,10 +428,8 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
     impl->server = builder.BuildAndStart();
     if (impl->server == nullptr)
         return Error{ErrorCode::Unavailable, "admin.socket: cannot listen on " + options.socket};
-    if (impl->listener) {
-        impl->listener->start();
-        impl->port = impl->listener->port();
-    }
+    if (impl->listener) impl->listener->start();
+    if (impl->socket) impl->socket->start();
     return std::make_unique<AdminServer>(Passkey{}, std::move(impl));
 }
 
@@ -426,6 +438,10 @@ Status AdminServer::read_tokens(const std::string& file) {
     if (!read.ok()) return read.error();
     impl_->use_tokens(std::move(*read));
     return {};
+}
+
+void AdminServer::set_has_logins(bool has) {
+    impl_->access.set_has_logins(has);
 }
 
 ConsoleChannel AdminServer::console_channel() {
@@ -450,6 +466,7 @@ uint16_t AdminServer::port() const {
 void AdminServer::stop() {
     if (impl_->server == nullptr) return;
     if (impl_->listener) impl_->listener->stop();
+    if (impl_->socket) impl_->socket->stop();
     const auto deadline = std::chrono::system_clock::now() + kStopWithin;
     // Deferred at a limit of threads.
     const auto down = std::async(std::launch::async | std::launch::deferred,

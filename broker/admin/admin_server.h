@@ -51,6 +51,8 @@ struct AdminOptions {
     std::optional<AdminTls> tls;
     std::string tokens_file;  // empty: none
     ConsoleShare console{};
+    std::optional<std::string> socket_of_node{};  // opens an AdminSocket with this node's name
+    bool has_logins = false;  // then loopback is not open to every account of the machine
 };
 
 // What the service Overview needs besides the nodes' answers.
@@ -145,6 +147,8 @@ class AdminServer {
     // The file may have changed: its tokens count from now on, or those of before when it cannot be
     // used. Requires: it was opened with one.
     [[nodiscard]] Status read_tokens(const std::string& file);
+    // After a reload: see AdminOptions::has_logins.
+    void set_has_logins(bool has);
     // For the web console, which releases it before stop().
     [[nodiscard]] ConsoleChannel console_channel();
     // For an admin token or a JWT. Never blocks. Thread: any, like note().

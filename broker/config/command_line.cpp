@@ -78,6 +78,9 @@ void add_tasks(CLI::App& app, StartBroker& start) {
     app.add_flag("--resume-connectors", start.resume_connectors,
                  "With --restore, do not pause the connectors that reach a remote system")
         ->needs("--restore");
+    app.add_flag("--keep-tokens", start.keep_tokens,
+                 "With --restore, keep the issued admin tokens, even those revoked since")
+        ->needs("--restore");
     app.add_option("--import-mosquitto", start.mosquitto_db,
                    "Import the retained messages, sessions and queues of a mosquitto.db into an "
                    "empty data directory and exit")

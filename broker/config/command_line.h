@@ -42,6 +42,8 @@ struct StartBroker {
     FileWatch watch{};
     // Of --resume-connectors: a restore pauses no connector.
     bool resume_connectors = false;
+    // Of --keep-tokens: the admin tokens that were issued before a restore stay valid.
+    bool keep_tokens = false;
 
     [[nodiscard]] bool serves() const {
         return access_question.empty() && backup.empty() && mosquitto_db.empty() && !salvage;

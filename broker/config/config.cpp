@@ -26,6 +26,16 @@ std::vector<AuthMethodOption> configured_methods(const AuthConfig& auth, const L
     return out;
 }
 
+bool Config::has_logins() const {
+    const auto identifies = [](const TlsFiles& tls) {
+        return tls.verify_client != VerifyClient::None || !tls.psk_file.empty();
+    };
+    return !auth.configured().empty() || identifies(admin.tls) ||
+           std::ranges::any_of(listeners, [&](const ListenerConfig& each) {
+               return identifies(each.tls) || !configured_methods(auth, each.auth).empty();
+           });
+}
+
 std::vector<AuthMethodOption> Config::auth_methods(const ListenerConfig& listener) const {
     if (!listener.auth.chain.empty()) return listener.auth.chain;
     std::vector<AuthMethodOption> configured = configured_methods(auth, listener.auth);

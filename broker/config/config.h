@@ -277,11 +277,14 @@ struct JwtConfig {
 
 struct AdminConfig {
     HostPort listen{"127.0.0.1", 7401};
-    std::string socket;
+    std::string socket = "auto";  // a path, or empty for none
     TlsFiles tls;
     std::string tokens_file;
     JwtConfig jwt;
     std::vector<std::string> jwt_roles;  // each is ROLE=GROUP
+
+    // The socket has no file then, and quoratectl looks for it.
+    [[nodiscard]] bool auto_socket() const { return socket == "auto"; }
 };
 
 struct ConsoleConfig {
@@ -569,6 +572,8 @@ struct Config {
     [[nodiscard]] bool allow_anonymous(const ListenerConfig& listener) const;
     // What its clients can show, in the order in which it is asked for.
     [[nodiscard]] std::vector<AuthMethodOption> auth_methods(const ListenerConfig& listener) const;
+    // Whether anybody can log in: by a method of `auth`, a client certificate or a pre-shared key.
+    [[nodiscard]] bool has_logins() const;
 };
 
 }  // namespace quorate::broker

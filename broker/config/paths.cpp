@@ -311,7 +311,8 @@ std::string image_data_dir(const std::vector<std::string>& environment) {
 }
 
 std::string unit_admin_socket(const std::vector<std::string>& environment) {
-    return value_after("QUORATE_UNIT_ADMIN_SOCKET=", environment);
+    std::string path = value_after("QUORATE_UNIT_ADMIN_SOCKET=", environment);
+    return path.empty() ? AdminConfig().socket : path;
 }
 
 std::vector<ConfigProblem> keep_image_data(std::string& data_dir, const std::string& image_dir) {

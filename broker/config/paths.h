@@ -22,7 +22,7 @@ namespace quorate::broker {
 
 // The container image's default for node.data_dir; empty outside the image.
 [[nodiscard]] std::string image_data_dir(const std::vector<std::string>& environment);
-// The systemd unit's default for admin.socket; empty outside the service.
+// The default of admin.socket, which the systemd unit and the chart's pods set to a path.
 [[nodiscard]] std::string unit_admin_socket(const std::vector<std::string>& environment);
 // Images up to 0.4.0 ignored the `data_dir` of a file, so their data is still in `image_dir`.
 [[nodiscard]] std::vector<ConfigProblem> keep_image_data(std::string& data_dir,

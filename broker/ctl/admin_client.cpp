@@ -15,6 +15,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/ctl/files.h"
+#include "broker/ctl/local_nodes.h"
 #include "broker/ctl/progress.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
@@ -98,6 +99,12 @@ bool may_be_stale_errno(const grpc::Status& status) {
            text.find("No such file") != std::string::npos;
 }
 
+// Then the call has done nothing, and may be made again elsewhere.
+bool was_turned_away(const grpc::Status& status) {
+    return status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
+           status.error_message().starts_with(kTransportErrors.front());
+}
+
 // One call to one server.
 struct Exchange {
     std::shared_ptr<grpc::Channel> channel;
@@ -144,6 +151,19 @@ struct Exchange {
         done();
         return stopped ? grpc::Status(grpc::StatusCode::CANCELLED, "cannot write the output")
                        : status;
+    }
+
+    // Repeats a call that gRPC itself has refused before it began.
+    grpc::Status run_when_free(const AdminClient::Call& what,
+                               const google::protobuf::Message& request,
+                               google::protobuf::Message& reply) {
+        grpc::Status status = run(what, request, reply);
+        while (status.error_message() == "Server Threadpool Exhausted" &&
+               std::chrono::system_clock::now() < deadline) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(100));
+            status = run(what, request, reply);
+        }
+        return status;
     }
 
     // Of a server that has rejected a method as unknown. Every version has ClusterStatus.
@@ -204,19 +224,28 @@ std::optional<Refusal> AdminClient::read_credentials() {
                        ": expected a token of printable ASCII characters"};
 }
 
-std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
-    if (server == connected_) return channel_;
+std::optional<Refusal> AdminClient::connect(const std::string& server) {
+    if (server == connected_) return std::nullopt;
+    Answer<std::string> target = server;
+    if (server.starts_with(kLocalNodePrefix))
+        target = local_node_target(std::string_view(server).substr(kLocalNodePrefix.size()));
+    if (const auto* refusal = std::get_if<Refusal>(&target)) return *refusal;
     grpc::ChannelArguments arguments;
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);  // a new channel connects anew
     arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
     if (!endpoint_.server_name.empty()) arguments.SetSslTargetNameOverride(endpoint_.server_name);
     connected_ = server;
-    return channel_ = grpc::CreateCustomChannel(server, credentials_, arguments);
+    // An admin socket has no TLS, whatever the other servers need.
+    channel_ = grpc::CreateCustomChannel(
+        std::get<std::string>(target),
+        server.starts_with("unix:") ? grpc::InsecureChannelCredentials() : credentials_, arguments);
+    return std::nullopt;
 }
 
 std::string AdminClient::with_tls_cause(const std::string& server, const std::string& reason) {
-    if (tls_.authorities.empty() || (reason != kHandshakeFailed && reason != kConnectionClosed))
+    if (tls_.authorities.empty() || server.starts_with("unix:") ||
+        (reason != kHandshakeFailed && reason != kConnectionClosed))
         return reason;
     tls_.address = server;
     const std::optional<pem::HandshakeFault> fault = pem::probe_tls(tls_);
@@ -234,25 +263,46 @@ std::string AdminClient::with_tls_cause(const std::string& server, const std::st
 std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
                                          google::protobuf::Message& reply) {
     if (auto refusal = read_credentials()) return refusal;
+    std::optional<Refusal> refusal = call_servers(what, request, reply);
+    // Whoever gives credentials means to be judged by them.
+    if (admitted_ || !refusal || !endpoint_.by_default || !endpoint_.tls_ca.empty() ||
+        !token_.empty())
+        return refusal;
+    std::optional<std::string> socket = default_local_node();
+    if (!socket) {
+        refusal->text += local_nodes_hint();
+        return refusal;
+    }
+    const std::vector<std::string> port = std::exchange(endpoint_.servers, {std::move(*socket)});
+    std::optional<Refusal> second = call_servers(what, request, reply);
+    if (admitted_) return second;
+    endpoint_.servers = port;
+    return refusal;
+}
+
+std::optional<Refusal> AdminClient::call_servers(const Call& what,
+                                                 const google::protobuf::Message& request,
+                                                 google::protobuf::Message& reply) {
     const auto deadline =
         std::chrono::system_clock::now() + (what.limit.count() == 0 ? timeout_ : what.limit);
     std::vector<std::string> unreachable;
     std::optional<Refusal> unavailable;  // the answer of a server that was reached
     for (std::size_t tries = 0; tries < (what.once ? 1 : endpoint_.servers.size()); ++tries) {
         const std::string& server = endpoint_.servers[at_];
-        Exchange exchange{connect(server), token_, deadline};
-        grpc::Status status = exchange.run(what, request, reply);
+        if (auto missing = connect(server)) {
+            unavailable =
+                unavailable.value_or(Refusal{missing->code, server + ": " + missing->text});
+            skip_server();
+            continue;
+        }
+        Exchange exchange{channel_, token_, deadline};
+        grpc::Status status = exchange.run_when_free(what, request, reply);
         if (may_be_stale_errno(status)) {
             connected_.clear();
-            exchange.channel = connect(server);
-            status = exchange.run(what, request, reply);
+            if (!connect(server)) exchange.channel = channel_;
+            status = exchange.run_when_free(what, request, reply);
         }
-        // gRPC's own refusal, before the call has begun.
-        while (status.error_message() == "Server Threadpool Exhausted" &&
-               std::chrono::system_clock::now() < deadline) {
-            std::this_thread::sleep_for(std::chrono::milliseconds(100));
-            status = exchange.run(what, request, reply);
-        }
+        admitted_ = admitted_ || !was_turned_away(status);
         if (status.ok()) return std::nullopt;
         const grpc::StatusCode code = status.error_code();
         const std::string text = status.error_message();
@@ -276,6 +326,8 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
             (code != grpc::StatusCode::UNAVAILABLE && code != grpc::StatusCode::DEADLINE_EXCEEDED))
             return Refusal{exit_code_of(code), server + ": " + reason};
         if (from_grpc || !connected) {
+            // The socket of a node that has restarted has another name.
+            if (server.starts_with(kLocalNodePrefix)) connected_.clear();
             unreachable.push_back(server + ": " + with_tls_cause(server, reason));
         } else {
             unavailable = {ExitCode::Unavailable, server + ": " + reason};

@@ -1,7 +1,7 @@
 // The administration service of a cluster, as its client sees it.
 //
 // Thread: one. Owner: the program. Errors: as an exit code with a text for people; a server that
-// cannot be reached is followed by the next one.
+// cannot be reached is followed by the next one, and the default address by the admin socket.
 #pragma once
 
 #include <chrono>
@@ -78,13 +78,17 @@ class AdminClient {
     }
 
   private:
+    [[nodiscard]] std::optional<Refusal> call_servers(const Call& what,
+                                                      const google::protobuf::Message& request,
+                                                      google::protobuf::Message& reply);
     // `reason`, with the certificate that is its cause if there is one.
     [[nodiscard]] std::string with_tls_cause(const std::string& server, const std::string& reason);
     // Once, because the files may be pipes.
     [[nodiscard]] std::optional<Refusal> read_credentials();
-    [[nodiscard]] std::shared_ptr<grpc::Channel> connect(const std::string& server);
+    // Makes `channel_` lead there. Fails only for a node of this machine that is not found.
+    [[nodiscard]] std::optional<Refusal> connect(const std::string& server);
 
-    const Endpoint endpoint_;
+    Endpoint endpoint_;
     const std::chrono::milliseconds timeout_;
     std::string token_;
     pem::TlsProbe tls_;  // the texts of the files
@@ -94,6 +98,7 @@ class AdminClient {
     std::shared_ptr<grpc::Channel> channel_;
     std::string connected_;
     std::size_t at_ = 0;
+    bool admitted_ = false;  // a server has taken a call, or may have
     std::map<uint32_t, std::string> node_names_;
 };
 

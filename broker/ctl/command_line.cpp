@@ -86,9 +86,10 @@ std::vector<Flag> global_flags(Request& to, Typed& typed) {
     Endpoint& at = to.endpoint;
     std::vector<Flag> flags{
         {"--server,--endpoint", &typed.servers, "ADDRESSES",
-         fmt::format("Admin addresses, HOST:PORT or unix:PATH, separated by commas; the first that "
-                     "answers is used (default: {})",
-                     kServer),
+         fmt::format(
+             "Admin addresses, HOST:PORT, unix:PATH or unix:@NODE, separated by commas; the "
+             "first that answers is used (default: {}, then the admin socket)",
+             kServer),
          check_servers},
         {"--context", &to.context, "NAME", "Use this context instead of the current one"},
         {"--tls-ca,--cacert", &at.tls_ca, "FILE", "CA certificate of the server (PEM); enables TLS",
@@ -373,7 +374,8 @@ bool complete_endpoint(Endpoint& endpoint, const std::string& chosen, const Cont
     } else if (!chosen.empty()) {
         return false;
     }
-    if (endpoint.servers.empty()) endpoint.servers = {kServer};
+    endpoint.by_default = endpoint.servers.empty();
+    if (endpoint.by_default) endpoint.servers = {kServer};
     return true;
 }
 

@@ -80,6 +80,8 @@ struct Endpoint {
     std::string server_name;  // that the certificate is checked for; empty: the host
     std::string token_file;   // with the administrator's token
     std::string token;        // in its place; no context remembers it
+    // Nobody has chosen `servers`, so the admin socket of a node on this machine may stand in.
+    bool by_default = false;
 
     bool operator==(const Endpoint&) const = default;
 };
@@ -219,6 +221,7 @@ struct Request {
     bool follow = false;      // a log
     bool of_clients = false;  // of the audit logs: theirs
     bool resume_connectors = false;  // of a restore
+    bool keep_tokens = false;        // likewise
     bool quiet = false;
     bool headers = true;
     bool differing = false;  // of options: not the same on all nodes

@@ -2,6 +2,9 @@
 
 #include <sstream>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 namespace quorate::broker {
 namespace {
 
@@ -28,6 +31,26 @@ UserOrder token_order(const IssuedToken& token) {
     if (!token.hash.empty())
         order.text = token.role + " " + token.hash + " " + std::to_string(token.until.count());
     return order;
+}
+
+bool RestoredTokens::keeps(std::string_view record) {
+    if (!record.starts_with(kPrefix)) return true;
+    if (++count_ <= kNamesMax) names_.emplace_back(record.substr(kPrefix.size()));
+    return keep_;
+}
+
+std::string RestoredTokens::report() const {
+    if (count_ == 0) return {};
+    const std::string tokens =
+        fmt::format("{} issued admin token{} ({}{})", count_, count_ == 1 ? "" : "s",
+                    fmt::join(names_, ", "), count_ > kNamesMax ? ", ..." : "");
+    if (keep_) {
+        return fmt::format("kept {}; revoke again any that was revoked after the backup\n", tokens);
+    }
+    return fmt::format(
+        "revoked {}; issue new ones with `quoratectl token issue` on this machine, or restore "
+        "with --keep-tokens\n",
+        tokens);
 }
 
 }  // namespace quorate::broker

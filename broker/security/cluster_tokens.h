@@ -4,6 +4,8 @@
 // Pure. Thread: any. Errors: none; a record that cannot be read lets nobody in.
 #pragma once
 
+#include <cstddef>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -15,5 +17,23 @@ namespace quorate::broker {
 [[nodiscard]] std::vector<IssuedToken> tokens_among(const cluster::MetaUsers& users);
 // What `meta` is told. Without a hash the token is revoked.
 [[nodiscard]] UserOrder token_order(const IssuedToken& token);
+
+// Decides on the tokens of a backup, which cannot know those that were revoked after it was taken.
+class RestoredTokens {
+  public:
+    explicit RestoredTokens(bool keep) : keep_(keep) {}
+
+    // See cluster::RestoreOptions::keep_record.
+    [[nodiscard]] bool keeps(std::string_view record);
+    // A line that says what became of the tokens; empty if the backup had none.
+    [[nodiscard]] std::string report() const;
+
+  private:
+    static constexpr std::size_t kNamesMax = 20;
+
+    bool keep_;
+    std::size_t count_ = 0;
+    std::vector<std::string> names_;  // the first kNamesMax
+};
 
 }  // namespace quorate::broker

@@ -561,7 +561,12 @@ Status Broker::open_admin() {
     if (admin.listen.empty() && admin.socket.empty() && !for_console) return {};
     AdminOptions options;
     if (!admin.listen.empty()) options.listen = to_bind(admin.listen).text();
-    options.socket = admin.socket;
+    if (admin.auto_socket()) {
+        options.socket_of_node = node_name(node_.config);
+    } else {
+        options.socket = admin.socket;
+    }
+    options.has_logins = node_.config.has_logins();
     options.tokens_file = admin.tokens_file;
     if (const auto& files = carried_.certificates->admin_files()) {
         options.tls = AdminTls{files->cert, files->key, files->ca,
@@ -575,11 +580,10 @@ Status Broker::open_admin() {
     if (opened.ok() || !by_default || opened.error().code != ErrorCode::Unavailable) return opened;
     node_.log.warn(
         {"admin_api_disabled",
-         "admin API is disabled because its default address is in use; set admin.listen"},
+         "the admin port is closed because its default address is in use; set admin.listen"},
         {{"why", opened.error().message}});
     options.listen.clear();
-    options.socket.clear();
-    return for_console ? start_admin(options) : Status();
+    return for_console || !admin.socket.empty() ? start_admin(options) : Status();
 }
 
 Status Broker::start_admin(const AdminOptions& options) {

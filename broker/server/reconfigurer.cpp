@@ -150,6 +150,7 @@ ReloadOutcome Reconfigurer::reload() {
     for (const ReloadChange& change : merged.applied)
         node_.log.info(kOptionChanged, {{"option", change.option}, {"at", change.place}});
     const Config before = std::exchange(node_.config, std::move(merged.config));
+    if (parts_.admin != nullptr) parts_.admin->set_has_logins(node_.config.has_logins());
     apply_limits();
     const bool complete = outcome.problems.empty();
     node_.own_metrics.add<Metric::ConfigReload>(complete ? ResultLabel::Ok : ResultLabel::Failed);

@@ -24,6 +24,7 @@
 #include "broker/connector/runtime/restorer.h"
 #include "broker/import/import_mosquitto.h"
 #include "broker/security/access_question.h"
+#include "broker/security/cluster_tokens.h"
 #include "broker/server/broker.h"
 #include "broker/server/pid_file.h"
 #include "broker/server/salvage_command.h"
@@ -194,12 +195,14 @@ int restore(const StartBroker& start) {
     connector::Restorer connectors(start.resume_connectors,
                                    {file.text, file.file, true, file.places},
                                    node_name(start.config));
+    RestoredTokens tokens(start.keep_tokens);
     const auto restored =
         cluster::restore_backup(cluster_options(start.config), start.backup,
-                                std::bind_front(&connector::Restorer::restore, &connectors));
+                                std::bind_front(&connector::Restorer::restore, &connectors),
+                                std::bind_front(&RestoredTokens::keeps, &tokens));
     if (restored.ok()) {
-        fmt::print("restored backup {} to data directory {}\n{}", start.backup,
-                   start.config.node.data_dir, connectors.advice());
+        fmt::print("restored backup {} to data directory {}\n{}{}", start.backup,
+                   start.config.node.data_dir, tokens.report(), connectors.advice());
         return 0;
     }
     fmt::print(stderr, "quorate: {}\n", restored.error().message);

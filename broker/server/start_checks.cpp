@@ -127,6 +127,7 @@ class StartCheck {
         problems_ = check_surroundings(config_);
         const NodeId node = data_directory();
         link_certificate(node);
+        local_administrators();
         audit_log();
         log_file();
         return std::move(*this).addresses();
@@ -217,6 +218,20 @@ class StartCheck {
         }
     }
 
+    // Only a node that has run can have callers who rely on the open port of earlier releases.
+    void local_administrators() {
+        const AdminConfig& options = config_.admin;
+        std::error_code failure;
+        if (options.listen.empty() || !options.tokens_file.empty() || !options.jwt.keys.empty() ||
+            options.tls.verify_client == VerifyClient::Require || !config_.has_logins() ||
+            !fs::exists(fs::path(config_.node.data_dir) / "FORMAT", failure))
+            return;
+        warn("admin.listen",
+             "a login method is set, so only root and the broker's own account can use this port "
+             "without a token; give other accounts one from `quoratectl token issue`. If a proxy "
+             "or tunnel of those two accounts leads to the port, set admin.tokens_file");
+    }
+
     void log_file() {
         const std::string file = log_options(config_.log).file;
         if (file.empty()) return;
@@ -285,7 +300,7 @@ class StartCheck {
     void admin() {
         const AdminConfig& options = config_.admin;
         if (options.socket.empty()) return;
-        unix_socket("admin.socket", options.socket);
+        if (!options.auto_socket()) unix_socket("admin.socket", options.socket);
         if (!options.tls.cert.empty() && options.tls.key.empty() && !refused("admin.tls"))
             refuse("admin.tls.cert", "expected both cert and key, or neither");
     }

@@ -14,6 +14,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/group/snapshot_stream.h"
+#include "cluster/meta/meta_keys.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/names.h"
@@ -182,6 +183,13 @@ Status Restorer::settle_meta() {
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
     write_anew(state, options_.cluster_id, options_.node_name, batch, options_.restore_connectors);
+    if (options_.keep_record) {
+        state.users()->scan("", [&](const UserTable::Entry& entry) {
+            if (!options_.keep_record(entry.first))
+                batch.remove(text_key(kUserKind, entry.first).view());
+            return true;
+        });
+    }
     return store.write(batch);
 }
 

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "cluster/meta/features.h"
 #include "cluster/meta/meta_anew.h"
@@ -34,6 +35,8 @@ struct RestoreOptions {
     uint64_t wall_ms = 0;                    // now, for the events of the connections that it ends
     uint32_t feature_level = kFeatureLevel;  // the most that the node offers
     RestoreConnectors restore_connectors{};  // empty: their records stay as they are
+    // Is asked once about the name of each entry of the users' table. Empty: all are kept.
+    std::function<bool(std::string_view)> keep_record{};
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

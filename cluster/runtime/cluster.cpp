@@ -550,11 +550,12 @@ Status Cluster::backup(const std::string& version,
 }
 
 Status restore_backup(const ClusterOptions& options, const std::string& file,
-                      const RestoreConnectors& restore_connectors) {
+                      const RestoreConnectors& restore_connectors,
+                      const std::function<bool(std::string_view)>& keep_record) {
     const auto wall_ms = static_cast<uint64_t>(SystemClock().wall() / std::chrono::milliseconds(1));
     return restore(
         {options.host.storage, options.layout, options.shard, std::max<uint64_t>(options.seed, 1),
-         options.node.name, wall_ms, options.node.feature_level, restore_connectors},
+         options.node.name, wall_ms, options.node.feature_level, restore_connectors, keep_record},
         file);
 }
 

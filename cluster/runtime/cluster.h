@@ -129,9 +129,10 @@ struct ClusterOptions {
 };
 
 // Begins the data directory of `options`, which must be empty, with a backup: see
-// cluster/backup/restore.h. Thread: main, in place of a Cluster.
+// cluster/backup/restore.h, also for `keep_record`. Thread: main, in place of a Cluster.
 [[nodiscard]] Status restore_backup(const ClusterOptions& options, const std::string& file,
-                                    const RestoreConnectors& restore_connectors);
+                                    const RestoreConnectors& restore_connectors,
+                                    const std::function<bool(std::string_view)>& keep_record);
 // The same with what another broker has stored: see cluster/backup/import.h.
 [[nodiscard]] Status import_state(const ClusterOptions& options, const ImportData& data,
                                   const ImportProgress& progress);

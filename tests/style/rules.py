@@ -155,7 +155,7 @@ MAY_INCLUDE = {
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem", "proto/quorate",
                    "broker/config/units.h", "broker/config/yaml_document.h",
                    "cluster/meta/features.h", "broker/admin_types/failing_replicas.h",
-                   "broker/admin_types/request_metric.h",
+                   "broker/admin_types/request_metric.h", "broker/admin_types/socket_name.h",
                    "broker/config/mosquitto/dynamic_security.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),

@@ -137,7 +137,7 @@ void write_log_clients(const Section& global, YamlWriter& out) {
 void write_admin_off(YamlWriter& out) {
     out.section("admin");
     out.comment("Off, because it would let every user of this machine bypass the access rules.");
-    out.comment("For quoratectl, set admin.socket, or admin.listen with admin.tokens_file.");
+    out.comment("quoratectl uses the admin socket, which admits root and the broker's account.");
     out.put("listen", "\"\"");
 }
 

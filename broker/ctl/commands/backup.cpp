@@ -175,6 +175,7 @@ Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request)
     std::vector<std::string> arguments{request.dry_run ? "--check-config" : "--restore=" + path};
     if (request.resume_connectors && !request.dry_run)
         arguments.emplace_back("--resume-connectors");
+    if (request.keep_tokens && !request.dry_run) arguments.emplace_back("--keep-tokens");
     add_configuration(request, arguments);
     Progress progress(request, "restoring " + human_bytes(backup.bytes()));
     const Answer<int> ended = run_beside("quorate", std::move(arguments), &progress);
@@ -288,6 +289,8 @@ void add_backup_commands(CommandTable& table) {
         Flag{"--set", &to.words, "KEY=VALUE", "Override an option, as with `quorate --set`"},
         Flag{"--resume-connectors", &to.resume_connectors, "",
              "Do not pause the connectors that reach a remote system"},
+        Flag{"--keep-tokens", &to.keep_tokens, "",
+             "Keep the issued admin tokens, even those revoked since the backup"},
         Flag{"--dry-run", &to.dry_run, "",
              "Check the backup and the configuration separately, and write nothing"});
     table.add_lasting(
