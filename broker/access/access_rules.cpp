@@ -331,6 +331,21 @@ bool AccessRules::reads_any(const Principal& who, std::string_view filter) const
     return found ? *found : allows_undecided(who, filter);
 }
 
+mqtt::TenantGrant AccessRules::grant_of(const Principal& who) const {
+    const OwnNames names(who);
+    std::vector<mqtt::TenantKey> tenants;
+    bool all = false;
+    each(who, "#", kAllSubscribe, [&](const AccessRule& rule) {
+        if (!rule.allow || rule.cross_tenants.empty() || !fits(rule, who, names)) return true;
+        for (const std::string& name : rule.cross_tenants) {
+            all = all || name == kEveryTenant;
+            tenants.push_back(mqtt::key_of_tenant(name));
+        }
+        return !all;
+    });
+    return all ? mqtt::TenantGrant::for_all() : mqtt::TenantGrant(std::move(tenants));
+}
+
 bool AccessRules::allows_messages_alone(const Principal& who, std::string_view filter) const {
     const OwnNames names(who);
     bool found = false;

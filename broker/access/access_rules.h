@@ -30,6 +30,7 @@
 #include "broker/auth/principal.h"
 #include "broker/net/address.h"
 #include "broker/net/address_range.h"
+#include "proto/mqtt/tenant_grant.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::broker {
@@ -155,6 +156,10 @@ class AccessRules {
     // Whether some rule lets the client read a topic that the filter matches. If several rules deny
     // all of those together, it is true as well. Requires: no listeners().
     [[nodiscard]] bool reads_any(const Principal& who, std::string_view filter) const;
+
+    // The tenants of which some rule lets this client without a tenant read something, whether or
+    // not they exist. Requires: no listeners().
+    [[nodiscard]] mqtt::TenantGrant grant_of(const Principal& who) const;
 
     // To send a command to the client ID `target`, as the caller knows it. A rule that denies the
     // `publish` also denies the command. Requires: no listeners().

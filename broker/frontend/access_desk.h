@@ -46,6 +46,9 @@ class AccessDesk {
         return rules_version_.load(std::memory_order_acquire);
     }
 
+    // Whether some clients have yet to be judged by the rules in force.
+    [[nodiscard]] bool reviewing() const { return looks_again_; }
+
     // Whether the topic is below $sparkplug/, and that is reserved for the broker.
     [[nodiscard]] bool guards_certificates(std::string_view topic) const;
     // The same for $events/.

@@ -290,7 +290,7 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
     }
     if (filters.empty()) return;
     const uint64_t token = next_token();
-    if (!loop_.port->command(client.session.shard, token, body))
+    if (!grants_.send(client, token, body))
         return log_lane_full(loop_, client);  // every code stays QuotaExceeded
     commands_[token] = std::move(command);
     ++request.awaited;
@@ -363,6 +363,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     const uint64_t token = next_token();
     if (!loop_.port->command(shard, token, body)) return log_lane_full(loop_, client);
     request.is_new[index] = known == memberships.end();
+    if (memberships.empty()) grants_.told_groups(client, body.terms.grant);
     if (known == memberships.end()) {
         ++memberships_;
         memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
@@ -390,6 +391,7 @@ cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_
     if (!who.anonymous()) body.terms.user = hash64(who.username);
     if (loop_.options.queue_rules != nullptr)
         body.terms.limits = loop_.options.queue_rules->resolve(who);
+    body.terms.grant = grants_.grant_of(client);
     return body;
 }
 
@@ -402,12 +404,17 @@ bool SubscriptionDesk::holds_shared(const Client& client) const {
 
 void SubscriptionDesk::tell_window(Client& client) {
     if (client.memberships().empty()) return;
+    const bool new_grant = grants_.groups_are_behind(client);
+    if (new_grant) grants_.told_groups(client, grants_.grant_of(client));
     for (Client::SharedMembership& member : client.extras().memberships) {
-        if (member.window == client.channel().window()) continue;
+        if (!new_grant && member.window == client.channel().window()) continue;
         const cluster::Route body = member_route(client, member.filter, member.qos);
-        if (loop_.port->command(member.shard, next_token(), body)) {
+        const uint64_t token = new_grant ? grants_.next_token() : next_token();
+        if (loop_.port->command(member.shard, token, body)) {
             member.window = body.window;
+            if (new_grant) grants_.await(token, client);
         } else {
+            member.window = 0;  // It is no window, so on_credit() tells the group again.
             untold_.insert(client.key());
         }
     }
@@ -546,6 +553,7 @@ void SubscriptionDesk::drop_all(Client& client) {
     sys_.drop(client);
     held_.erase(client.slot());
     suspensions_.drop(client);
+    grants_.drop(client);
     untold_.erase(client.key());
     reviews_.erase(client.slot());
     asking_.erase(client.slot());
@@ -569,6 +577,7 @@ void SubscriptionDesk::drop_all(Client& client) {
 
 bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
     if ((token & 1U) != 0) return false;
+    if (grants_.on_answer(token, applied(answer.code))) return true;
     const auto found = commands_.find(token);
     if (found == commands_.end()) return true;
     const CommandOf command = std::move(found->second);
@@ -601,6 +610,8 @@ bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) 
     } else if (const auto* removed = std::get_if<cluster::UnsubscribeResult>(&answer.result)) {
         for (std::size_t i = 0; i < std::min(removed->codes.size(), command.entries.size()); ++i)
             request.codes[command.entries[i]] = removed->codes[i];
+    } else if (const Client* client = request.subscribe ? loop_.find(request.client) : nullptr) {
+        grants_.on_refused(*client);
     }
     arrived(command.request);
     return true;
@@ -634,6 +645,7 @@ void SubscriptionDesk::arrived(uint64_t id) {
 }
 
 void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
+    grants_.sweep();
     std::vector<uint64_t> late;
     for (const auto& [id, request] : requests_) {
         if (asking_.contains(request.client.slot)) continue;  // HookAcl limits that wait

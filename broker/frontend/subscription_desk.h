@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/grant_desk.h"
 #include "broker/frontend/history_replayer.h"
 #include "broker/frontend/local_subscriptions.h"
 
@@ -57,7 +58,7 @@ class SubscriptionDesk {
     // The connection's end: its own subscriptions and memberships end with it.
     void drop_all(Client& client);
 
-    // Tells the client's groups its present window, unless they know it.
+    // Tells the client's groups its present window and grant, unless they know them.
     void tell_window(Client& client);
     // Of a durable session.
     [[nodiscard]] bool holds_shared(const Client& client) const;
@@ -73,6 +74,8 @@ class SubscriptionDesk {
     // turns.
     void look_again(Client& client);
     [[nodiscard]] bool reviewing() const { return !reviews_.empty(); }
+    // Whether a shard has yet to confirm a grant that changed rules have given or taken.
+    [[nodiscard]] bool awaits_grants() const { return grants_.waits(); }
     [[nodiscard]] std::size_t count_of(const Client& client) const;
     // The whole filters of its shared subscriptions.
     [[nodiscard]] std::vector<std::string> groups_of(const Client& client) const;
@@ -234,6 +237,7 @@ class SubscriptionDesk {
     EventNotices& notices_;
     SuspensionDesk& suspensions_;
     const SubscriptionLimits& limits_ = loop_.options.subscriptions;
+    GrantDesk grants_{loop_, access_};
     uint64_t next_token_ = 2;  // even: this desk's
     std::unordered_map<uint64_t, Request> requests_;
     std::unordered_map<uint64_t, CommandOf> commands_;

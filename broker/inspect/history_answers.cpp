@@ -34,8 +34,9 @@ Result<std::string> count_excess(const cluster::ShardLook& look,
     return reply.SerializeAsString();
 }
 
-void fill_plan(const cluster::ShardState& state, const v1::RequeuePlanQuestion& question,
+void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion& question,
                v1::RequeuePlan& out) {
+    const cluster::ShardState& state = shard.state();
     const auto session = state.session(question.client_id());
     if (!session || !session->durable) return;
     out.set_durable(true);
@@ -45,7 +46,8 @@ void fill_plan(const cluster::ShardState& state, const v1::RequeuePlanQuestion& 
     if (room.single_bytes != 0) out.set_bytes_max(room.single_bytes);
     bool fits = true;
     for (const v1::RequeuePlanQuestion::Entry& message : question.messages()) {
-        const bool matches = state.requeues(session->id, message.topic());
+        const bool matches = state.requeues(session->id, message.topic(),
+                                            shard.services().tenant_of(message.topic()));
         out.add_matches(matches);
         if (matches && room.messages > 0 && message.bytes() <= room.bytes) {
             room = {room.messages - 1, room.bytes - message.bytes(), 0};
@@ -61,7 +63,7 @@ Result<std::string> plan_requeue(const cluster::ShardLook& look,
                                  const v1::RequeuePlanQuestion& question) {
     v1::RequeuePlan plan;
     const Status read = look.read([&](const cluster::ShardRunner& shard) {
-        fill_plan(shard.state(), question, plan);
+        fill_plan(shard, question, plan);
         return Status();
     });
     if (!read.ok()) return read.error();

@@ -22,6 +22,16 @@ void TenantLedger::follow(std::shared_ptr<const TenantTable> tenants) {
     const std::lock_guard lock(mutex_);
     has_tenants_.store(tenants != nullptr, std::memory_order_relaxed);
     tenants_ = std::move(tenants);
+    version_.fetch_add(1, std::memory_order_release);
+}
+
+cluster::TenantLookup TenantLedger::lookup() const {
+    std::shared_ptr<const TenantTable> now = tenants();
+    if (now == nullptr) return {};
+    return [table = std::move(now)](std::string_view topic) {
+        const Tenant* const owner = table->owner_of(topic);
+        return owner != nullptr ? mqtt::key_of_tenant(owner->record.name) : mqtt::TenantKey::None;
+    };
 }
 
 std::shared_ptr<const TenantTable> TenantLedger::tenants() const {

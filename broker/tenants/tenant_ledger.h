@@ -31,9 +31,14 @@ class TenantLedger final : public cluster::TenantMeter {
     }
     [[nodiscard]] bool may_retain(std::string_view topic, uint64_t bytes,
                                   std::optional<uint64_t> replaced) override;
+    [[nodiscard]] uint64_t version() const override {
+        return version_.load(std::memory_order_acquire);
+    }
+    [[nodiscard]] cluster::TenantLookup lookup() const override;
 
   private:
     std::atomic<bool> has_tenants_{false};
+    std::atomic<uint64_t> version_{0};
     mutable std::mutex mutex_;  // guards the rest
     std::shared_ptr<const TenantTable> tenants_;
     std::map<std::string, std::shared_ptr<TenantAccount>, std::less<>> accounts_;

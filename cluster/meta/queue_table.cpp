@@ -11,9 +11,14 @@
 namespace quorate::cluster {
 
 std::string QueueRecord::text() const {
-    return fmt::format("{} {} {} {} {} {} {} {}", terms.chosen ? 2 : 1, terms.limits.messages_max,
+    const bool marked = terms.cross_tenant != CrossTenant::Unmarked;
+    const int version = terms.chosen ? 2 : 1;
+    const std::string marks = marked ? fmt::format("{} {} ", terms.chosen ? 1 : 0,
+                                                   static_cast<unsigned>(terms.cross_tenant))
+                                     : std::string();
+    return fmt::format("{} {} {} {} {} {} {} {}{}", marked ? 3 : version, terms.limits.messages_max,
                        terms.limits.bytes_max, static_cast<unsigned>(terms.limits.policy),
-                       terms.age_s, terms.deliveries_max, emqx ? 1 : 0, filter);
+                       terms.age_s, terms.deliveries_max, emqx ? 1 : 0, marks, filter);
 }
 
 std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_view text) {
@@ -33,16 +38,22 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
     if (!take(version) || !take(terms.limits.messages_max) || !take(terms.limits.bytes_max) ||
         !take(policy) || !take(terms.age_s) || !take(terms.deliveries_max) || !take(emqx))
         return std::nullopt;
+    unsigned chosen = version == 2 ? 1 : 0;
+    unsigned cross = 0;
+    if (version == 3 && (!take(chosen) || !take(cross) || chosen > 1 || cross == 0 ||
+                         cross > static_cast<unsigned>(CrossTenant::Yes)))
+        return std::nullopt;
     record.filter = text;
     const std::string whole = "$share/" + record.group();
     const auto parsed = mqtt::parse_filter(whole);
-    if ((version != 1 && version != 2) || policy > static_cast<unsigned>(QueuePolicy::Pace) ||
+    if (version < 1 || version > 3 || policy > static_cast<unsigned>(QueuePolicy::Pace) ||
         emqx > 1 || terms.limits.messages_max == 0 ||
         terms.deliveries_max > QueueTerms::kDeliveriesMax || !parsed ||
         parsed->share_name != record.name)
         return std::nullopt;
     terms.limits.policy = static_cast<QueuePolicy>(policy);
-    terms.chosen = version == 2;
+    terms.chosen = chosen == 1;
+    terms.cross_tenant = static_cast<CrossTenant>(cross);
     record.emqx = emqx == 1;
     return record;
 }

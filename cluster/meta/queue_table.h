@@ -2,10 +2,12 @@
 // under the name `#queue NAME`, as the text
 //
 //   VERSION MESSAGES BYTES POLICY AGE DELIVERIES EMQX FILTER
+//   3 MESSAGES BYTES POLICY AGE DELIVERIES EMQX CHOSEN CROSS_TENANT FILTER
 //
 // All but FILTER are decimal numbers. NAME and FILTER are in their stored form, so those of a
 // tenant's queue have its prefixes (mqtt::Mount). These records need Feature::WaitingMessages.
 // VERSION is 2 if the policy is QueueTerms::chosen, which needs Feature::KeptMessages; otherwise 1.
+// The second form is for a CrossTenant other than Unmarked, and needs Feature::ClosedRights.
 //
 // Pure. Thread: any; immutable. Errors: a malformed text yields no record. Spec: G18, R-17.
 #pragma once

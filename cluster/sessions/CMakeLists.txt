@@ -3,4 +3,4 @@ target_sources(cluster_state PRIVATE
     outbox.cpp outbox_source.cpp packet_ids.cpp
     queue.cpp repeat_filter.cpp replay_holds.cpp session.cpp session_index.cpp session_table.cpp
     shared_dispatcher.cpp shared_groups.cpp subscription_index.cpp timeline_table.cpp
-    suspended_messages.cpp suspensions.cpp)
+    session_grants.cpp suspended_messages.cpp suspensions.cpp)

@@ -11,6 +11,14 @@
 
 namespace quorate::cluster {
 
+// Says whether a queue outside tenants stores their messages. Part of the stored format.
+enum class CrossTenant : uint8_t {
+    Unmarked,  // It does: it was declared below level 18. A tenant's own queue has this value too.
+    NotAsked,  // It does not, and its definition says nothing.
+    No,
+    Yes,
+};
+
 struct QueueTerms {
     static constexpr uint32_t kDeliveriesMax = 1000;
 
@@ -27,6 +35,11 @@ struct QueueTerms {
     // Set by the shard alone, for a `pace` queue that was over half full when level 18 began: it
     // drops its oldest messages while no worker is connected, until a policy is `chosen`.
     bool keeps_old_policy = false;
+    CrossTenant cross_tenant = CrossTenant::Unmarked;
+
+    [[nodiscard]] bool skips_tenants() const {
+        return cross_tenant == CrossTenant::NotAsked || cross_tenant == CrossTenant::No;
+    }
 
     bool operator==(const QueueTerms&) const = default;
 
@@ -35,17 +48,19 @@ struct QueueTerms {
         out.u32(age_s);
         out.u32(deliveries_max);
         out.u8(static_cast<uint8_t>((dead_letters ? 1U : 0U) | (chosen ? 2U : 0U) |
-                                    (keeps_old_policy ? 4U : 0U)));
+                                    (keeps_old_policy ? 4U : 0U) |
+                                    static_cast<unsigned>(cross_tenant) << 3U));
         out.u64(cluster);
     }
 
     [[nodiscard]] static QueueTerms read(RecordReader& in) {
         QueueTerms terms{QueueLimits::read(in), in.u32(), in.u32()};
         const uint8_t flags = in.u8();
-        if (flags > 7 || terms.deliveries_max > kDeliveriesMax) in.fail();
+        if (flags > 31 || terms.deliveries_max > kDeliveriesMax) in.fail();
         terms.dead_letters = (flags & 1U) != 0;
         terms.chosen = (flags & 2U) != 0;
         terms.keeps_old_policy = (flags & 4U) != 0;
+        terms.cross_tenant = static_cast<CrossTenant>((flags >> 3U) & 3U);
         terms.cluster = in.u64();
         return terms;
     }

@@ -297,7 +297,8 @@ void write_subscription(RecordWriter& out, const Subscription& subscription) {
     out.u8(static_cast<uint8_t>(subscription.qos));
     out.u8(static_cast<uint8_t>(
         (subscription.no_local ? 1U : 0U) | (subscription.retain_as_published ? 2U : 0U) |
-        (subscription.may_sleep ? 4U : 0U) | (subscription.own_copy ? 8U : 0U)));
+        (subscription.may_sleep ? 4U : 0U) | (subscription.own_copy ? 8U : 0U) |
+        (subscription.needs_grant ? 16U : 0U)));
     out.u8(static_cast<uint8_t>(subscription.retain_handling));
     out.u32(subscription.id);
     out.u16(subscription.share);
@@ -315,10 +316,11 @@ std::optional<Subscription> read_subscription(std::string_view value) {
     subscription.retain_as_published = (flags & 2U) != 0;
     subscription.may_sleep = (flags & 4U) != 0;
     subscription.own_copy = (flags & 8U) != 0;
+    subscription.needs_grant = (flags & 16U) != 0;
     subscription.retain_handling = static_cast<mqtt::RetainHandling>(handling);
     subscription.id = in.u32();
     subscription.share = in.u16();
-    if (!in.finished() || version != kVersion || qos > 2 || flags > 15 || handling > 2) return {};
+    if (!in.finished() || version != kVersion || qos > 2 || flags > 31 || handling > 2) return {};
     return subscription;
 }
 

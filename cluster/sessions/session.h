@@ -103,7 +103,9 @@ struct Subscription {
     // Made for a session that may sleep. Its route has at least QoS 1 from the start, so that
     // acknowledged publishes are committed for a sleeper, and sleep changes no route.
     bool may_sleep = false;
-    bool own_copy = false;  // see SubscriptionRequest
+    bool own_copy : 1 = false;  // see SubscriptionRequest
+    // It stores a tenant's message only if the session's grant covers that tenant.
+    bool needs_grant : 1 = false;
 
     // The matching subscriptions of a session share a copy of a message if they agree in this.
     [[nodiscard]] uint32_t copy_key() const { return own_copy ? id : 0; }

@@ -21,7 +21,13 @@ SharedDispatcher::Member* SharedDispatcher::find(const Destination& member) {
 void SharedDispatcher::set_members(std::span<const GroupMember> members) {
     std::vector<Member> kept;
     kept.reserve(members.size());
+    granted_ = {};
+    any_limited_ = false;
     for (const GroupMember& member : members) {
+        if (const auto& grant = member.terms.grant) {
+            granted_.add(*grant);
+            any_limited_ = any_limited_ || !grant->is_all();
+        }
         Member* old = find(member.member);
         if (old == nullptr) next_look_ms_ = 0;
         Member next = old == nullptr ? Member{} : std::move(*old);
@@ -154,7 +160,11 @@ std::size_t SharedDispatcher::preferred(const SharedMessage& message) {
 
 std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) {
     if (members_.empty()) return std::nullopt;
-    const std::size_t first = preferred(message);
+    std::size_t first = preferred(message);
+    // The next member with the grant stands in, always the same, so that a hash keeps its order.
+    for (std::size_t left = members_.size();
+         left > 0 && !members_[first].member.terms.stores(message.tenant); --left)
+        first = (first + 1) % members_.size();
     Member& wanted = members_[first];
     const bool keeps_together =
         strategy_ == SharedStrategy::HashClientId || strategy_ == SharedStrategy::HashTopic ||
@@ -199,7 +209,8 @@ void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
 }
 
 bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) {
-    if (message.denials.contains(member.id)) return false;
+    if (message.denials.contains(member.id) || !member.member.terms.stores(message.tenant))
+        return false;
     if (message.qos == mqtt::QoS::AtMostOnce) return true;
     if (member.member.durable()) return member.connected && member.room > member.in_transit;
     const bool pauses = message.bytes > 0 && member.burst_bytes >= kBurstBytes &&
@@ -253,15 +264,26 @@ uint64_t SharedDispatcher::idle_room() const {
     return room;
 }
 
-bool SharedDispatcher::any_takes(Denials except) const {
-    const SharedMessage message{.denials = except};
+bool SharedDispatcher::any_takes(Denials except, mqtt::TenantKey tenant) const {
+    const SharedMessage message{.denials = except, .tenant = tenant};
     return std::ranges::any_of(members_, [&](const Member& each) { return takes(each, message); });
 }
 
-bool SharedDispatcher::all_in(Denials denials, bool only_connected) const {
+bool SharedDispatcher::all_in(Denials denials, bool only_connected, mqtt::TenantKey tenant) const {
     return std::ranges::all_of(members_, [&](const Member& each) {
-        return (only_connected && !each.connected) || denials.contains(each.id);
+        return (only_connected && !each.connected) || denials.contains(each.id) ||
+               !each.member.terms.stores(tenant);
     });
+}
+
+bool SharedDispatcher::any_barred(mqtt::TenantKey tenant) const {
+    return any_limited_ && std::ranges::any_of(members_, [tenant](const Member& each) {
+               return !each.member.terms.stores(tenant);
+           });
+}
+
+bool SharedDispatcher::any_granted(mqtt::TenantKey tenant) const {
+    return granted_.covers(tenant);
 }
 
 void SharedDispatcher::set_stranded(const Destination& member, uint32_t messages) {

@@ -34,6 +34,7 @@ struct SharedMessage {
     uint64_t bytes = 0;
     std::optional<ShardId> part{};  // of a spread group: its members are preferred
     Denials denials{};
+    mqtt::TenantKey tenant = mqtt::TenantKey::None;  // Members without its grant are passed over.
 };
 
 // What a hash strategy keeps together; nothing for the others.
@@ -75,8 +76,14 @@ class SharedDispatcher {
     [[nodiscard]] bool hears(const Destination& member, Term term);
     [[nodiscard]] bool any_connected() const;
     // Whether pick() could find a member for a message of QoS 1.
-    [[nodiscard]] bool any_takes(Denials except = {}) const;
-    [[nodiscard]] bool all_in(Denials denials, bool only_connected = false) const;
+    [[nodiscard]] bool any_takes(Denials except = {}, mqtt::TenantKey tenant = {}) const;
+    // Whether each member is listed, or lacks the tenant's grant.
+    [[nodiscard]] bool all_in(Denials denials, bool only_connected = false,
+                              mqtt::TenantKey tenant = {}) const;
+    // Whether some member lacks the tenant's grant.
+    [[nodiscard]] bool any_barred(mqtt::TenantKey tenant) const;
+    // Whether some member has been given the tenant's grant by a rule.
+    [[nodiscard]] bool any_granted(mqtt::TenantKey tenant) const;
     // Whether the group keeps the order of one publisher, topic and QoS (G15).
     [[nodiscard]] bool ordered() const { return members_.size() == 1 || hash_of(strategy_, {}); }
     // Messages that absent members hold, as their shards last said.
@@ -143,6 +150,8 @@ class SharedDispatcher {
     SharedStrategy strategy_;
     Random random_;
     std::vector<Member> members_;
+    mqtt::TenantGrant granted_;  // to any of them
+    bool any_limited_ = false;   // Some member lacks the grant for some tenant.
     mutable std::size_t last_found_ = 0;
     std::optional<uint64_t> next_look_ms_;  // for take_overdue()
     std::size_t next_ = 0;                  // of round robin

@@ -78,12 +78,19 @@ QueueLimits widest(const QueueLimits& one, const QueueLimits& other) {
 void SharedGroup::sum_up() {
     terms = {members.empty() ? 0 : members.front().terms.user};
     all_have_rules = !members.empty();
+    terms.grant.emplace();
     for (const GroupMember& member : members) {
-        const auto& [user, limits] = member.terms;
+        const auto& [user, limits, granted] = member.terms;
+        terms.grant->add(granted ? *granted : mqtt::TenantGrant::for_all());
         if (user != terms.user) terms.user = 0;
         if (limits) terms.limits = widest(terms.limits.value_or(*limits), *limits);
         all_have_rules = all_have_rules && limits;
     }
+}
+
+mqtt::TenantGrant SharedGroup::grant() const {
+    if (!declared) return terms.grant.value_or(mqtt::TenantGrant());
+    return declared->skips_tenants() ? mqtt::TenantGrant() : mqtt::TenantGrant::for_all();
 }
 
 bool SharedGroup::any_durable() const {

@@ -56,12 +56,14 @@ struct SharedGroup {
     GroupParts parts{};    // of a home: what its route is to list
     uint64_t home_id = 0;  // of a part: the group's `id` at its home
     // From the members, by sum_up(): the user of all, if they have the same, and the widest of
-    // their rules.
+    // their rules and grants.
     MemberTerms terms{};
     bool all_have_rules = false;
     std::optional<QueueTerms> declared{};  // a part has those of its home
 
     void sum_up();
+    // The tenants whose messages it stores: those of its definition, or else of any member.
+    [[nodiscard]] mqtt::TenantGrant grant() const;
 
     [[nodiscard]] bool is_part() const { return home_id != 0; }
     [[nodiscard]] bool is_spread() const { return is_part() || spread_serial != RouteSerial(); }

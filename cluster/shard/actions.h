@@ -104,6 +104,8 @@ struct AttachResult {
     std::shared_ptr<const Timelines> timelines{};  // of a connector; null: it has none
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const Suspensions> suspensions{};  // with times from now; null: it has none
+    // style-exempt(shared_ptr): as above
+    std::shared_ptr<const SessionGrant> grant{};  // null: it has none
     // Added by the leader to NotAuthorized.
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const OfflineSession> offline{};

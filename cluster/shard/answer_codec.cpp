@@ -22,6 +22,7 @@ constexpr uint8_t kNotesFollow = 0x53;        // and one behind that
 constexpr uint8_t kTimelinesFollow = 0x54;    // and one behind that
 constexpr uint8_t kOfflineFollows = 0x55;     // and the last
 constexpr uint8_t kSuspensionsFollow = 0x56;  // stands before the last
+constexpr uint8_t kGrantFollows = 0x57;       // and so does this, behind it
 
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
@@ -84,6 +85,10 @@ struct Writer {
         if (r.suspensions) {
             out.u8(kSuspensionsFollow);
             r.suspensions->write(out);
+        }
+        if (r.grant) {
+            out.u8(kGrantFollows);
+            r.grant->write(out);
         }
         if (!r.offline) return;
         out.u8(kOfflineFollows);
@@ -232,6 +237,11 @@ AttachResult read(RecordReader& in) {
         (void)in.u8();
         // style-exempt(shared_ptr): see AttachResult::suspensions
         r.suspensions = std::make_shared<const Suspensions>(Suspensions::read(in));
+    }
+    if (in.rest().starts_with(static_cast<char>(kGrantFollows))) {
+        (void)in.u8();
+        // style-exempt(shared_ptr): see AttachResult::grant
+        r.grant = std::make_shared<const SessionGrant>(SessionGrant::read(in));
     }
     if (in.rest().starts_with(static_cast<char>(kOfflineFollows))) {
         (void)in.u8();

@@ -1,6 +1,8 @@
 // Long, because it is one table: what is written on one page is read on the next, in one order.
 #include "cluster/shard/command.h"
 
+#include <utility>
+
 #include "cluster/shard/record_fields.h"
 #include "proto/base/bytes.h"
 #include "proto/mqtt/mount.h"
@@ -92,7 +94,8 @@ void write_header(RecordWriter& out, Kind kind, const CommandHeader& header) {
     }
 }
 
-constexpr uint8_t kReplayAhead = 2;  // in place of the flag for Replay::next
+constexpr uint8_t kReplayAhead = 2;    // in place of the flag for Replay::next
+constexpr uint8_t kReplayTenants = 3;  // before that flag
 
 // Bodies, writing.
 
@@ -152,6 +155,9 @@ void write(RecordWriter& out, const Subscribe& body) {
         out.u8(request.replay ? 1 : 0);
     }
     out.u32(body.shared_max);
+    if (!body.grant) return;
+    body.grant->allowed.write(out);
+    out.u32(body.grant->keep_s);
 }
 
 void write(RecordWriter& out, const Unsubscribe& body) {
@@ -178,6 +184,7 @@ void write(RecordWriter& out, const Enqueue& body) {
             out.id(session);
     }
     out.text(body.message);
+    if (body.tenant != mqtt::TenantKey::None) out.u64(std::to_underlying(body.tenant));
 }
 
 void write(RecordWriter& out, const EnqueueGroup& body) {
@@ -510,6 +517,9 @@ void write(RecordWriter& out, const Replay& body) {
     out.id(body.from.shard);
     out.text(body.from.after);
     write_messages(out, body.messages);
+    if (!body.tenants.empty()) out.u8(kReplayTenants);
+    for (const mqtt::TenantKey tenant : body.tenants)
+        out.u64(std::to_underlying(tenant));
     if (!body.ahead.empty()) {
         out.u8(kReplayAhead);
         out.u32(static_cast<uint32_t>(body.ahead.size()));
@@ -603,6 +613,8 @@ Subscribe read_subscribe(RecordReader& in) {
         body.requests.push_back(request);
     }
     body.shared_max = in.u32();
+    if (!in.failed() && !in.rest().empty())
+        body.grant = GrantChange{mqtt::TenantGrant::read(in), in.u32()};
     return body;
 }
 
@@ -643,6 +655,9 @@ Enqueue read_enqueue(RecordReader& in) {
         }
     }
     body.message = in.text();
+    if (in.failed() || in.rest().empty()) return body;
+    body.tenant = mqtt::TenantKey{in.u64()};
+    if (body.tenant == mqtt::TenantKey::None) in.fail();
     return body;
 }
 
@@ -822,6 +837,12 @@ Replay read_replay(RecordReader& in) {
     body.from.shard = in.id<ShardId>();
     body.from.after = in.text();
     body.messages = read_messages(in);
+    if (!body.messages.empty() && in.rest().starts_with(static_cast<char>(kReplayTenants))) {
+        (void)in.u8();
+        body.tenants.resize(body.messages.size());
+        for (mqtt::TenantKey& tenant : body.tenants)
+            tenant = mqtt::TenantKey{in.u64()};
+    }
     if (in.rest().starts_with(static_cast<char>(kReplayAhead))) {
         (void)in.u8();
         body.ahead.resize(read_count(in, sizeof(uint32_t)));

@@ -24,6 +24,7 @@
 #include "cluster/sessions/open_commands.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/sessions/queue_terms.h"
+#include "cluster/sessions/session_grants.h"
 #include "cluster/sessions/suspensions.h"
 #include "cluster/shard/message_clock.h"
 #include "cluster/shard/shard_limits.h"
@@ -150,6 +151,10 @@ struct Subscribe {
     Epoch epoch;
     std::vector<SubscriptionRequest> requests;
     uint32_t shared_max = UINT32_MAX;  // shared subscriptions the session may have
+    // From level 18, of a client outside tenants: it replaces the session's grant, which these
+    // subscriptions then need. Without requests, the result is for the session's memberships, in
+    // the order of ShardState::shared_filters().
+    std::optional<GrantChange> grant{};
 };
 
 struct Unsubscribe {
@@ -175,6 +180,8 @@ struct Enqueue {
     // With `promoted`, ascending: these sessions queue it too, at the QoS of the delivery. The
     // leader names them, since one may fall asleep or connect before the command is applied.
     std::vector<SessionId> sleepers{};
+    // From level 18: the tenant that owns the topic, as the proposer knows it.
+    mqtt::TenantKey tenant = mqtt::TenantKey::None;
 };
 
 struct EnqueueGroup {
@@ -344,6 +351,8 @@ struct Replay {
     // Unless empty, the messages are all that these shards have, and `from` and `next` do not
     // count. All are taken or none, and the position stays.
     std::vector<ShardId> ahead{};
+    // As Enqueue::tenant, for each of the messages. It is empty if none has a tenant.
+    std::vector<mqtt::TenantKey> tenants{};
 };
 
 // By an administrator: drops the oldest messages below `before` that may be dropped, kStep of
@@ -558,7 +567,7 @@ struct DeclareQueue {
 };
 
 // By an administrator: takes the oldest messages below `before` from a declared queue, kStep of
-// them at most. LimitExceeded: the outbox has no room now.
+// them at most. From level 18 it purges any group. LimitExceeded: the outbox has no room now.
 struct TakeFromGroup {
     static constexpr uint32_t kStep = 4096;  // part of the stored format
 

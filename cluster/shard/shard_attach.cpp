@@ -379,6 +379,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         release_held(session);
         holds_.erase(session.id, *batch_);
         end_suspensions(session);
+        grants_.erase(session.id, *batch_);
         // Queueing the held messages may have set it again.
         timers_.set(session.purge_at, ClusterTime(), TimerKind::QueuePurge, id);
         dead_letters_.erase(session.id, bodies_, *batch_);

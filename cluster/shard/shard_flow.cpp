@@ -146,13 +146,16 @@ TopicHold ShardState::Impl::topics_of(const Session& session, std::string_view t
     const QueueLimits limits = limits_of(session);
     TopicHold hold{.partition = limits.partition, .partitions = limits.partitions};
     bool no_local = true;
+    bool needs_grant = true;
     for (const auto& [filter, subscription] : session.durable->subscriptions) {
         if (subscription.share != 0 || subscription.qos == mqtt::QoS::AtMostOnce ||
             (!topic.empty() && !mqtt::filter_matches(filter, topic)))
             continue;
         hold.filters.emplace_back(filter);
         no_local = no_local && subscription.no_local;
+        needs_grant = needs_grant && subscription.needs_grant;
     }
+    if (needs_grant && !hold.filters.empty()) hold.grant = grants_.of(session.id).stored;
     if (no_local) hold.except_publisher = session.publisher;
     return hold;
 }
@@ -355,7 +358,8 @@ ShardState::Impl::GroupRoom ShardState::Impl::overflow(const SharedGroup& group,
         {.session = {},
          .group = group.name,
          .source = owed->stream.source,
-         .topics = TopicHold{.filters = {group.name.substr(group.name.find('/') + 1)}}});
+         .topics = TopicHold{.filters = {group.name.substr(group.name.find('/') + 1)},
+                             .grant = group.grant()}});
     return GroupRoom::Made;
 }
 
@@ -557,8 +561,17 @@ bool ShardState::is_crowded(const CrowdedQueue& queue) const {
     const GroupQueue found =
         session != nullptr ? impl_->queue_of(*session) : group_queue(queue.group);
     if (!queue.topics) return crowded(found);
+    // The hold of a narrower grant begins with the next message.
+    const mqtt::TenantGrant grant =
+        session != nullptr ? impl_->topics_of(*session).grant : group_grant(queue.group);
+    if (!grant.includes(queue.topics->grant)) return false;
     const bool paces = session == nullptr && found.limits.policy == QueuePolicy::Pace;
     return found.full() && (paces || found.limits.policy == QueuePolicy::Reject);
+}
+
+mqtt::TenantGrant ShardState::group_grant(std::string_view name) const {
+    const SharedGroup* found = impl_->groups_.find(name);
+    return found != nullptr ? found->grant() : mqtt::TenantGrant();
 }
 
 TopicHold ShardState::topics_of(SessionId id) const {

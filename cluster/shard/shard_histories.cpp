@@ -183,10 +183,11 @@ uint64_t ShardState::history_messages_cut() const {
     return impl_->history_messages_cut_;
 }
 
-bool ShardState::requeues(SessionId id, std::string_view topic) const {
+bool ShardState::requeues(SessionId id, std::string_view topic, mqtt::TenantKey tenant) const {
     const Session* session = impl_->sessions_.find(id);
     return takes_requeue(session) &&
-           requeue_qos(*session->durable, topic, nullptr) != mqtt::QoS::AtMostOnce;
+           requeue_qos(*session->durable, topic, nullptr) != mqtt::QoS::AtMostOnce &&
+           impl_->topics_of(*session, topic).grant.covers(tenant);
 }
 
 ShardState::RequeueRoom ShardState::requeue_room(SessionId id) const {

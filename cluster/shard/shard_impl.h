@@ -80,6 +80,7 @@ class ShardState::Impl {
     ClusterTime flow_control_since_;
     ReplayHolds holds_;
     SuspendedMessages suspended_;
+    SessionGrants grants_;
     DeadLetters dead_letters_;
     DelayedMessages delayed_{bodies_};
     OpenCommands commands_;
@@ -91,6 +92,16 @@ class ShardState::Impl {
     uint64_t expected_downtime_ms_ = 0;  // for reads only
 
     [[nodiscard]] bool keeps_messages() const { return options_.has(ShardRules::KeptMessages); }
+
+    // Whether the wall between tenants lets a message of that tenant reach the subscription.
+    [[nodiscard]] bool stores(const Session& session, const Subscription& subscription,
+                              mqtt::TenantKey tenant) const {
+        return tenant == mqtt::TenantKey::None || !subscription.needs_grant ||
+               grants_.of(session.id).stored.covers(tenant);
+    }
+    // In shard_messages.cpp. Appends to an empty `hits` the matches that store such a message.
+    void match_stored(std::string_view topic, mqtt::TenantKey tenant, std::vector<Hit>& hits,
+                      mqtt::Sighting* sighting) const;
 
     // What the expiry of a message is compared with: when applying, and in a leader's reads.
     [[nodiscard]] ClusterTime message_now() const {
@@ -383,7 +394,9 @@ class ShardState::Impl {
     // In shard_subscribe.cpp.
     [[nodiscard]] RequestedSubscription subscribe(Session& session,
                                                   const SubscriptionRequest& request,
-                                                  uint32_t shared_max);
+                                                  uint32_t shared_max, bool needs_grant);
+    // The result of a Subscribe without requests.
+    [[nodiscard]] SubscribeResult memberships_of(const Session& session) const;
     void set_replay(Session& session, std::string_view filter, std::optional<PendingReplay> replay);
     [[nodiscard]] bool take_replayed(Session& session, const Subscription& subscription,
                                      const Replay& body, ReplayResult& result);
@@ -420,7 +433,7 @@ class ShardState::Impl {
                                         const CommandResult& repeat,
                                         RepeatFilters::Place place = RepeatFilters::kSessions);
     [[nodiscard]] bool take_retained(OutboxSource source, bool as_refused);
-    void match(const Incoming& incoming, EnqueueResult& result);
+    void match(const Incoming& incoming, mqtt::TenantKey tenant, EnqueueResult& result);
     void match_session(const Incoming& incoming, std::size_t from, std::size_t to,
                        EnqueueResult& result);
     void restrict_to(const Incoming& incoming, const Restriction& only,

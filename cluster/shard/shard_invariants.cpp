@@ -28,6 +28,7 @@ class ShardInvariants {
         check_outbox();
         check_holds();
         check_suspended();
+        check_grants();
         check_dead_letters();
         check_histories();
         check_delayed();
@@ -474,6 +475,15 @@ class ShardInvariants {
         }
         require(held == shard_.holds_.held() && marks == shard_.holds_.marks(),
                 "they are miscounted");
+    }
+
+    void check_grants() {
+        about("grants");
+        for (const auto& [id, grant] : shard_.grants_.all()) {
+            require(durable_of(id) != nullptr, "one has outlived its session");
+            require(!grant.stored.empty(), "an empty one is kept");
+            require(grant.stored.includes(grant.allowed), "an allowed tenant is not stored");
+        }
     }
 
     void check_suspended() {

@@ -86,7 +86,7 @@ void ShardState::Impl::on(const Enqueue& body) {
             body.source && body.source->stream.target.kind == OutboxTargetKind::Session;
         restrict_to(incoming, *body.only, from_group ? &body.source->stream : nullptr);
     } else {
-        match(incoming, result);
+        match(incoming, body.tenant, result);
     }
     deliver(incoming, result);
     if (result.rejected > 0) producers_.note_refused(*header_);
@@ -94,9 +94,25 @@ void ShardState::Impl::on(const Enqueue& body) {
     answer(AnswerCode::Applied, result);
 }
 
-void ShardState::Impl::match(const Incoming& incoming, EnqueueResult& result) {
+void ShardState::Impl::match_stored(std::string_view topic, mqtt::TenantKey tenant,
+                                    std::vector<Hit>& hits, mqtt::Sighting* sighting) const {
+    subscriptions_.match(topic, hits);
+    if (tenant == mqtt::TenantKey::None) [[likely]]
+        return;
+    const Session* reported = nullptr;
+    std::erase_if(hits, [&](const Hit& hit) {
+        if (stores(*hit.session, hit.subscription, tenant)) return false;
+        if (sighting != nullptr && std::exchange(reported, hit.session) != hit.session)
+            sighting->add(hit.session->client_id.view(), mqtt::Fate::Denied);
+        return true;
+    });
+}
+
+void ShardState::Impl::match(const Incoming& incoming, mqtt::TenantKey tenant,
+                             EnqueueResult& result) {
     hits_.clear();
-    subscriptions_.match(incoming.view.topic, hits_);
+    match_stored(incoming.view.topic, tenant, hits_,
+                 incoming.promoted ? nullptr : incoming.sighting);
     for (std::size_t from = 0; from < hits_.size();) {
         std::size_t to = from + 1;
         while (to < hits_.size() && hits_[to].shares_copy(hits_[from]))

@@ -152,8 +152,9 @@ void ShardState::Impl::recall_unacknowledged(Session& session, std::string_view 
 
 void ShardState::Impl::on(const TakeFromGroup& body) {
     SharedGroup* group = groups_.find(body.group);
-    if (group == nullptr || !group->declared) return answer(AnswerCode::NotFound);
     const bool redrives = !body.to.empty();
+    if (group == nullptr || (!group->declared && (redrives || !keeps_messages())))
+        return answer(AnswerCode::NotFound);
     if (redrives && !outbox_.takes_outputs()) return answer(AnswerCode::LimitExceeded);
     const std::string filter = share_filter_of(body.to);
     for (uint32_t step = 0; step < TakeFromGroup::kStep && !group->messages.empty(); ++step) {

@@ -259,7 +259,8 @@ bool ShardState::may_refuse(const Command& command) const {
         return keep->kind == DeadLetterKind::Inbound ||
                (message && message->qos == mqtt::QoS::AtMostOnce);
     }
-    return std::holds_alternative<Subscribe>(body);
+    const auto* subscribe = std::get_if<Subscribe>(&body);
+    return subscribe != nullptr && !(subscribe->grant && subscribe->requests.empty());
 }
 
 bool ShardState::lacks_room_for_will(const Command& command) const {
@@ -357,9 +358,9 @@ std::vector<SubscriptionView> ShardState::subscriptions(SessionId id) const {
 
 void ShardState::match(std::string_view topic, uint64_t publisher,
                        const std::function<void(const MatchedSession&)>& visit,
-                       mqtt::Sighting* skipped) const {
+                       mqtt::Sighting* skipped, mqtt::TenantKey tenant) const {
     std::vector<Hit> hits;
-    impl_->subscriptions_.match(topic, hits);
+    impl_->match_stored(topic, tenant, hits, skipped);
     std::vector<uint32_t> ids;
     for (std::size_t from = 0; from < hits.size();) {
         const Session* session = hits[from].session;
@@ -469,8 +470,13 @@ WantedRoute wanted_route(const State& state, const RouteKey& key, const OwedRout
         wanted.shard = shard_of_group(*group, self.layout);
         wanted.route.destination = Destination::to_session(self.shard, key.member);
         const Session* member = owed.present ? state.sessions_.find(key.member) : nullptr;
-        if (member != nullptr && member->durable && state.options_.has(ShardRules::Isolation))
+        if (member == nullptr || !member->durable) return wanted;
+        if (state.options_.has(ShardRules::Isolation))
             wanted.route.terms = State::terms_of(*member);
+        const auto& subscriptions = member->durable->subscriptions;
+        if (const auto found = subscriptions.find(key.filter);
+            found != subscriptions.end() && found->second.needs_grant)
+            wanted.route.terms.grant = state.grants_.of(member->id).stored;
         return wanted;
     }
     wanted.route.destination = Destination::to_shard(self.shard);

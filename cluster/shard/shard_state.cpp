@@ -284,6 +284,10 @@ void ShardState::Impl::describe(const Session& session, AttachResult& result) co
     result.mark = durable.queue.mark();
     result.dropped = durable.flow.reported;
     describe_suspensions(session, result);
+    if (const SessionGrant& grant = grants_.of(session.id); !grant.stored.empty()) {
+        // style-exempt(shared_ptr): see AttachResult::grant
+        result.grant = std::make_shared<const SessionGrant>(grant);
+    }
     if (const Timelines& list = timelines_.of(session.id); !list.empty()) {
         // style-exempt(shared_ptr): see AttachResult::timelines
         result.timelines = std::make_shared<const Timelines>(list);
@@ -315,6 +319,8 @@ std::optional<OwedReplay> ShardState::Impl::owed_after(const Session& session,
 void ShardState::Impl::duplicate_subscribe(const Subscribe& body) {
     Session* session = attached_session(body.session, body.epoch);
     if (session == nullptr) return;
+    if (body.grant && body.requests.empty())
+        return answer(AnswerCode::Duplicate, memberships_of(*session));
     SubscribeResult result;
     for (const SubscriptionRequest& request : body.requests) {
         RequestedSubscription again;
@@ -513,6 +519,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = outbox_.load(store, bodies_);
     if (status.ok()) status = holds_.load(store, bodies_);
     if (status.ok()) status = suspended_.load(store, bodies_);
+    if (status.ok()) status = grants_.load(store);
     if (status.ok()) status = dead_letters_.load(store, bodies_);
     if (status.ok()) status = load_histories(store);
     if (status.ok()) status = timelines_.load(store);
@@ -546,6 +553,7 @@ uint64_t ShardState::Impl::digest() const {
     out.u64(retained_.digest());
     if (!holds_.empty()) out.u64(holds_.digest());
     if (!suspended_.all().empty()) out.u64(suspended_.digest());
+    if (!grants_.all().empty()) out.u64(grants_.digest());
     if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
     if (!histories_.all().empty()) out.u64(histories_.digest());
     if (!delayed_.all().empty()) out.u64(delayed_.digest());

@@ -487,9 +487,11 @@ class ShardState {
     [[nodiscard]] std::vector<SubscriptionView> subscriptions(SessionId session) const;
     // Durable sessions with a non-shared match that are connected, or for which QoS 0 is kept, in
     // order of id; no local is honoured. The others are added to `skipped`, unless that is null.
+    // `tenant` is as in Enqueue.
     void match(std::string_view topic, uint64_t publisher,
                const std::function<void(const MatchedSession&)>& visit,
-               mqtt::Sighting* skipped = nullptr) const;
+               mqtt::Sighting* skipped = nullptr,
+               mqtt::TenantKey tenant = mqtt::TenantKey::None) const;
 
     // All durable sessions with a non-shared match, connected or not, in order of id; for
     // administration.
@@ -525,7 +527,8 @@ class ShardState {
     [[nodiscard]] uint64_t history_bytes_deleted() const;
     [[nodiscard]] uint64_t history_messages_cut() const;
     // Whether a Requeue would queue a message of this topic for the session.
-    [[nodiscard]] bool requeues(SessionId session, std::string_view topic) const;
+    [[nodiscard]] bool requeues(SessionId session, std::string_view topic,
+                                mqtt::TenantKey tenant = mqtt::TenantKey::None) const;
     // What the session's queue lacks to half of its limits. An empty queue takes one message of any
     // size within its limit.
     struct RequeueRoom {
@@ -609,6 +612,8 @@ class ShardState {
         [[nodiscard]] uint64_t beyond_half() const;
     };
     [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
+    // The tenants whose messages the group stores. A part knows only its own members.
+    [[nodiscard]] mqtt::TenantGrant group_grant(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
     // Those whose home is here, by their groups, with the terms that they were declared with.
     [[nodiscard]] std::map<std::string, QueueTerms> declared_queues() const;

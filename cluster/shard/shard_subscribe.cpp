@@ -74,13 +74,17 @@ std::optional<OwedReplay> owed_soon_after(const Session& session, std::string_vi
 void ShardState::Impl::on(const Subscribe& body) {
     Session* session = attached_session(body.session, body.epoch);
     if (session == nullptr) return;
+    if (body.grant && grants_.change(session->id, *body.grant, now_, *batch_))
+        renew_memberships(*session);
+    if (body.grant && body.requests.empty())
+        return answer(AnswerCode::Applied, memberships_of(*session));
     SubscribeResult result;
     result.filters.reserve(body.requests.size());
     uint32_t shared = count_shared(*session->durable);
     for (const SubscriptionRequest& request : body.requests) {
         const uint32_t shared_room = body.shared_max - std::min(shared, body.shared_max);
-        const RequestedSubscription& made =
-            result.filters.emplace_back(subscribe(*session, request, shared_room));
+        const RequestedSubscription& made = result.filters.emplace_back(
+            subscribe(*session, request, shared_room, body.grant.has_value()));
         if (made.shared && made.is_new && !mqtt::is_failure(made.code)) ++shared;
         if (made.wait_for.value() != 0) actions_->routes_wanted = true;
     }
@@ -88,10 +92,22 @@ void ShardState::Impl::on(const Subscribe& body) {
     answer(AnswerCode::Applied, std::move(result));
 }
 
+SubscribeResult ShardState::Impl::memberships_of(const Session& session) const {
+    SubscribeResult result;
+    for (const auto& [number, filter] : session.durable->shares) {
+        if (!session.durable->subscriptions.contains(filter)) continue;
+        RequestedSubscription& member = result.filters.emplace_back();
+        member.shared = true;
+        member.member = session.id;
+        member.wait_for = subscriptions_.route({filter, session.id}).wait_for();
+    }
+    return result;
+}
+
 // `shared_max`: how many more shared subscriptions the session may have.
 RequestedSubscription ShardState::Impl::subscribe(Session& session,
                                                   const SubscriptionRequest& request,
-                                                  uint32_t shared_max) {
+                                                  uint32_t shared_max, bool needs_grant) {
     RequestedSubscription result;
     const auto parsed = mqtt::parse_filter(request.filter);
     if (!parsed) {
@@ -116,7 +132,10 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
     subscription.retain_handling = request.retain_handling;
     subscription.id = request.subscription_id;
     subscription.own_copy = request.own_copy;
+    subscription.needs_grant = needs_grant;
     if (parsed->shared()) {
+        if (!result.is_new && found->second.needs_grant != needs_grant)
+            subscriptions_.renew_shared({std::string(request.filter), session.id}, *batch_);
         result = subscribe_shared(session, request, subscription);
         if (mqtt::is_failure(result.code)) return result;
         subscription.share = take_share_number(durable, request.filter);
@@ -375,7 +394,8 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
     }
     ids_.clear();
     if (subscription.id != 0) ids_.push_back(subscription.id);
-    for (const std::string_view flat : body.messages) {
+    for (std::size_t at = 0; at < body.messages.size(); ++at) {
+        const std::string_view flat = body.messages[at];
         const auto view = decode(flat);
         if (!view) continue;
         const ShardId shard = shard_of_topic(view->topic, identity_.layout);
@@ -401,7 +421,9 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
                           (replay_room(session) > 0 && queue.bytes() + mqtt::counted_size(flat) <=
                                                            replay_share(session).bytes_max);
         const bool taken =
-            flow.takes(view->topic) && !gets_live(session, body.id, *view, subscription.own_copy);
+            flow.takes(view->topic) &&
+            (body.tenants.empty() || stores(session, subscription, body.tenants[at])) &&
+            !gets_live(session, body.id, *view, subscription.own_copy);
         if (taken && delivery.queued() && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;
         deliveries_.assign(own || !taken ? 0 : 1, delivery);

@@ -12,6 +12,7 @@
 
 #include "cluster/sessions/account.h"
 #include "proto/base/bytes.h"
+#include "proto/mqtt/tenant_grant.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
@@ -26,14 +27,16 @@ struct TopicHold {
     // Instead of all the above: this declared queue gives its workers nothing, because its dead
     // letters are full.
     std::string reader{};
+    mqtt::TenantGrant grant = mqtt::TenantGrant::for_all();  // The queue gets no other tenant's.
 
     auto operator<=>(const TopicHold&) const = default;
 
-    [[nodiscard]] bool covers(const mqtt::MessageView& message) const {
+    // `tenant` owns the message's topic.
+    [[nodiscard]] bool covers(const mqtt::MessageView& message, mqtt::TenantKey tenant) const {
         const auto matches = [&message](const std::string& filter) {
             return mqtt::filter_matches(filter, message.topic);
         };
-        return std::ranges::any_of(filters, matches) &&
+        return grant.covers(tenant) && std::ranges::any_of(filters, matches) &&
                (partitions == 1 || hash64(message.topic) % partitions == partition) &&
                (except_publisher == 0 || message.publisher != except_publisher) &&
                (account == 0 || account == Account::number_of(message));
@@ -48,8 +51,10 @@ struct TopicHold {
         out.u64(except_publisher);
         out.u64(account);
         out.text(reader);
+        if (!grant.is_all()) grant.write(out);
     }
 
+    // It reads to the end of `in`.
     [[nodiscard]] static TopicHold read(RecordReader& in) {
         TopicHold hold;
         for (uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
@@ -61,6 +66,9 @@ struct TopicHold {
         hold.account = in.u64();
         hold.reader = in.text();
         if (hold.partition >= hold.partitions) in.fail();
+        if (in.failed() || in.rest().empty()) return hold;
+        hold.grant = mqtt::TenantGrant::read(in);
+        if (hold.grant.is_all()) in.fail();
         return hold;
     }
 };

@@ -126,15 +126,17 @@ Destination Destination::read(RecordReader& in) {
 
 void MemberTerms::write(RecordWriter& out) const {
     out.u64(user);
-    out.u8(limits ? 1 : 0);
+    out.u8(static_cast<uint8_t>((limits ? 1U : 0U) | (grant ? 2U : 0U)));
     if (limits) limits->write(out);
+    if (grant) grant->write(out);
 }
 
 MemberTerms MemberTerms::read(RecordReader& in) {
     MemberTerms terms{in.u64()};
-    const uint8_t has_limits = in.u8();
-    if (has_limits == 1) terms.limits = QueueLimits::read(in);
-    if (has_limits > 1 || terms.empty()) in.fail();
+    const unsigned flags = in.u8();
+    if ((flags & 1U) != 0) terms.limits = QueueLimits::read(in);
+    if ((flags & 2U) != 0) terms.grant = mqtt::TenantGrant::read(in);
+    if (flags > 3 || terms.empty()) in.fail();
     return terms;
 }
 

@@ -14,6 +14,7 @@
 #include "cluster/sessions/queue_limits.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
+#include "proto/mqtt/tenant_grant.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::cluster {
@@ -48,12 +49,17 @@ struct Destination {
     [[nodiscard]] static Destination read(RecordReader& in);
 };
 
-// What a member of a shared group brings to the group's limits.
+// What a member of a shared group brings to the group's limits and to its grant.
 struct MemberTerms {
     uint64_t user = 0;                    // hash64 of its name; 0: anonymous
     std::optional<QueueLimits> limits{};  // by a rule
+    // None: it is a tenant's or a connector, or has subscribed below level 18.
+    std::optional<mqtt::TenantGrant> grant{};
 
-    [[nodiscard]] bool empty() const { return user == 0 && !limits; }
+    [[nodiscard]] bool empty() const { return user == 0 && !limits && !grant; }
+    [[nodiscard]] bool stores(mqtt::TenantKey tenant) const {
+        return !grant || grant->covers(tenant);
+    }
     // Requires: !empty().
     void write(RecordWriter& out) const;
     [[nodiscard]] static MemberTerms read(RecordReader& in);

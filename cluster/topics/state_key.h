@@ -48,6 +48,7 @@ enum class Family : uint8_t {
     OpenCommand = 39,     // body -> its session, and who is told of its end
     Meta = 40,            // -> the cluster; 1, node; 2, group; 3, user
     Suspended = 48,       // session, part, number -> see suspended_messages.h
+    Grant = 49,           // session -> the tenants whose messages it stores
 };
 
 // Builds a key in place; one with a topic of usual length needs no allocation.

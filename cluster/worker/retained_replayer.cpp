@@ -191,11 +191,18 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
         query.kind == RetainedQuery::Kind::End ? query.durable->shard : query.at.shard;
     paced.owner = owner;
     Outbound& outbound = services_.outbound();
+    std::vector<mqtt::TenantKey> tenants;
     for (SharedBytes& flat : page.messages) {
         // The pages of many new subscribers may wait here, with the same message.
         if (outbound.is_large(flat.text())) flat = outbound.payloads().share(flat.text());
-        paced.keys.push_back(WorkerLanes::topic_key(mqtt::decode_message(flat.text())->topic));
+        const std::string_view topic = mqtt::decode_message(flat.text())->topic;
+        paced.keys.push_back(WorkerLanes::topic_key(topic));
         paced.bytes += flat.size();
+        if (const mqtt::TenantKey tenant = services_.tenant_of(topic);
+            tenant != mqtt::TenantKey::None) {
+            tenants.resize(page.messages.size());
+            tenants[static_cast<std::size_t>(&flat - page.messages.data())] = tenant;
+        }
     }
     if (paced.bytes >= services_.exchange().fan_out().paced_from) paced.total_bytes = paced.bytes;
     const uint64_t paced_bytes = paced.total_bytes;
@@ -207,13 +214,14 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
     paced.token = lane_token(LaneUser::Replay, id);
     paced.send = [&lanes = services_.lanes(), token = paced.token, asked = *query.durable,
                   fence = host_.page_fence(owner), messages = page.messages, next = page.next,
-                  shards = std::move(ahead)] {
+                  shards = std::move(ahead), owners = std::move(tenants)] {
         Replay command;
         command.session = asked.session;
         command.filter = asked.filter;
         command.id = asked.replay;
         command.from = {asked.from.shard, asked.from.after};
         command.ahead = shards;
+        command.tenants = owners;
         if (next && shards.empty()) command.next = Replay::Position{next->shard, next->after};
         for (const SharedBytes& flat : messages)
             command.messages.push_back(flat.text());

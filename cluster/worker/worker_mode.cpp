@@ -120,8 +120,10 @@ void WorkerMode::enqueue_paced(ShardId shard, uint64_t token, const Enqueue& bod
     // The fence is taken here and not when the command leaves, so that a message which was matched
     // in this term is not sent under a later one.
     auto send = [&lanes, group, named, fence = owner_fence(of), flat = fan_out.flat,
-                 source = body.source] {
-        lanes.submit(group, LaneClass::Publish, named, fence, Enqueue{flat.text(), source, {}});
+                 source = body.source, tenant = body.tenant] {
+        lanes.submit(
+            group, LaneClass::Publish, named, fence,
+            Enqueue{.message = flat.text(), .source = source, .only = {}, .tenant = tenant});
     };
     const std::size_t waited = lanes.waiting(group).commands;
     lanes.pace({group,

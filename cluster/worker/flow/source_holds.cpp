@@ -74,9 +74,13 @@ bool SourceHolds::stops_reader(std::string_view group) const {
     return any() && has({.reader = std::string(group)});
 }
 
+bool SourceHolds::covers(const TopicHold& hold, const mqtt::MessageView& message) const {
+    return hold.covers(message, services_.tenant_of(message.topic));
+}
+
 const TopicHold* SourceHolds::covering(const mqtt::MessageView& message) const {
     for (const auto& [held, since] : held_at_) {
-        if (held.topics && held.topics->covers(message)) return &*held.topics;
+        if (held.topics && covers(*held.topics, message)) return &*held.topics;
     }
     return nullptr;
 }
@@ -87,7 +91,7 @@ const TopicHold* SourceHolds::covering(std::string_view flat, bool of_account) c
         if (!held.topics || (of_account && held.topics->account == 0)) continue;
         if (!message) message = mqtt::decode_message(flat);
         if (!message || message->qos == mqtt::QoS::AtMostOnce) return nullptr;
-        if (held.topics->covers(*message)) return &*held.topics;
+        if (covers(*held.topics, *message)) return &*held.topics;
     }
     return nullptr;
 }

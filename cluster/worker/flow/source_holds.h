@@ -47,6 +47,7 @@ class SourceHolds {
     // Returns whether any hold applies in this shard.
     [[nodiscard]] bool any() const { return !held_at_.empty(); }
     [[nodiscard]] bool has(const TopicHold& hold) const;
+    [[nodiscard]] bool covers(const TopicHold& hold, const mqtt::MessageView& message) const;
     // Returns a hold that covers the message, or null. It lives until the next change.
     [[nodiscard]] const TopicHold* covering(const mqtt::MessageView& message) const;
     // Returns whether the rule with this session has to wait with these flat outputs.

@@ -13,9 +13,10 @@ constexpr std::size_t kPacedAccountsMax = 256;
 constexpr uint32_t kDelayedReadsMax = 1024;
 constexpr uint64_t kDelayedReadBytesMax = uint64_t{4} << 20U;
 
-bool joins(const TopicHold& line, const mqtt::MessageView& message) {
-    return line.filters.empty() ? line.account == Account::number_of(message)
-                                : message.qos != mqtt::QoS::AtMostOnce && line.covers(message);
+bool joins(const SourceHolds& holds, const TopicHold& line, const mqtt::MessageView& message) {
+    return line.filters.empty()
+               ? line.account == Account::number_of(message)
+               : message.qos != mqtt::QoS::AtMostOnce && holds.covers(line, message);
 }
 
 }  // namespace
@@ -189,7 +190,7 @@ Status DelayedPicker::pick_new(const ShardState& state, std::size_t most, Releas
         ++reads;
         read_bytes_ += each.message.payload.size();
         const auto line = std::ranges::find_if(
-            lines_, [&each](const Line& one) { return joins(one.takes, each.message); });
+            lines_, [&](const Line& one) { return joins(holds_, one.takes, each.message); });
         if (line != lines_.end()) {
             line->keys.push_back(each.key);
         } else if (const auto blocker = blocker_of(each.message)) {

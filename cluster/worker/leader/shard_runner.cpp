@@ -212,10 +212,14 @@ void ShardRunner::note_waiting_answers(std::string_view command, std::size_t fir
         std::vector<std::pair<RouteName, RouteSerial>> keys;
         if (const auto* subscribe = std::get_if<Subscribe>(&decoded->body)) {
             const auto& filters = std::get<SubscribeResult>(result).filters;
+            const bool of_groups = subscribe->requests.empty();
+            const auto groups = of_groups ? state_->shared_filters(subscribe->session)
+                                          : std::vector<std::string_view>();
             for (std::size_t i = 0; i < filters.size(); ++i) {
                 if (filters[i].wait_for.value() == 0) continue;
-                keys.push_back({{std::string(subscribe->requests[i].filter), filters[i].member},
-                                filters[i].wait_for});
+                const std::string_view filter =
+                    of_groups ? groups[i] : subscribe->requests[i].filter;
+                keys.push_back({{std::string(filter), filters[i].member}, filters[i].wait_for});
             }
         } else if (const auto* route = std::get_if<Route>(&decoded->body)) {
             keys.push_back({{std::string(route->filter), SessionId()},
@@ -826,7 +830,7 @@ void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedByt
     Outbound& outbound = services_.outbound();
     const SharedBytes* payload = nullptr;  // made for the first session that is connected
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
-    state_->match(message.topic, message.publisher, [&](const MatchedSession& match) {
+    const auto take = [&](const MatchedSession& match) {
         // Its route is not made yet, and its replay will bring this value at the right QoS.
         if (message.retain && std::min(message.qos, match.qos) != mqtt::QoS::AtMostOnce &&
             will_replay(*state_, match.session, message.topic))
@@ -862,7 +866,9 @@ void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedByt
         delivery.message = message;
         delivery.subscription_ids = match.subscription_ids;
         outbound.pass_live(delivery);
-    });
+    };
+    state_->match(message.topic, message.publisher, take, nullptr,
+                  services_.tenant_of(message.topic));
     if (!promoted.empty() && !promote(message, promoted, std::move(sleepers)))
         report_unpromoted(message, promoted);
 }
@@ -878,7 +884,8 @@ void ShardRunner::report_live(const mqtt::MessageView& message) {
             sighting.add(session->client_id, lost ? mqtt::Fate::Offline : mqtt::Fate::Queued);
         }
     };
-    state_->match(message.topic, message.publisher, note, &sighting);
+    state_->match(message.topic, message.publisher, note, &sighting,
+                  services_.tenant_of(message.topic));
     services_.report(sighting);
 }
 
@@ -912,6 +919,7 @@ bool ShardRunner::promote(const mqtt::MessageView& message, std::span<const Sess
     Enqueue command;
     command.message = flat;
     command.promoted = true;
+    command.tenant = services_.tenant_of(message.topic);
     promotions_.name(sleepers);
     command.sleepers = std::move(sleepers);
     propose_own(command, *token);
@@ -920,7 +928,14 @@ bool ShardRunner::promote(const mqtt::MessageView& message, std::span<const Sess
 
 void ShardRunner::publish_group(const GroupPublish& publish) {
     schedule_work();
-    if (leading()) shared_.publish(publish, *state_);
+    if (!leading()) return;
+    shared_.publish(publish, *state_);
+    if (!shared_.take_wall_warning()) [[likely]]
+        return;
+    log_.warn({"queue_lacks_grant",
+               "a declared queue does not store a tenant's messages that its worker may read; "
+               "`quoratectl queue set NAME` with --cross-tenant on or off decides"},
+              {{"group", publish.group.group}});
 }
 
 void ShardRunner::shared_ack(const SharedAck& ack) {

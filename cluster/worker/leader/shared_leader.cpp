@@ -188,6 +188,9 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     group.never_drops = queue.never_drops;
     group.keeps_refused = group.declared && state.limits().has(ShardRules::KeptMessages);
     group.counts_attempts = group.declared && queue.declared->deliveries_max != 0;
+    group.grant = state.group_grant(group.name);
+    group.grant_not_asked = group.declared && queue.declared->cross_tenant == CrossTenant::NotAsked;
+    if (!group.grant_not_asked) group.passed_over = 0;
     group.own_limits = queue.has_rules || queue.limits.policy != QueuePolicy::Pace;
     group.any_acknowledges = std::ranges::any_of(
         members, [](const GroupMember& member) { return member.qos != mqtt::QoS::AtMostOnce; });
@@ -271,6 +274,7 @@ std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::M
                          message.payload.size()};
     shared.part = group.spread.part_for(shared, for_part);
     shared.denials = Denials(message);
+    shared.tenant = barring_tenant(group, message);
     auto member = group.dispatcher.pick(shared);
     // A member has credit, so only time is missing.
     if (!member && group.dispatcher.any_takes()) waits_ = group.waits = true;
@@ -279,6 +283,53 @@ std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::M
 
 SpreadLeader::Status SharedLeader::status_of(const Group& group, const ShardState& state) const {
     return {state, group.picked, group.consumed, clock_().value()};
+}
+
+// A part knows only some members, and learns late of their grants. So it takes a tenant's message
+// only if all of them may read it, and leaves every other case to the home.
+bool SharedLeader::passes_wall(Group& group, const GroupPublish& publish, mqtt::TenantKey tenant,
+                               const ShardState& state) {
+    constexpr uint64_t kWarnEveryMs = 60'000;
+    const ShardId home = shard_of_group(group.name, services_.layout());
+    if (is_returned(publish) ||
+        (group.grant.covers(tenant) && (home == shard_ || !group.dispatcher.any_barred(tenant))))
+        return true;
+    if (publish.for_part && publish.ticket != 0) {
+        const PartLoad load = group.spread.observe(status_of(group, state));
+        services_.mode().give(
+            std::pair(publish.from, TakenBatch::Taken{publish.ticket, 0, code_of(load)}));
+        return false;
+    }
+    if (home != shard_) {
+        services_.mode().pass_to_home({local_port(services_.outbound().self()),
+                                       {home, group.name},
+                                       0,
+                                       publish.message,
+                                       std::nullopt});
+        return false;
+    }
+    if (group.grant_not_asked && group.dispatcher.any_granted(tenant)) {
+        ++group.passed_over;
+        wall_warning_ = clock_() >= group.warn_at;
+        if (wall_warning_) group.warn_at = ClusterTime(clock_().value() + kWarnEveryMs);
+    }
+    report(publish, mqtt::Fate::Denied);
+    answer(publish, 0, mqtt::ReasonCode::Success);
+    return false;
+}
+
+// A part offers a message to any member. One that may not read it returns it to the home.
+mqtt::TenantKey SharedLeader::barring_tenant(const Group& group,
+                                             const mqtt::MessageView& message) const {
+    const mqtt::TenantKey tenant = services_.tenant_of(message.topic);
+    const bool bars = tenant != mqtt::TenantKey::None && group.spread.role() != GroupRole::Part &&
+                      group.dispatcher.any_barred(tenant);
+    return bars ? tenant : mqtt::TenantKey::None;
+}
+
+uint64_t SharedLeader::passed_over(std::string_view name) const {
+    const auto found = groups_.find(name);
+    return found == groups_.end() ? 0 : found->second->passed_over;
 }
 
 // A refusal needs no proof of leadership: the owner has another place for the message.
@@ -319,8 +370,14 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         to.barriers.add(publish, next_pick_, clock_().value());
         return look_at(to);
     }
-    if (publish.for_part && !admit_to_part(to, publish, state)) return;
     const mqtt::MessageView message = view_of(publish.message);
+    const mqtt::TenantKey tenant = services_.tenant_of(message.topic);
+    // What this leader has held in memory was acknowledged, and is no new match.
+    const bool held =
+        publish.ticket == 0 && !publish.source && message.qos != mqtt::QoS::AtMostOnce;
+    if (tenant != mqtt::TenantKey::None && !held && !passes_wall(to, publish, tenant, state))
+        return;
+    if (publish.for_part && !admit_to_part(to, publish, state)) return;
     if (!publish.source && message.qos != mqtt::QoS::ExactlyOnce &&
         to.spread.spreads(options_.spread_rate, options_.spread_period_ms, status_of(to, state))) {
         propose_(SpreadGroup{to.name}, 0);
@@ -851,7 +908,8 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
         const WaitingShared& first = group.waiting.front();
         const mqtt::MessageView message = view_of(first.message);
         if (!dispatch(group, first, message)) {
-            if (Denials(message).empty()) return;
+            if (Denials(message).empty() && barring_tenant(group, message) == mqtt::TenantKey::None)
+                return;
             commit_own(group, first.message, state);  // where it can wait aside
         }
         pop_waiting(group);
@@ -955,19 +1013,21 @@ Status SharedLeader::pick_denied(Group& group, const ShardState& state, ClusterT
     const ShardState::GroupQueue queue = state.group_queue(group.name);
     if (queue.messages == 0) group.denied.clear();
     uint32_t steps = 0;
-    for (auto& [bytes, numbers] : group.denied) {
-        const Denials denials(bytes);
-        const bool nobody = !group.declared && (denials.full() || group.dispatcher.all_in(denials));
+    for (auto& [line, numbers] : group.denied) {
+        const Denials denials(line.first);
+        const mqtt::TenantKey tenant = line.second;
+        const bool nobody =
+            !group.declared && (denials.full() || group.dispatcher.all_in(denials, false, tenant));
         // As in the queue of an offline session, and before publishers are paced for it.
         const bool yields = !group.declared && group.drops_oldest() &&
                             group.dispatcher.any_connected() &&
-                            group.dispatcher.all_in(denials, true);
+                            group.dispatcher.all_in(denials, true, tenant);
         const auto ends = [&] {
             return nobody || (yields && queue.beyond_half() > group.dropping);
         };
         numbers.erase(numbers.begin(), numbers.lower_bound(queue.first));
         while (!numbers.empty() && steps < kPickPage &&
-               (ends() || group.dispatcher.any_takes(denials))) {
+               (ends() || group.dispatcher.any_takes(denials, tenant))) {
             const MessageNumber next = *numbers.begin();
             bool waits = false;
             const auto offer = [&](MessageNumber number, const mqtt::MessageView& message) {
@@ -1008,25 +1068,27 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
         return {};  // those are older
     bool any_denied = false;
     uint32_t read = 0;
-    const Status status =
-        state.read_group(group.name, group.picked.next(), kPickPage, leader_now,
-                         [&](MessageNumber number, mqtt::MessageView message) {
-                             if (group.declared && number < group.retry_below) message.author = {};
-                             const bool picking = group.picking.contains(number);
-                             if (const Denials denials(message); !picking && !denials.empty()) {
-                                 group.denied[std::string(denials.bytes())].insert(number);
-                                 any_denied = true;
-                             } else if (!picking) {
-                                 group.more = group.picking.size() >= kPicksMax;
-                                 if (group.more) return false;
-                                 const auto member = pick_member(group, message, leader_now);
-                                 if (!member) return false;
-                                 propose_pick(group, number, *member, message.retain);
-                             }
-                             group.picked = number;
-                             ++read;
-                             return true;
-                         });
+    const Status status = state.read_group(
+        group.name, group.picked.next(), kPickPage, leader_now,
+        [&](MessageNumber number, mqtt::MessageView message) {
+            if (group.declared && number < group.retry_below) message.author = {};
+            const bool picking = group.picking.contains(number);
+            const Denials denials(message);
+            const mqtt::TenantKey tenant = barring_tenant(group, message);
+            if (!picking && (!denials.empty() || tenant != mqtt::TenantKey::None)) {
+                group.denied[{std::string(denials.bytes()), tenant}].insert(number);
+                any_denied = true;
+            } else if (!picking) {
+                group.more = group.picking.size() >= kPicksMax;
+                if (group.more) return false;
+                const auto member = pick_member(group, message, leader_now);
+                if (!member) return false;
+                propose_pick(group, number, *member, message.retain);
+            }
+            group.picked = number;
+            ++read;
+            return true;
+        });
     if (status.ok() && read == kPickPage) look_at(group);
     return status.ok() && any_denied ? pick_denied(group, state, leader_now) : status;
 }

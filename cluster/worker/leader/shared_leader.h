@@ -33,6 +33,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "cluster/exchange/traffic.h"
@@ -115,8 +116,13 @@ struct LedSharedGroup {
     uint64_t consumed = 0;            // messages given to members
     bool outbox_full = false;         // picking goes on when the outbox moves
     bool unreadable = false;          // picking goes on with SharedLeader::retry_reads()
-    // Queued messages by their Denials. They wait aside, so that they hold up no others.
-    std::map<std::string, std::set<MessageNumber>> denied;
+    // Queued messages by their Denials, and by their tenant if some member lacks its grant. They
+    // wait aside, so that they hold up no others.
+    std::map<std::pair<std::string, mqtt::TenantKey>, std::set<MessageNumber>> denied;
+    mqtt::TenantGrant grant;       // see ShardState::group_grant()
+    bool grant_not_asked = false;  // see CrossTenant::NotAsked
+    uint64_t passed_over = 0;      // see SharedLeader::passed_over()
+    ClusterTime warn_at;           // of the next such message
     HomeBarriers barriers;
     uint32_t dropping = 0;     // DropDenied and TrimGroup on their way through the log
     bool spilling = false;     // see SharedLeader::spills()
@@ -192,6 +198,11 @@ class SharedLeader {
     [[nodiscard]] const LeaderDrops& drops() const { return drops_; }
     // The group's messages that absent members hold. Known at its home.
     [[nodiscard]] uint64_t stranded(std::string_view group) const;
+    // The tenants' messages that a declared queue has not stored under this leader, although a
+    // worker may read them and the definition does not say so.
+    [[nodiscard]] uint64_t passed_over(std::string_view group) const;
+    // Returns true if the last publish() has met such a message, at most once a minute per queue.
+    [[nodiscard]] bool take_wall_warning() { return std::exchange(wall_warning_, false); }
     // Links to these nodes broke, or starts of nodes ended.
     void peers_changed(const std::vector<NodeId>& linked);
     // In place of work() for groups that only forward and have no backlog. False: work() is needed.
@@ -233,6 +244,13 @@ class SharedLeader {
                                                          const mqtt::MessageView& message,
                                                          ClusterTime now, bool for_part = false);
     [[nodiscard]] SpreadLeader::Status status_of(const Group& group, const ShardState& state) const;
+    // Returns false if the group has no grant for the message, which has been answered or passed
+    // on.
+    [[nodiscard]] bool passes_wall(Group& group, const GroupPublish& publish,
+                                   mqtt::TenantKey tenant, const ShardState& state);
+    // Returns the message's tenant if a pick has to pass over members that lack its grant.
+    [[nodiscard]] mqtt::TenantKey barring_tenant(const Group& group,
+                                                 const mqtt::MessageView& message) const;
     // Of a message whose owner has chosen this shard. False: it has been refused or passed on.
     [[nodiscard]] bool admit_to_part(Group& group, const GroupPublish& publish,
                                      const ShardState& state);
@@ -313,6 +331,7 @@ class SharedLeader {
     uint64_t reported_bytes_ = 0;  // to the node's budget
     uint64_t next_pick_ = 1;       // of this process, so that no answer is taken for a later one's
     bool waits_ = false;
+    bool wall_warning_ = false;
     QueueSupervisor* supervisor_ = nullptr;
     const SourceHolds* holds_ = nullptr;
     ClusterTime

@@ -8,10 +8,12 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 
 #include "cluster/exchange/exchange.h"
 #include "cluster/routes/directory.h"
 #include "cluster/sessions/shared_dispatcher.h"
+#include "cluster/topics/tenant_meter.h"
 #include "cluster/worker/services/body_cache.h"
 #include "cluster/worker/services/feed_budget.h"
 #include "cluster/worker/services/history_client.h"
@@ -28,7 +30,6 @@ namespace quorate::cluster {
 
 class QueueBudgets;
 class QueueDefinitions;
-class TenantMeter;
 class UserTally;
 
 class WorkerServices {
@@ -57,7 +58,7 @@ class WorkerServices {
         std::optional<SharedStrategy> part_strategy = SharedStrategy::RoundRobin;
         mqtt::SightingSink* sightings = nullptr;   // null if nothing is traced
         const WillTracer* trace_will = nullptr;    // null if nothing is traced
-        TenantMeter* tenants = nullptr;            // null if tenants have no quotas
+        TenantMeter* tenants = nullptr;            // null if there are no tenants
         const QueueDefinitions* queues = nullptr;  // null if no queue is declared
         const DelayJudge* delays = nullptr;        // null if no delayed message waits for a right
     };
@@ -109,6 +110,21 @@ class WorkerServices {
         return (*context_.wills)(message);
     }
 
+    // Returns the tenant whose grant a queue needs to store a message of this topic.
+    [[nodiscard]] mqtt::TenantKey tenant_of(std::string_view topic) {
+        const uint64_t version = context_.tenants != nullptr ? context_.tenants->version() : 0;
+        if (version == 0) [[likely]]
+            return mqtt::TenantKey::None;
+        if (std::exchange(tenants_version_, version) != version)
+            tenant_lookup_ = context_.tenants->lookup();
+        const mqtt::TenantKey tenant =
+            tenant_lookup_ ? tenant_lookup_(topic) : mqtt::TenantKey::None;
+        // Without a lease the tenants may be outdated. To store too much then loses nothing.
+        const bool counts = tenant != mqtt::TenantKey::None && mode_->has(Feature::ClosedRights) &&
+                            mode_->leases_valid();
+        return counts ? tenant : mqtt::TenantKey::None;
+    }
+
     [[nodiscard]] bool tracing() const {
         return context_.sightings != nullptr && context_.sightings->on();
     }
@@ -156,6 +172,8 @@ class WorkerServices {
     BodyCache bodies_{outbound_.payloads()};
     HistoryClient history_client_{outbound_};
     uint64_t disk_refusals_ = 0;
+    TenantLookup tenant_lookup_;
+    uint64_t tenants_version_ = 0;
 };
 
 }  // namespace quorate::cluster
