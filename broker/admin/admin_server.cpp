@@ -171,8 +171,16 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return users_.set_password(*context, *request);
     }
     grpc::Status UserRemove(grpc::ServerContext* context, const v1::UserRemoveRequest* request,
-                            v1::UserReply*) override {
-        return users_.remove(*context, *request);
+                            v1::UserReply* reply) override {
+        return users_.remove(*context, *request, *reply);
+    }
+    grpc::Status RemovedUserList(grpc::ServerContext* context, const v1::UserListRequest* request,
+                                 v1::UserListReply* reply) override {
+        return users_.list_removed(*context, *request, *reply);
+    }
+    grpc::Status UserForget(grpc::ServerContext* context, const v1::UserForgetRequest* request,
+                            v1::UserForgetReply* reply) override {
+        return users_.forget(*context, *request, *reply);
     }
     grpc::Status UserImport(grpc::ServerContext* context, const v1::UserImportRequest* request,
                             v1::UserImportReply* reply) override {

@@ -80,6 +80,8 @@ struct AdminTarget {
                                             std::optional<std::chrono::milliseconds>)>
         change_ban;
     std::function<std::shared_ptr<const cluster::MetaUsers>()> users;
+    // Whether a password file of this node has a line for the name.
+    std::function<bool(std::string_view)> in_password_file = [](std::string_view) { return false; };
     // These two write what `meta` keeps beside the users, unchecked: see Cluster::change_users.
     std::function<Result<cluster::MetaCode>(std::vector<cluster::TextChange>)> change_records;
     std::function<Result<cluster::MetaCode>(const cluster::ReplaceUser&)> replace_record;

@@ -18,10 +18,11 @@ OwnerSurvey::OwnerSurvey(NodeDoor door, std::function<Result<cluster::ClusterSum
     : asker_(std::move(door), kOwnerAnswerWithin), summary_(std::move(summary)) {}
 
 // Each name adds a task, so none is left behind. Most of those tasks find nothing to do.
-void OwnerSurvey::ask(std::string owner, std::function<void(OwnerState)> answer) {
+void OwnerSurvey::ask(std::string owner, std::string tenant,
+                      std::function<void(OwnerState)> answer) {
     std::unique_lock lock(mutex_);
     if (thread_.submit([this] { run_round(); })) {
-        waiting_.push_back({std::move(owner), std::move(answer)});
+        waiting_.push_back({std::move(owner), std::move(tenant), std::move(answer)});
         return;
     }
     lock.unlock();
@@ -55,8 +56,10 @@ std::vector<OwnerState> OwnerSurvey::survey(const std::vector<Question>& questio
         members.push_back(each.node);
     }
     v1::NodeQuestion question;
-    for (const Question& each : questions)
+    for (const Question& each : questions) {
         question.mutable_logins()->add_users(each.owner);
+        question.mutable_logins()->add_tenants(each.tenant);
+    }
     bool complete = !members.empty();
     for (const NodeAnswer& answer : asker_.ask(members, question)) {
         v1::LoginsPart part;

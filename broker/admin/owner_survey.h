@@ -24,13 +24,14 @@ class OwnerSurvey {
 
     OwnerSurvey(NodeDoor door, std::function<Result<cluster::ClusterSummary>()> summary);
 
-    void ask(std::string owner, std::function<void(OwnerState)> answer);
+    void ask(std::string owner, std::string tenant, std::function<void(OwnerState)> answer);
     // No callback comes from its thread after this.
     void stop() { thread_.stop(); }
 
   private:
     struct Question {
         std::string owner;
+        std::string tenant;
         std::function<void(OwnerState)> answer;
     };
 

@@ -19,6 +19,7 @@ struct UserOrder {
     bool dry_run = false;
     uint32_t line = 1;  // in its file
     std::optional<std::string> before{};
+    bool replaces_tombstone = false;
 };
 
 struct UserBatch {

@@ -70,7 +70,19 @@ std::string_view name_of(const TlsPeer& peer, CertificateName which) {
     return {};
 }
 
+bool names_login(std::span<const std::string> groups, Login login) {
+    return std::ranges::count(groups, std::string(kLoginGroup).append(login_name(login))) > 0;
+}
+
 }  // namespace
+
+std::vector<std::string> tenants_among(std::span<const std::string> groups) {
+    std::vector<std::string> tenants;
+    for (const std::string& group : groups) {
+        if (group.starts_with(kTenantGroup)) tenants.push_back(group.substr(kTenantGroup.size()));
+    }
+    return tenants;
+}
 
 Login login_of(const Proof& proof) {
     if (proof.method == AuthMethod::Jwt) return Login::Jwt;
@@ -98,6 +110,9 @@ std::shared_ptr<const AuthChain> AuthChain::load(const AuthOptions& options,
     made->scram_key_ =
         options.scram_key.empty() ? fmt::format("{:x}", options.seed) : options.scram_key;
     made->stored_groups_allow_ = options.stored_groups_allow;
+    made->password_users_may_use_ = options.password_users_may_use;
+    made->other_logins_ = options.other_logins;
+    made->ignore_acl_claim_ = options.ignore_acl_claim;
     made->load_listeners(options, faults);
     made->load_tokens(options.tokens, faults);
     return std::ranges::all_of(faults, &AuthFault::warning) ? made : nullptr;
@@ -226,9 +241,74 @@ std::vector<std::string> AuthChain::stored_groups(std::string_view name,
 }
 
 bool AuthChain::groups_allow(Login login, std::span<const std::string> stored) const {
-    const std::string_view name = login_name(login);
-    return login == Login::Configured || std::ranges::count(stored_groups_allow_, name) > 0 ||
-           std::ranges::count(stored, std::string(kLoginGroup).append(name)) > 0;
+    return login == Login::Configured ||
+           std::ranges::count(stored_groups_allow_, login_name(login)) > 0 ||
+           names_login(stored, login);
+}
+
+bool AuthChain::open_to_password_users(Login login) const {
+    return login == Login::Configured ||
+           std::ranges::count(password_users_may_use_, login_name(login)) > 0;
+}
+
+bool AuthChain::in_password_file(std::string_view name) const {
+    return std::ranges::any_of(listeners_, [name](const Listener& each) {
+        return each.passwords != nullptr && each.passwords->find(name) != nullptr;
+    });
+}
+
+bool AuthChain::knows(std::string_view name) const {
+    return (cluster_users_ != nullptr && cluster_users_->groups_of(name)) || in_password_file(name);
+}
+
+bool AuthChain::was_removed(std::string_view name) const {
+    const Tombstone left =
+        cluster_users_ != nullptr ? cluster_users_->tombstone(name) : Tombstone::None;
+    return left == Tombstone::OfUser || (left == Tombstone::OfLine && !in_password_file(name));
+}
+
+// A name is one identity on all listeners, so a line counts whichever listener reads its file.
+const char* AuthChain::refusal(std::string_view name, Login login) const {
+    if (login == Login::ClusterUsers) return nullptr;
+    if (was_removed(name)) {
+        return "the user was removed; put it again, or run quoratectl user forget to let other "
+               "login methods use its name";
+    }
+    if (open_to_password_users(login) || has_no_password(name)) return nullptr;
+    const auto line_forbids = [&](const Listener& each) {
+        const PasswordUser* const line =
+            each.passwords != nullptr ? each.passwords->find(name) : nullptr;
+        return line != nullptr && !names_login(line->groups, login);
+    };
+    const auto stored = cluster_users_ != nullptr ? cluster_users_->groups_of(name) : std::nullopt;
+    const bool forbidden =
+        stored ? !names_login(*stored, login)
+               : login != Login::PasswordFile && std::ranges::any_of(listeners_, line_forbids);
+    if (!forbidden) return nullptr;
+    return "the user has a password, and may not use this login method; give it the group "
+           "$login:METHOD, or see auth.password_users_may_use";
+}
+
+bool AuthChain::may_guard_lines() const {
+    return !other_logins_.empty() && std::ranges::any_of(listeners_, [](const Listener& each) {
+        return each.passwords != nullptr;
+    });
+}
+
+std::vector<std::string_view> AuthChain::guarded_lines() const {
+    std::vector<std::string_view> names;
+    if (!may_guard_lines()) return names;
+    const bool open = std::ranges::all_of(
+        other_logins_, [this](Login each) { return open_to_password_users(each); });
+    std::vector<const PasswordFile*> read{nullptr};
+    for (const Listener& each : listeners_) {
+        if (std::ranges::count(read, each.passwords.get()) > 0) continue;
+        read.push_back(each.passwords.get());
+        for (const PasswordUser& line : each.passwords->all()) {
+            if (!open || !line.groups.empty()) names.push_back(line.name);
+        }
+    }
+    return names;
 }
 
 Identity AuthChain::identify(std::string_view name, std::optional<Login> login,
@@ -250,16 +330,13 @@ Identity AuthChain::identify(std::string_view name, std::optional<Login> login,
 
 std::vector<std::string> AuthChain::stored_tenants(const Proof& proof,
                                                    std::string_view listener_url) const {
-    std::vector<std::string> tenants;
-    const auto add = [&tenants](std::span<const std::string> groups) {
-        for (const std::string& group : groups) {
-            if (group.starts_with(kTenantGroup))
-                tenants.push_back(group.substr(kTenantGroup.size()));
-        }
-    };
     const Login login = login_of(proof);
-    if (login == Login::ClusterUsers || login == Login::PasswordFile) add(proof.groups);
-    if (login != Login::ClusterUsers) add(stored_groups(proof.username, listener_url));
+    std::vector<std::string> tenants;
+    if (login == Login::ClusterUsers || login == Login::PasswordFile)
+        tenants = tenants_among(proof.groups);
+    if (login == Login::ClusterUsers) return tenants;
+    for (std::string& each : tenants_among(stored_groups(proof.username, listener_url)))
+        tenants.push_back(std::move(each));
     return tenants;
 }
 
@@ -297,17 +374,15 @@ Identity AuthChain::preview(std::string_view name, std::optional<Login> login,
     return identify(name, login, own, listener_url);
 }
 
-bool AuthChain::could_accept(std::string_view name) const {
-    const auto takes_any_name = [](AuthMethod method) {
-        return method != AuthMethod::PasswordFile && method != AuthMethod::ClusterUsers;
-    };
-    for (std::size_t i = 0; i < listeners_.size(); ++i) {
-        if (std::ranges::any_of(listeners_[i].chain, takes_any_name) ||
-            user_of(name, static_cast<uint16_t>(i))) {
-            return true;
-        }
-    }
-    return false;
+std::vector<Login> AuthChain::possible_logins(std::string_view name, uint16_t listener) const {
+    std::vector<Login> logins;
+    if (const auto user = user_of(name, listener))
+        logins.push_back(user->stored_hash != 0 ? Login::ClusterUsers : Login::PasswordFile);
+    if (asks(AuthMethod::Certificate, listener)) logins.push_back(Login::Certificate);
+    if (asks(AuthMethod::Jwt, listener)) logins.push_back(Login::Jwt);
+    if (asks(AuthMethod::Hook, listener)) logins.push_back(Login::Hook);
+    std::erase_if(logins, [&](Login each) { return refusal(name, each) != nullptr; });
+    return logins;
 }
 
 std::unique_ptr<const Proof> AuthChain::proof_of(const PasswordUser& known,
@@ -440,6 +515,11 @@ std::optional<AuthDecision> AuthChain::ask_tokens(const Credentials& shown) cons
     if (!shows_token(shown)) return std::nullopt;
     const char* why = "";
     auto proof = tokens_.verify(*shown.password, shown.client_id, shown.now, why);
+    if (proof != nullptr && proof->unused_acl_claim && !ignore_acl_claim_) {
+        return refused(AuthMethod::Jwt,
+                       "the JWT has an acl claim that would be ignored; set auth.jwt.access_claim: "
+                       "acl to enforce it, or auth.jwt.ignore_acl_claim: true");
+    }
     if (proof != nullptr) return accepted(std::move(proof));
     AuthDecision decision = refused(AuthMethod::Jwt, why);
     if (std::string_view(why) == TokenVerifier::kUnknownSigner)
@@ -484,7 +564,8 @@ bool AuthChain::holds(const Proof& proof, uint16_t listener) const {
             return same.value_or(false);
         }
         case AuthMethod::Jwt:
-            return asks(proof.method, listener) && tokens_.holds(proof.entry);
+            return asks(proof.method, listener) && tokens_.holds(proof.entry) &&
+                   (ignore_acl_claim_ || !proof.unused_acl_claim);
         case AuthMethod::Hook:
             return asks(proof.method, listener);
     }

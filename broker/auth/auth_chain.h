@@ -46,6 +46,10 @@ struct AuthOptions {
     std::vector<ListenerAuthOptions> listeners{};    // by listener; may be shorter than `chains`
     std::string password_dir{};                      // adds its users to those of `password_file`
     std::vector<std::string> stored_groups_allow{};  // see login_name()
+    std::vector<std::string> password_users_may_use{};  // likewise
+    // The methods of this node that take a name from elsewhere than a list of passwords.
+    std::vector<Login> other_logins{};
+    bool ignore_acl_claim = false;
 };
 
 // A file of AuthOptions that cannot be used.
@@ -128,6 +132,8 @@ struct Identity {
     std::optional<Login> login{};
 };
 
+// The tenants that these groups name.
+[[nodiscard]] std::vector<std::string> tenants_among(std::span<const std::string> groups);
 [[nodiscard]] Login login_of(const Proof& proof);
 // As options, groups and commands write it.
 [[nodiscard]] std::string_view login_name(Login login);
@@ -166,9 +172,20 @@ class AuthChain {
     [[nodiscard]] std::optional<PasswordUser> user(AuthMethod list, std::string_view name,
                                                    std::string_view listener_url = {},
                                                    uint64_t mark = 0) const;
-    // Whether a method of some listener could let in a client as this user. Certificates, tokens
-    // and the auth hook could for any name.
-    [[nodiscard]] bool could_accept(std::string_view name) const;
+    // Why a name that a method has proved is refused all the same, for the log; null: it is not.
+    // The user may have been removed, or have a password and no leave to use this method.
+    [[nodiscard]] const char* refusal(std::string_view name, Login login) const;
+    [[nodiscard]] bool was_removed(std::string_view name) const;
+    [[nodiscard]] bool in_password_file(std::string_view name) const;
+    // Whether the cluster or a password file has a user of this name.
+    [[nodiscard]] bool knows(std::string_view name) const;
+    // The names of the password files that another method could use more freely without their
+    // lines, so that they need a tombstone in time. The views live as long as the chain.
+    [[nodiscard]] std::vector<std::string_view> guarded_lines() const;
+    [[nodiscard]] bool may_guard_lines() const;
+    // The methods of this listener's chain that could let in a client as this user.
+    [[nodiscard]] std::vector<Login> possible_logins(std::string_view name,
+                                                     uint16_t listener) const;
     // `entry`: of a token's Proof, also one of an earlier process.
     [[nodiscard]] bool has_token_key(uint64_t entry) const { return tokens_.holds(entry); }
     // Whether what an earlier chain let in at this listener still would be: by the same name of a
@@ -207,6 +224,7 @@ class AuthChain {
     [[nodiscard]] std::vector<std::string> stored_groups(std::string_view name,
                                                          std::string_view listener_url) const;
     [[nodiscard]] bool groups_allow(Login login, std::span<const std::string> stored) const;
+    [[nodiscard]] bool open_to_password_users(Login login) const;
     [[nodiscard]] Login likeliest_login(std::string_view name, std::string_view listener_url) const;
     // Null: it is another method, or has no users.
     [[nodiscard]] const UserDirectory* users_of(AuthMethod method, uint16_t listener) const;
@@ -239,6 +257,9 @@ class AuthChain {
     std::string scram_key_;                               // of what nobody can answer
     std::shared_ptr<VerifiedPasswords> verified_;         // null: none are kept
     std::vector<std::string> stored_groups_allow_;
+    std::vector<std::string> password_users_may_use_;
+    std::vector<Login> other_logins_;
+    bool ignore_acl_claim_ = false;
 };
 
 }  // namespace quorate::broker

@@ -27,6 +27,13 @@ struct PasswordUser {
     uint64_t stored_hash = 0;  // see Proof
 };
 
+// What the cluster remembers of a name that has no user.
+enum class Tombstone : uint8_t {
+    None,
+    OfUser,
+    OfLine,  // it counts only while no password file has the name
+};
+
 // Users with passwords: of a file, or of the cluster.
 class UserDirectory {
   public:
@@ -38,6 +45,9 @@ class UserDirectory {
         std::string_view name) const = 0;
     [[nodiscard]] virtual bool has_without_password(std::string_view /*name*/) const {
         return false;
+    }
+    [[nodiscard]] virtual Tombstone tombstone(std::string_view /*name*/) const {
+        return Tombstone::None;
     }
     // Whether the user of the proof is as it was. Nothing: there is no such user.
     [[nodiscard]] virtual std::optional<bool> holds(const Proof& proof) const = 0;
@@ -71,6 +81,7 @@ class PasswordFile final : public UserDirectory {
                                                              const PasswordFile* base,
                                                              uint64_t seed);
 
+    [[nodiscard]] const std::vector<PasswordUser>& all() const { return users_; }
     // Null: unknown.
     [[nodiscard]] const PasswordUser* find(std::string_view name) const;
     [[nodiscard]] std::optional<PasswordUser> lookup(std::string_view name) const override;

@@ -273,6 +273,8 @@ struct JwtConfig {
     std::string bearer_file;
     bool split_groups = false;
     std::vector<std::string> required_claims;  // each is CLAIM=VALUE
+    bool ignore_acl_claim = false;
+    bool allow_public_issuer = false;
 };
 
 struct AdminConfig {
@@ -400,6 +402,7 @@ struct HookConfig {
     Milliseconds timeout{2'000};
     Milliseconds remember{60'000};
     std::string tenant_member;
+    std::vector<std::string> ignored_members;
     // Over HTTP, in place of `target`:
     std::string url;
     HookFormatOption format = HookFormatOption::Quorate;
@@ -445,7 +448,8 @@ struct AuthConfig {
     bool ignore_denied_will = false;
     Milliseconds suspend_for{3'600'000};
     bool replace_anonymous_sessions = false;
-    std::vector<std::string> stored_groups_allow;  // names of login methods
+    std::vector<std::string> stored_groups_allow;     // names of login methods
+    std::vector<std::string> password_users_may_use;  // likewise
 
     // All whose options are set.
     [[nodiscard]] std::vector<AuthMethodOption> configured() const;

@@ -206,6 +206,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Claim that names the administrator in the audit log."),
     OPTION(admin.jwt.groups_claim, 0, 0, Restart,
            "Claim with the administrator's groups, in the forms of `auth.jwt.groups_claim`."),
+    OPTION(admin.jwt.allow_public_issuer, 0, 0, Restart,
+           "Accept an issuer that gives anybody a token, such as GitLab.com, although "
+           "`admin.jwt.groups_claim` is not known to be unique to an account."),
     OptionRow{"admin.jwt.roles", [](Config& c) -> OptionRef { return &c.admin.jwt_roles; }, 0, 256,
               Change::Restart,
               "The role that the members of a group get, such as `[admin=platform-team, "
@@ -490,6 +493,12 @@ constexpr auto kRows = std::to_array<OptionRow>({
               "the same name also count for `allow` rules. They always count for `deny` rules and "
               "quotas.",
               ListOf::Logins},
+    OptionRow{"auth.password_users_may_use",
+              [](Config& c) -> OptionRef { return &c.auth.password_users_may_use; }, 0, 8,
+              Change::Live,
+              "Further login methods, such as `[certificate]`, by which every user who has a "
+              "password may log in. Otherwise such a user needs the group `$login:METHOD`.",
+              ListOf::Logins},
     OPTION(auth.rehash_passwords, 0, 0, Restart,
            "Replace a fast hash of a cluster user, such as one of mosquitto, with argon2id at the "
            "next login. Each login then takes about 20 ms of CPU time. Generated secrets keep "
@@ -546,6 +555,13 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Claim with the rights of a client, such as EMQX's `acl` (docs/access-control.md). Its "
            "rules follow the ACL rules; without those, it alone decides. A token without the claim "
            "grants nothing. Empty: not checked."),
+    OPTION(auth.jwt.ignore_acl_claim, 0, 0, Live,
+           "Accept a token whose `acl` claim `auth.jwt.access_claim` does not read. That claim "
+           "then limits nothing."),
+    OPTION(auth.jwt.allow_public_issuer, 0, 0, Live,
+           "Accept an issuer that gives anybody a token, such as Google, although neither "
+           "`auth.jwt.required_claims` nor an ACL file limits it. Set it if the cluster's ACL "
+           "does, or if every account of the issuer may use every topic."),
     OPTION(auth.hook.target, 0, 0, Restart,
            "Address of your own gRPC authentication service, `host:port` or `unix:PATH` "
            "(docs/auth-hook.md). It decides on credentials that no other method recognizes. "
@@ -565,6 +581,13 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Member of the auth hook's answer with the name of the client's tenant, such as "
            "`tenant` or `client_attrs.tns` (docs/tenants.md). An answer without it refuses the "
            "login. Empty: only a gRPC answer can name a tenant, and need not."),
+    OptionRow{
+        "auth.hook.ignored_members",
+        [](Config& c) -> OptionRef { return &c.auth.hook.ignored_members; }, 0, 64, Change::Restart,
+        "Members of the auth hook's answer that limit nothing, such as `[request_id]`. Any "
+        "other unknown member refuses the login, and so does a null `access` or empty `rules` "
+        "that is not listed (docs/auth-hook.md).",
+        ListOf::Names},
     OPTION(auth.hook.url, 0, 0, Restart,
            "URL of an HTTP endpoint that decides on logins, in place of `auth.hook.target` "
            "(docs/auth-hook.md). Redirects are not followed, and no proxy is used."),

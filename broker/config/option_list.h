@@ -37,7 +37,16 @@ enum class Change : uint8_t {
 };
 
 // What the items of a list of texts are.
-enum class ListOf : uint8_t { Addresses, TopicFilters, Hosts, Networks, Claims, Roles, Logins };
+enum class ListOf : uint8_t {
+    Addresses,
+    TopicFilters,
+    Hosts,
+    Networks,
+    Claims,
+    Roles,
+    Logins,
+    Names
+};
 
 struct OptionRow {
     std::string_view path;

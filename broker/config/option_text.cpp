@@ -286,6 +286,7 @@ std::string type_text(const OptionRow& row, const OptionRef& ref) {
                 if (row.items == ListOf::Claims) return std::string("list of claim=value");
                 if (row.items == ListOf::Roles) return std::string("list of role=group");
                 if (row.items == ListOf::Logins) return std::string("list of login methods");
+                if (row.items == ListOf::Names) return std::string("list of names");
                 if (row.items == ListOf::Networks) return std::string("list of addresses");
                 return std::string(row.items == ListOf::TopicFilters ? "list of topic filters"
                                                                      : "list of host:port");

@@ -66,6 +66,10 @@ ListSyntax list_syntax(ListOf kind) {
                                                              role == "operate" || role == "admin");
                 }};
     }
+    if (kind == ListOf::Names) {
+        return {"names, such as [request_id]", "a name",
+                [](const std::string& text) { return !text.empty(); }};
+    }
     if (kind == ListOf::Logins) {
         return {"login methods, such as [certificate]",
                 "certificate, psk, jwt, password_file or hook", [](const std::string& text) {

@@ -64,7 +64,7 @@ std::optional<Refusal> send_batch(AdminClient& client, std::span<ImportedUser> b
         user.change = answer->change();
         user.groups_before = answer->groups_before();
         user.new_password = answer->new_password();
-        if (user.change == "created") ++created;
+        if (user.change == "created" && !answer->replaces_tombstone()) ++created;
         ++answer;
     }
     return std::nullopt;

@@ -159,6 +159,12 @@ bool has_current_tenant(const FrontEndOptions& options, const Client& client, ui
     return client.tenant() != nullptr && *client.tenant() == *tenant->mount;
 }
 
+// Every login passes here, whatever its method. Null: the name may be used.
+const char* refusal_of_name(const FrontEndOptions& options, const Proof* proof) {
+    if (proof == nullptr || options.auth == nullptr) return nullptr;
+    return options.auth->refusal(proof->username, login_of(*proof));
+}
+
 constexpr const char* kEmptyClientId = "the client ID is empty; see auth.allow_empty_client_id";
 
 bool needs_client_id(const FrontEndOptions& options, uint16_t listener) {
@@ -359,6 +365,7 @@ std::optional<AuthOutcome> Authenticator::place(Client& client, const Attempt& a
                                                 const Proof* proof) {
     const FrontEndOptions& options = loop_.options;
     auto [tenant, refusal] = choose_tenant(options, proof, attempt.listener);
+    if (const char* const of_name = refusal_of_name(options, proof)) refusal = of_name;
     auto reason = mqtt::ReasonCode::NotAuthorized;
     const bool again = client.channel().state() == Channel::State::Connected;
     const bool same = tenant != nullptr && client.tenant() != nullptr
@@ -437,12 +444,6 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
     }
     loop_.metrics.add<Metric::Auth>(proof == nullptr ? AuthResult::Anonymous
                                                      : accepted_by(proof->method));
-    if (proof != nullptr && proof->unused_acl_claim &&
-        !loop_.status.unused_acl_claim_seen.exchange(true)) {
-        loop_.log.warn({"jwt_acl_claim_unused",
-                        "a token has an acl claim that is ignored; set auth.jwt.access_claim: acl"},
-                       {{"user", proof->username}, {"client", attempt.client_id}});
-    }
     if (attempt.guess) loop_.status.auth_failures.succeeded(attempt.keys);
     outcome.data = attempt.data;
     client.auth.proof = std::move(proof);
@@ -755,9 +756,10 @@ void Authenticator::end_withdrawn() {
         const std::string_view user = proof != nullptr ? proof->username : std::string_view();
         const uint16_t listener = transport.listener();
         const bool waits = client->channel().state() < Channel::State::Attaching;  // is judged yet
-        const bool holds =
-            !was_withdrawn(transport) && (proof != nullptr ? chain.holds(*proof, listener)
-                                                           : waits || allows_anonymous(listener));
+        const bool holds = !was_withdrawn(transport) &&
+                           refusal_of_name(loop_.options, proof) == nullptr &&
+                           (proof != nullptr ? chain.holds(*proof, listener)
+                                             : waits || allows_anonymous(listener));
         const bool banned = bans.holds(user, client->channel().client_id(), transport.peer(), now);
         const bool same_groups = proof == nullptr || has_current_groups(loop_, *proof, listener);
         // A login that is under way finds its tenant when it ends.

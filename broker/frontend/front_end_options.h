@@ -55,7 +55,6 @@ struct NodeStatus {
     std::atomic<uint64_t> unauthenticated_bytes{0};  // their input that is not yet consumed
     std::atomic<uint32_t> history_readers{0};        // subscriptions to histories, on all loops
     std::atomic<uint32_t> foreign_topics_seen{0};    // a bit for each of mqtt::kForeignTopics
-    std::atomic<bool> unused_acl_claim_seen{false};
     AuthFailures auth_failures{system_seed()};
     ClientHistory client_history{system_seed()};
     DeniedClients denied_clients;
@@ -74,6 +73,8 @@ struct NodeStatus {
     std::function<void()> want_sys_values;
     // If it is null, no session's owner counts as gone. It is set before the loops run.
     AskAboutOwner ask_about_owner;
+    // For the publish API. If it is null, no ID is checked. It is set before the loops run.
+    AskAboutClientId ask_about_client_id;
     // disk_full() is true while this node's disk refuses growth, and disk_stopped() while it
     // refuses every write. Thread: any. These and the next two fields are set before the loops run.
     std::function<bool()> disk_full = [] { return false; };

@@ -111,6 +111,16 @@ Principal will_principal(const AccessDesk& access, const Client& client,
     return who;
 }
 
+// Nothing but its stored user has named the client's tenant.
+bool has_tenant_of_user(const LoopContext& loop, const Client& client) {
+    const Proof* const proof = client.auth.proof.get();
+    if (client.tenant() == nullptr || proof == nullptr || !proof->tenant.empty() ||
+        client.transport() == nullptr)
+        return false;
+    const uint16_t listener = client.transport()->listener();
+    return listener >= loop.options.tenant_at.size() || loop.options.tenant_at[listener].empty();
+}
+
 // mosquitto accepts a client whose will it would not publish, so ACLs that were written for it
 // often do not allow the will. A bridge leaves one by default.
 bool connects_without_will(LoopContext& loop, const AccessRules* acl, Client& client,
@@ -189,6 +199,7 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     // No connection watches over the will of a sleeper, or over one that is held.
     origin.delayed = will.delay_seconds > 0 || client.policy().may_sleep ||
                      loop_.status.planned_will_delay_s.load(std::memory_order_relaxed) != 0;
+    origin.tenant_of_user = has_tenant_of_user(loop_, client);
     origin.tls = client.transport()->tls();
     origin.tls_mark = client.transport()->tls_mark();
     const std::string author =
@@ -203,7 +214,10 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
 
 std::string SessionDesk::author_of_delayed(const Client& client, const mqtt::MessageView& message) {
     if (client.policy().trusted) return std::string(mqtt::kTrustedAuthor);
-    const WillOrigin origin{.proof = client.auth.proof.get(), .delayed = true, .of_message = true};
+    const WillOrigin origin{.proof = client.auth.proof.get(),
+                            .delayed = true,
+                            .of_message = true,
+                            .tenant_of_user = has_tenant_of_user(loop_, client)};
     return will_author(will_principal(front_end_.access(), client, message), origin, message,
                        message.topic);
 }
@@ -278,11 +292,12 @@ void SessionDesk::check_owner(uint64_t token, Client& client,
     std::get<Attaching>(operations_.at(token).kind).replaces = session;
     if (session.owner.empty() && loop_.options.replaces_anonymous)
         return on_owner_checked(token, OwnerState::Gone);
+    const std::string tenant(client.tenant() != nullptr ? client.tenant()->tenant() : "");
     if (client.session.detach_when_attached || !loop_.status.ask_about_owner ||
-        can_log_in(loop_.options, session.owner)) {
+        can_log_in(loop_.options, session.owner, tenant)) {
         return on_owner_checked(token, OwnerState::Present);
     }
-    loop_.status.ask_about_owner(session.owner, [this, token](OwnerState state) {
+    loop_.status.ask_about_owner(session.owner, tenant, [this, token](OwnerState state) {
         loop_.post([this, token, state] { on_owner_checked(token, state); });
     });
 }

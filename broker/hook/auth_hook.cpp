@@ -186,8 +186,7 @@ AuthHook::~AuthHook() {
 }
 
 Result<std::unique_ptr<AuthHook>> AuthHook::open(const HookOptions& options, const Log& log) {
-    auto service =
-        options.target.empty() ? open_http_hook(options, log) : open_grpc_hook(options, log);
+    auto service = options.target.empty() ? open_http_hook(options) : open_grpc_hook(options, log);
     if (!service.ok()) return service.error();
     return std::make_unique<AuthHook>(Passkey{},
                                       std::make_unique<Impl>(options, std::move(*service), log));

@@ -20,6 +20,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "broker/hook/hook_question.h"
 #include "broker/hook/service_channel.h"
@@ -48,6 +49,7 @@ struct HookEndpoint {
     std::string acl_body{};
     bool deny_special_chars = true;
     std::string tenant_member{};  // also counts for gRPC, whose answer then needs a tenant
+    std::vector<std::string> ignored_members{};  // also counts for gRPC, by the fields' numbers
 };
 
 struct HookOptions : ServiceAddress {

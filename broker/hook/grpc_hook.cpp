@@ -1,4 +1,5 @@
 // The auth hook as quorate.v1.AuthHook. Spec: proto/quorate/v1/hook.proto.
+#include <algorithm>
 #include <condition_variable>
 #include <map>
 #include <mutex>
@@ -11,6 +12,7 @@
 #include <openssl/crypto.h>
 
 #include "broker/access/client_rules.h"
+#include "broker/hook/hook_replies.h"
 #include "broker/hook/hook_service.h"
 #include "proto/base/environment.h"
 #include "proto/mqtt/topic.h"
@@ -67,17 +69,44 @@ nlohmann::json rights_of(const v1::HookAnswer& answer) {
     return out;
 }
 
+// A service that was built from another hook.proto may send a limit that is not known here.
+Status check_fields(const google::protobuf::Message& message, const std::string& path,
+                    const HookEndpoint& endpoint) {
+    const auto& unknown = message.GetReflection()->GetUnknownFields(message);
+    for (int i = 0; i < unknown.field_count(); ++i) {
+        const std::string name = path + std::to_string(unknown.field(i).number());
+        if (std::ranges::count(endpoint.ignored_members, name) == 0)
+            return unused_member_error(name, false);
+    }
+    return {};
+}
+
+Status check_answer(const v1::HookAnswer& answer, const HookEndpoint& endpoint) {
+    if (answer.has_access() && !answer.rules().empty() &&
+        std::ranges::count(endpoint.ignored_members, "access") == 0)
+        return Error{ErrorCode::Unavailable,
+                     "expected either \"access\" or \"rules\" in the response"};
+    for (const v1::HookRule& rule : answer.rules()) {
+        if (Status known = check_fields(rule, "rules.", endpoint); !known.ok()) return known;
+    }
+    if (Status known = check_fields(answer.access(), "access.", endpoint); !known.ok())
+        return known;
+    return check_fields(answer, "", endpoint);
+}
+
 // Null: it is refused.
 Result<std::unique_ptr<Proof>> proof_of(const v1::HookQuestion& question,
-                                        const v1::HookAnswer& answer, bool needs_tenant) {
+                                        const v1::HookAnswer& answer,
+                                        const HookEndpoint& endpoint) {
     const std::string& name = answer.username().empty() ? question.username() : answer.username();
     if (!answer.allowed() || name.empty()) return std::unique_ptr<Proof>();
+    if (const Status meant = check_answer(answer, endpoint); !meant.ok()) return meant.error();
     auto proof = std::make_unique<Proof>();
     proof->username = name;
     proof->groups.assign(answer.groups().begin(), answer.groups().end());
     proof->method = AuthMethod::Hook;
     proof->tenant = answer.tenant();
-    proof->lacks_tenant = needs_tenant && answer.tenant().empty();
+    proof->lacks_tenant = !endpoint.tenant_member.empty() && answer.tenant().empty();
     const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now());
     if (answer.valid_s() != 0) proof->ends_at = now + std::chrono::seconds(answer.valid_s());
     if (!answer.has_access() && answer.rules().empty()) return proof;
@@ -90,9 +119,7 @@ Result<std::unique_ptr<Proof>> proof_of(const v1::HookQuestion& question,
 class GrpcHook final : public HookService {
   public:
     GrpcHook(const HookOptions& options, std::unique_ptr<ServiceChannel> channel)
-        : timeout_(options.timeout),
-          needs_tenant_(!options.http.tenant_member.empty()),
-          channel_(std::move(channel)) {}
+        : timeout_(options.timeout), endpoint_(options.http), channel_(std::move(channel)) {}
 
     [[nodiscard]] std::optional<SecretText> question(const HookClient& client) const override {
         v1::HookQuestion asked;
@@ -152,7 +179,7 @@ class GrpcHook final : public HookService {
         }
         channel_->note(status);
         if (status.ok()) {
-            call->then(proof_of(call->question, call->answer, needs_tenant_));
+            call->then(proof_of(call->question, call->answer, endpoint_));
         } else {
             call->then(Error{ErrorCode::Unavailable, status.error_message()});
         }
@@ -162,7 +189,7 @@ class GrpcHook final : public HookService {
     }
 
     const std::chrono::milliseconds timeout_;
-    const bool needs_tenant_;
+    const HookEndpoint endpoint_;
     const std::unique_ptr<ServiceChannel> channel_;
     std::mutex mutex_;  // guards the rest
     std::condition_variable over_;

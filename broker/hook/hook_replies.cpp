@@ -13,6 +13,7 @@
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 namespace {
@@ -86,33 +87,55 @@ Result<MaybeProof> with_rights(MaybeProof proof, const json& answer, const char*
     return proof;
 }
 
-void report_unknown(const json& object, const std::string& path,
-                    std::initializer_list<std::string_view> known, const LoginContext& context) {
+void find_unknown(const json& object, const std::string& path,
+                  std::initializer_list<std::string_view> known, std::vector<std::string>& found) {
     if (!object.is_object()) return;
     for (auto each = object.begin(); each != object.end(); ++each) {
-        if (std::ranges::count(known, each.key()) == 0) context.on_unused(path + each.key());
+        if (std::ranges::count(known, each.key()) == 0) found.push_back(path + each.key());
     }
 }
 
-void report_unused(const json& answer, const LoginContext& context) {
-    if (!context.on_unused) return;
-    report_unknown(answer, "",
-                   {"allowed", "username", "groups", "valid_s", "validS", "access", "rules"},
-                   context);
-    // As in protobuf, an empty list is no list, which its author may not expect.
-    if (!answer.contains("access") && answer.contains("rules") && answer["rules"].empty())
-        context.on_unused("rules");
+std::vector<std::string> unknown_members(const json& answer) {
+    std::vector<std::string> found;
+    find_unknown(answer, "",
+                 {"allowed", "username", "groups", "valid_s", "validS", "access", "rules"}, found);
     for (const std::string member : {"access", "rules"}) {
         const auto rights = answer.find(member);
         if (rights == answer.end()) continue;
-        report_unknown(*rights, member + ".", {"publish", "subscribe"}, context);
+        find_unknown(*rights, member + ".", {"publish", "subscribe"}, found);
         if (!rights->is_array()) continue;
         for (const json& rule : *rights) {
             const char* const topic = rule.contains("topic") ? "topic" : "topics";
-            report_unknown(rule, member + ".", {"permission", "action", topic, "qos", "retain"},
-                           context);
+            find_unknown(rule, member + ".", {"permission", "action", topic, "qos", "retain"},
+                         found);
         }
     }
+    return found;
+}
+
+// Of an answer that lets its client in. `nulls` are the members that were null.
+Status check_members(const HookEndpoint& endpoint, const json& answer,
+                     std::vector<std::string> nulls) {
+    const std::string& tenant = endpoint.tenant_member;
+    const auto is_meant = [&](const std::string& name) {
+        return std::ranges::count(endpoint.ignored_members, name) > 0 ||
+               (!tenant.empty() && name == tenant.substr(0, tenant.find('.')));
+    };
+    for (const std::string& name : unknown_members(answer)) {
+        if (!is_meant(name)) return unused_member_error(name, false);
+    }
+    const bool has_rules = answer.contains("rules") && answer["rules"] != json::array();
+    if (answer.contains("access") || has_rules) return {};
+    // Many languages write a list without entries as null, and protobuf takes an empty list for
+    // none. Its author may mean no rights.
+    if (answer.contains("rules")) nulls.emplace_back("rules");
+    for (const std::string& name : nulls) {
+        const bool harmless =
+            name == "username" || name == "groups" || name == "valid_s" || name == "validS";
+        if (!harmless && !is_meant(name))
+            return unused_member_error(name, name == "access" || name == "rules");
+    }
+    return {};
 }
 
 // As in hook.proto, where an empty condition holds for everything.
@@ -128,7 +151,6 @@ Result<MaybeProof> with_rules(MaybeProof proof, json answer) {
 }
 
 Result<MaybeProof> read_own_answer(const json& answer, const LoginContext& context) {
-    report_unused(answer, context);
     const json allowed = answer.value("allowed", json());
     // protobuf's JSON leaves out what is false, so a no may be empty.
     if (answer.empty() || allowed == false) return MaybeProof();
@@ -223,6 +245,21 @@ Result<MaybeProof> read_emqx_answer(const HookEndpoint& endpoint, const HookRepl
 
 }  // namespace
 
+Error unused_member_error(std::string_view member, bool is_empty) {
+    constexpr std::size_t kMemberBytesMax = 64;
+    std::string_view shown = member.substr(0, kMemberBytesMax);
+    while (!mqtt::valid_utf8(shown))
+        shown.remove_suffix(1);
+    return invalid_reply(fmt::format(
+        fmt::runtime(
+            is_empty
+                ? "\"{0}\" is empty in the response, and would limit nothing; send \"access\": [] "
+                  "to grant nothing, or add {0} to auth.hook.ignored_members"
+                : "the response has the unknown member \"{0}\", which may be meant as a limit; "
+                  "correct it, or add it to auth.hook.ignored_members"),
+        shown));
+}
+
 Result<bool> read_go_auth_reply(HookResponse mode, const HookReply& reply) {
     Result<bool> status = read_status(reply.status);
     if (!status.ok() || !*status || mode == HookResponse::Status) return status;
@@ -255,22 +292,11 @@ Result<std::unique_ptr<Proof>> read_login_reply(const HookEndpoint& endpoint,
     std::vector<std::string> nulls;
     const Result<json> object = reply_object(reply, &nulls);
     if (!object.ok()) return object.error();
-    // Many languages write a list without entries as null, and its author may mean no rights.
-    const bool unlimited = object->value("allowed", json()) == true &&
-                           !object->contains("access") && !object->contains("rules");
-    for (const std::string& name : nulls) {
-        const bool harmless =
-            name == "username" || name == "groups" || name == "valid_s" || name == "validS";
-        if (unlimited && !harmless && context.on_unused) context.on_unused(name);
-    }
-    const std::string& member = endpoint.tenant_member;
-    LoginContext own = context;
-    own.on_unused = [&](const std::string& name) {
-        if (context.on_unused && name != member.substr(0, member.find('.')))
-            context.on_unused(name);
-    };
-    Result<MaybeProof> proof = read_own_answer(*object, own);
-    if (proof.ok() && *proof != nullptr) read_tenant(*object, member, **proof);
+    Result<MaybeProof> proof = read_own_answer(*object, context);
+    if (!proof.ok() || *proof == nullptr) return proof;
+    if (const Status meant = check_members(endpoint, *object, std::move(nulls)); !meant.ok())
+        return meant.error();
+    read_tenant(*object, endpoint.tenant_member, **proof);
     return proof;
 }
 

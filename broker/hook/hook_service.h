@@ -38,7 +38,6 @@ class HookService {
 
 [[nodiscard]] Result<std::unique_ptr<HookService>> open_grpc_hook(const HookOptions& options,
                                                                   const Log& log);
-[[nodiscard]] Result<std::unique_ptr<HookService>> open_http_hook(const HookOptions& options,
-                                                                  const Log& log);
+[[nodiscard]] Result<std::unique_ptr<HookService>> open_http_hook(const HookOptions& options);
 
 }  // namespace quorate::broker

@@ -1,7 +1,6 @@
 // The auth hook as an HTTP endpoint. Logins and ACL checks have connections of their own, so that
 // neither can keep the other waiting.
 #include <mutex>
-#include <set>
 #include <utility>
 
 #include <openssl/crypto.h>
@@ -11,7 +10,6 @@
 #include "broker/hook/hook_service.h"
 #include "broker/hook/http_caller.h"
 #include "proto/base/environment.h"
-#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 namespace {
@@ -22,8 +20,8 @@ HttpCallerOptions caller_options(const HookOptions& options) {
 
 class HttpHook final : public HookService {
   public:
-    HttpHook(const HookOptions& options, const Log& log)
-        : endpoint_(options.http), log_(log), logins_(caller_options(options)) {
+    explicit HttpHook(const HookOptions& options)
+        : endpoint_(options.http), logins_(caller_options(options)) {
         if (!endpoint_.acl_url.empty() || !endpoint_.superuser_url.empty())
             checks_ = std::make_unique<HttpCaller>(caller_options(options));
     }
@@ -57,8 +55,7 @@ class HttpHook final : public HookService {
             const SystemClock clock;
             done(read_login_reply(endpoint_, *reply,
                                   {username, duration_cast<std::chrono::milliseconds>(clock.now()),
-                                   duration_cast<std::chrono::seconds>(clock.wall()),
-                                   [this](const std::string& name) { warn_of_unused(name); }}));
+                                   duration_cast<std::chrono::seconds>(clock.wall())}));
         };
         return request && logins_.call(std::move(*request), read);
     }
@@ -109,20 +106,6 @@ class HttpHook final : public HookService {
     [[nodiscard]] std::vector<std::string> headers() const {
         const std::lock_guard lock(mutex_);
         return headers_;
-    }
-
-    // Once for each name. An endpoint that makes names up can fill neither the log nor the memory.
-    void warn_of_unused(const std::string& member) {
-        constexpr std::size_t kNamesMax = 64;
-        constexpr std::size_t kMemberBytesMax = 64;
-        std::string name = member.substr(0, kMemberBytesMax);
-        while (!mqtt::valid_utf8(name))
-            name.pop_back();
-        const std::lock_guard lock(mutex_);
-        if (unused_.size() == kNamesMax || !unused_.insert(name).second) return;
-        log_.warn({"auth_hook_member_unused",
-                   "auth hook response has a member that is unknown or empty; it limits no rights"},
-                  {{"member", name}, {"last_warning", unused_.size() == kNamesMax}});
     }
 
     // A yes to either request allows. Only a no to both denies.
@@ -181,9 +164,7 @@ class HttpHook final : public HookService {
     }
 
     const HookEndpoint endpoint_;
-    const Log log_;
     mutable std::mutex mutex_;
-    std::set<std::string> unused_;      // guarded by mutex_
     std::vector<std::string> headers_;  // guarded by mutex_
     std::optional<Check> witness_;      // guarded by mutex_
     Doubt doubt_ = Doubt::None;         // guarded by mutex_
@@ -193,11 +174,11 @@ class HttpHook final : public HookService {
 
 }  // namespace
 
-Result<std::unique_ptr<HookService>> open_http_hook(const HookOptions& options, const Log& log) {
+Result<std::unique_ptr<HookService>> open_http_hook(const HookOptions& options) {
     for (const Status& checked : {check_hook_url(options.http), check_hook_body(options.http)}) {
         if (!checked.ok()) return checked.error();
     }
-    std::unique_ptr<HookService> hook = std::make_unique<HttpHook>(options, log);
+    std::unique_ptr<HookService> hook = std::make_unique<HttpHook>(options);
     if (const Status set = hook->set_headers(options.http.headers); !set.ok()) return set.error();
     return hook;
 }

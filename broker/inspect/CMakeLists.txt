@@ -1,6 +1,6 @@
 target_sources(broker_server PRIVATE
     browse_reply.cpp certificates.cpp client_finder.cpp client_history_reader.cpp client_mover.cpp
-    client_reader.cpp
+    client_id_lookup.cpp client_reader.cpp
     connector_browser.cpp connector_reader.cpp connector_tester.cpp dead_letter_reader.cpp
     delivery_reader.cpp flow_fields.cpp history_answers.cpp inspector.cpp inspector_upkeep.cpp
     loop_visit.cpp message_fields.cpp node_monitor.cpp node_report.cpp offline_queues.cpp

@@ -91,8 +91,11 @@ Result<std::string> tail_part(TraceHub& hub, const v1::TopicTailQuestion& questi
 Result<std::string> possible_logins(FrontEnd& loop, const v1::LoginsQuestion& question) {
     auto part = on_loop(loop, Inspector::kWithin, [&loop, question] {
         v1::LoginsPart out;
-        for (const std::string& user : question.users())
-            out.add_possible(can_log_in(loop.context().options, user));
+        for (int i = 0; i < question.users_size(); ++i) {
+            std::optional<std::string_view> tenant;
+            if (i < question.tenants_size()) tenant = question.tenants(i);
+            out.add_possible(can_log_in(loop.context().options, question.users(i), tenant));
+        }
         return out.SerializeAsString();
     });
     if (!part) return loop_is_busy();
@@ -237,8 +240,10 @@ Result<std::string> Inspector::clients(const v1::ClientPageQuestion& question) {
 Result<std::string> Inspector::sessions(const v1::SessionQuestion& question) const {
     const std::vector<std::string> ids(question.client_ids().begin(), question.client_ids().end());
     v1::ClientPage page;
-    for (const auto& look : parts_.cluster.look().sessions(ids, question.subscriptions()))
+    std::vector<std::string> unled;
+    for (const auto& look : parts_.cluster.look().sessions(ids, question.subscriptions(), &unled))
         fill(look, *page.add_clients());
+    page.mutable_unled()->Assign(unled.begin(), unled.end());
     return page.SerializeAsString();
 }
 

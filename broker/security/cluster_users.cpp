@@ -6,8 +6,9 @@
 namespace quorate::broker {
 
 ClusterUsers::ClusterUsers(std::shared_ptr<const cluster::MetaUsers> table, uint64_t seed,
-                           const ClusterUsers* earlier)
-    : table_(std::move(table)), seed_(seed) {
+                           const ClusterUsers* earlier, bool only_tombstones)
+    : table_(std::move(table)), seed_(seed), only_tombstones_(only_tombstones) {
+    if (only_tombstones_) return;
     const auto counter = [this](int step) {
         return [this, step](const cluster::UserTable::Entry& entry) {
             if (cluster::is_user(entry.first) && !has_password(entry.second))
@@ -36,7 +37,14 @@ ClusterUsers::ClusterUsers(std::shared_ptr<const cluster::MetaUsers> table, uint
 }
 
 const std::string* ClusterUsers::entry_of(std::string_view name) const {
-    return cluster::is_user(name) ? table_->find(name) : nullptr;
+    return cluster::is_user(name) && !only_tombstones_ ? table_->find(name) : nullptr;
+}
+
+Tombstone ClusterUsers::tombstone(std::string_view name) const {
+    if (table_->removed_count() == 0) return Tombstone::None;
+    const std::string* const text = table_->find(cluster::removed_key(name));
+    if (text == nullptr) return Tombstone::None;
+    return *text == cluster::kRemovedFromFile ? Tombstone::OfLine : Tombstone::OfUser;
 }
 
 std::optional<std::vector<std::string>> ClusterUsers::groups_of(std::string_view name) const {
@@ -65,7 +73,7 @@ std::optional<PasswordUser> ClusterUsers::lookup(std::string_view name) const {
 
 // Asked for every client after each change, so it seldom parses.
 std::optional<bool> ClusterUsers::holds(const Proof& proof) const {
-    const std::string* const text = table_->find(proof.username);
+    const std::string* const text = entry_of(proof.username);
     if (text == nullptr) return std::nullopt;
     if (hash64(*text, seed_) == proof.stored_hash) return true;
     const auto user = lookup(proof.username);

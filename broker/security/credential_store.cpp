@@ -45,6 +45,7 @@ Status CredentialStore::open(const CredentialState* carried) {
 bool CredentialStore::refresh(const cluster::BrokerRecords& records) {
     if (records.rules != nullptr) taken_users_ = records.users;
     const bool users = use_cluster_users();
+    lines_.follow(auth_.files.chain);
     const bool bans = use_cluster_bans();
     const bool tenants = use_tenants();
     const auto queues = queues_;
@@ -64,6 +65,7 @@ KeyUrl* CredentialStore::key_url() const {
 void CredentialStore::stop() {
     if (passwords_ != nullptr) passwords_->stop();
     if (rehashes_ != nullptr) rehashes_->stop();
+    lines_.stop();
     if (hook_ != nullptr) hook_->stop();
 }
 
@@ -116,11 +118,12 @@ bool CredentialStore::use_token_keys() {
 }
 
 bool CredentialStore::use_cluster_users() {
-    if (!parts_.config.auth.cluster_users || auth_.files.chain == nullptr) return false;
+    if (auth_.files.chain == nullptr) return false;
     const auto& users = taken_users_;
     if (users == nullptr || (cluster_users_ != nullptr && cluster_users_->table() == users.get()))
         return false;
-    cluster_users_ = std::make_shared<const ClusterUsers>(users, parts_.seed, cluster_users_.get());
+    cluster_users_ = std::make_shared<const ClusterUsers>(users, parts_.seed, cluster_users_.get(),
+                                                          !parts_.config.auth.cluster_users);
     auth_.files.chain = auth_.files.chain->with_cluster_users(cluster_users_);
     return true;
 }
@@ -237,6 +240,7 @@ bool CredentialStore::reload_auth(Config& config) {
     cluster_users_ = nullptr;  // to be put into the new chain
     start_passwords(config);
     use_cluster_users();
+    lines_.follow(auth_.files.chain);
     watch_token_keys(config);
     return true;
 }

@@ -15,6 +15,7 @@
 #include "broker/hook/auth_hook.h"
 #include "broker/security/audit_trail.h"
 #include "broker/security/cluster_users.h"
+#include "broker/security/line_tombstones.h"
 #include "broker/security/settings_auth.h"
 #include "broker/tenants/tenant_table.h"
 #include "cluster/meta/queue_table.h"
@@ -39,8 +40,10 @@ class CredentialStore {
         uint32_t password_workers;
         uint64_t acl_cache_bytes;       // of each loop
         std::function<void()> fetched;  // the JWKS was tried: call refresh(). On another thread
+        const std::atomic<uint64_t>& memory_limit;
     };
-    explicit CredentialStore(Parts parts) : parts_(std::move(parts)) {}
+    explicit CredentialStore(Parts parts)
+        : parts_(std::move(parts)), lines_(parts_.cluster, parts_.memory_limit, parts_.log) {}
 
     // `carried`: used in place of the files; may be null.
     [[nodiscard]] Status open(const CredentialState* carried);
@@ -68,6 +71,7 @@ class CredentialStore {
     [[nodiscard]] AuthHook* hook() const { return hook_.get(); }
     // Null: the keys of tokens are not behind a URL.
     [[nodiscard]] KeyUrl* key_url() const;
+    [[nodiscard]] const LineTombstones& lines() const { return lines_; }
     // For FrontEndOptions::rehash.
     [[nodiscard]] std::function<void(const std::string&, SecretText)> rehasher() const;
 
@@ -104,6 +108,7 @@ class CredentialStore {
     std::vector<KeyUrl::Waiter> served_;
     std::unique_ptr<WorkPool> passwords_;
     std::unique_ptr<WorkPool> rehashes_;  // apart, since it waits for `meta`; may be null
+    LineTombstones lines_;
 };
 
 }  // namespace quorate::broker

@@ -59,9 +59,11 @@ bool open_to_any_account(const Config& config, const ListenerConfig& listener,
 
 }  // namespace
 
-void warn_of_public_issuer(const Config& config, std::vector<ConfigProblem>& problems) {
+void check_public_issuer(const Config& config, std::vector<ConfigProblem>& problems) {
     const PublicIssuer* const issuer = public_issuer_of(config.auth.jwt);
-    if (issuer == nullptr || !config.auth.jwt.required_claims.empty()) return;
+    if (issuer == nullptr || !config.auth.jwt.required_claims.empty() ||
+        config.auth.jwt.allow_public_issuer)
+        return;
     const auto rules = load_access_rules(config);
     for (std::size_t i = 0; rules.ok() && i < config.listeners.size(); ++i) {
         const AccessRules* const own = *rules != nullptr ? (*rules)->of_listener(i) : nullptr;
@@ -69,32 +71,34 @@ void warn_of_public_issuer(const Config& config, std::vector<ConfigProblem>& pro
         problems.push_back(
             {"auth.jwt.keys",
              fmt::format("anybody can get a token from {}, and any such token gets every topic on "
-                         "{}{}; set {}auth.jwt.required_claims, or allow only your users in an ACL",
+                         "{}{}; set {}auth.jwt.required_claims, or allow only your users in an ACL "
+                         "file; set auth.jwt.allow_public_issuer: true if the cluster's ACL does "
+                         "that, or if every account is meant",
                          issuer->name, config.listeners[i].url.text(),
                          own == nullptr ? " unless the cluster has an ACL" : "",
-                         issuer->issuer.empty() ? "auth.jwt.issuer or " : ""),
-             "", true});
+                         issuer->issuer.empty() ? "auth.jwt.issuer or " : "")});
         return;
     }
 }
 
-void warn_of_public_admin_issuer(const JwtConfig& jwt, std::vector<ConfigProblem>& problems) {
+void check_public_admin_issuer(const JwtConfig& jwt, std::vector<ConfigProblem>& problems) {
     // The issuer gives each value of these to one account, project or organization.
     constexpr auto kUniqueClaims = std::to_array<std::string_view>(
         {"sub", "email", "hd", "repository", "repository_id", "repository_owner",
          "repository_owner_id", "project_path", "project_id", "namespace_path", "namespace_id",
          "groups_direct"});
     const PublicIssuer* const issuer = public_issuer_of(jwt);
-    if (issuer == nullptr) return;
+    if (issuer == nullptr || jwt.allow_public_issuer) return;
     const bool any_tenant = issuer->issuer.empty();
     if (!any_tenant && std::ranges::count(kUniqueClaims, jwt.groups_claim) > 0) return;
     problems.push_back(
         {"admin.jwt.keys",
-         fmt::format("anybody can get a token from {}, and may be able to choose its claim {}; {}",
+         fmt::format("anybody can get a token from {}, and may be able to choose its claim {}; {}, "
+                     "or admin.jwt.allow_public_issuer: true if nobody else can get such a claim",
                      issuer->name, jwt.groups_claim,
-                     any_tenant ? "set admin.jwt.issuer"
-                                : "set admin.jwt.groups_claim to one that is unique, such as sub"),
-         "", true});
+                     any_tenant
+                         ? "set admin.jwt.issuer"
+                         : "set admin.jwt.groups_claim to one that is unique, such as sub")});
 }
 
 }  // namespace quorate::broker

@@ -10,10 +10,11 @@
 
 namespace quorate::broker {
 
-// Adds a warning if any token of such an issuer would get topics that no rule singles out.
-void warn_of_public_issuer(const Config& config, std::vector<ConfigProblem>& problems);
+// Refuses the configuration if any token of such an issuer would get topics that no rule singles
+// out, unless allow_public_issuer is set.
+void check_public_issuer(const Config& config, std::vector<ConfigProblem>& problems);
 
 // The same for admin.jwt, if the holder of any account could choose the groups in a token.
-void warn_of_public_admin_issuer(const JwtConfig& jwt, std::vector<ConfigProblem>& problems);
+void check_public_admin_issuer(const JwtConfig& jwt, std::vector<ConfigProblem>& problems);
 
 }  // namespace quorate::broker

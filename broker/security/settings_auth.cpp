@@ -1,8 +1,12 @@
 #include "broker/security/settings_auth.h"
 
 #include <algorithm>
+#include <span>
 #include <string>
 #include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/auth/jwks_download.h"
 #include "broker/auth/key_url.h"
@@ -66,6 +70,23 @@ cluster::QueuePolicy queue_policy(QueueFullOption option) {
     return cluster::QueuePolicy::DropOldest;
 }
 
+std::vector<Login> other_logins(const Config& config) {
+    std::vector<Login> logins;
+    const auto add = [&logins](bool is_on, Login login) {
+        if (is_on && std::ranges::count(logins, login) == 0) logins.push_back(login);
+    };
+    for (const ListenerConfig& listener : config.listeners) {
+        for (const AuthMethodOption method : config.auth_methods(listener)) {
+            add(method == AuthMethodOption::Certificate, Login::Certificate);
+            add(method == AuthMethodOption::Jwt, Login::Jwt);
+            add(method == AuthMethodOption::Hook, Login::Hook);
+        }
+        add(!listener.tls.psk_file.empty(), Login::Psk);
+        add(!listener.mqttsn.qos_minus_one_user.empty(), Login::Configured);
+    }
+    return logins;
+}
+
 AuthOptions auth_options(const Config& config, uint64_t seed) {
     AuthOptions options;
     for (const ListenerConfig& listener : config.listeners) {
@@ -86,6 +107,11 @@ AuthOptions auth_options(const Config& config, uint64_t seed) {
     options.tokens.tenant_claim = jwt.tenant_claim;
     options.seed = seed;
     options.stored_groups_allow = config.auth.stored_groups_allow;
+    options.password_users_may_use = config.auth.password_users_may_use;
+    // In mosquitto-go-auth, any back end may let a client in.
+    if (config.auth.go_auth_files) options.password_users_may_use.emplace_back("hook");
+    options.other_logins = other_logins(config);
+    options.ignore_acl_claim = jwt.ignore_acl_claim;
     return options;
 }
 
@@ -168,7 +194,7 @@ AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
     files.chain = read_chain(config, secrets, problems);
     files.jwks_ca = read_jwt_ca(config.auth.jwt, problems);
     check_jwt_bearer(config.auth.jwt, problems);
-    warn_of_public_issuer(config, problems);
+    check_public_issuer(config, problems);
     files.hook_headers = check_http_hook(config.auth.hook, problems);
     if (config.auth.ban_file.empty()) return files;
     Result<BanList> bans = read_bans(config.auth.ban_file);
@@ -180,6 +206,29 @@ AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
         problems.push_back({"auth.ban_file", bans.error().message});
     }
     return files;
+}
+
+void note_password_logins(const Config& config, std::vector<ConfigProblem>& problems) {
+    constexpr std::size_t kNamedMax = 5;
+    const std::vector<Login> logins = other_logins(config);
+    if (logins.empty() || !checks_passwords(config)) return;
+    std::vector<ConfigProblem> reported_elsewhere;
+    const auto chain = read_chain(config, {}, reported_elsewhere);
+    if (chain == nullptr) return;
+    for (const Login login : logins) {
+        std::vector<std::string_view> names = chain->guarded_lines();
+        std::erase_if(names, [&](auto name) { return chain->refusal(name, login) == nullptr; });
+        if (names.empty()) continue;
+        const std::size_t named = std::min(names.size(), kNamedMax);
+        problems.push_back(
+            {"auth.password_users_may_use",
+             fmt::format(
+                 "these users have a password, so a login by {0} cannot use their names: "
+                 "{1}{2}; if one needs that, add the group $login:{0} to its line",
+                 login_name(login), fmt::join(std::span(names).first(named), ", "),
+                 named < names.size() ? fmt::format(" and {} more", names.size() - named) : ""),
+             "", true});
+    }
 }
 
 Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& config) {

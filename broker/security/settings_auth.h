@@ -32,6 +32,8 @@ struct AuthFiles {
 // unless all problems are warnings.
 [[nodiscard]] AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
                                         std::vector<ConfigProblem>& problems);
+// For --check-config: warns of the users of password files whom another method of the node refuses.
+void note_password_logins(const Config& config, std::vector<ConfigProblem>& problems);
 // Null: mqtt.content_rules names no file.
 [[nodiscard]] Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& config);
 // What the mqtt.* options give a session that no queue rule selects.

@@ -29,6 +29,7 @@ HookEndpoint hook_endpoint(const HookConfig& hook) {
     out.user_agent = hook.user_agent;
     out.verify = hook.verify;
     out.tenant_member = hook.tenant_member;
+    out.ignored_members = hook.ignored_members;
     return out;
 }
 
@@ -73,6 +74,7 @@ void check_hook_format(const HookConfig& hook, std::vector<ConfigProblem>& probl
     needs(hook.method != HookMethodOption::Post, "method", !own, kForeign);
     needs(!hook.tenant_member.empty(), "tenant_member", !go_auth,
           "auth.hook.format: quorate or emqx");
+    needs(!hook.ignored_members.empty(), "ignored_members", own, "auth.hook.format: quorate");
     needs(form, "encoding", !own, kForeign);
     needs(form && go_auth, "encoding", hook.method != HookMethodOption::Get,
           "auth.hook.method: post or put");

@@ -100,9 +100,15 @@ std::string keeping_upgrade(const std::string& wanted, std::string_view stored) 
 Status UserEditor::check_room(std::size_t more) const {
     const auto [held, limit, why] = user_room(cluster_, memory_limit_.load());
     if (more == 0 || held + more <= limit) return {};
-    return Error{
-        ErrorCode::LimitExceeded,
-        fmt::format("the cluster would have more than its limit of {} users{}", limit, why)};
+    std::string text =
+        fmt::format("the cluster would have more than its limit of {} users{}", limit, why);
+    if (const std::size_t removed = cluster_.users()->removed_count(); removed > 0) {
+        text += fmt::format(
+            "; {} places are held by tombstones, which `quoratectl user list --removed` shows and "
+            "`quoratectl user forget` frees",
+            removed);
+    }
+    return Error{ErrorCode::LimitExceeded, std::move(text)};
 }
 
 Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
@@ -127,7 +133,8 @@ Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
         if (!placed.ok()) return TextLine{batch.file, order.line, {}}.error(placed.error().message);
         if (rehashes_ && order.text && order.before)
             order.text = keeping_upgrade(*order.text, *order.before);
-        if (order.text && !order.before) ++created;
+        order.replaces_tombstone = order.text && users->contains(cluster::removed_key(order.name));
+        if (order.text && !order.before && !order.replaces_tombstone) ++created;
         changes.push_back({order.name, order.text});
     }
     if (const Status room = check_room(batch.created_before + created); !room.ok())
@@ -160,7 +167,8 @@ Result<cluster::MetaCode> UserEditor::put_user(const UserForm& form) const {
                      "user \"" + form.name +
                          "\" does not exist, and a new user needs a password, or no_password"};
     }
-    if (const Status room = check_room(existing.empty() ? 1 : 0); !room.ok()) return room.error();
+    const bool has_place = found != nullptr || users->contains(cluster::removed_key(form.name));
+    if (const Status room = check_room(has_place ? 0 : 1); !room.ok()) return room.error();
     if (form.dry_run) return cluster::MetaCode::Applied;
     if (form.password.empty() && !form.no_password) {
         return edit_user(cluster_, form.name, [&](std::string_view entry) {

@@ -9,7 +9,7 @@
 namespace quorate::broker {
 
 struct UserRoom {
-    uint64_t held = 0;
+    uint64_t held = 0;  // users and tombstones
     uint64_t limit = 0;
     const char* why = "";  // the end of a sentence about the limit
 };
@@ -19,7 +19,8 @@ struct UserRoom {
     constexpr uint64_t kMemoryPerUser = 1024;  // of which a user takes about a quarter
     const uint64_t limit = std::clamp<uint64_t>(memory_limit / kMemoryPerUser,
                                                 cluster::kOtherNamesMax, cluster::kUsersMax);
-    return {cluster.users()->user_count(), limit,
+    const auto users = cluster.users();
+    return {users->user_count() + users->removed_count(), limit,
             limit < cluster::kUsersMax ? ", one for each KiB of limits.memory_high_water" : ""};
 }
 

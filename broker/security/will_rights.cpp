@@ -22,6 +22,8 @@ using Basis = WillAuthor::Basis;
 
 // Begins an author's last group, which names the login method of Basis::Other.
 constexpr char kLoginMark = '\x02';
+// An author's first group, if WillOrigin::tenant_of_user.
+constexpr std::string_view kTenantOfUserMark = "\x03";
 
 // Nothing for a will stored without that mark: its author's stored groups then only deny.
 std::optional<Login> login_of(const WillAuthor& author) {
@@ -68,6 +70,33 @@ const char* tenant_fault(const WillRights::Known& known, const WillAuthor& autho
         return "the client's tenant was removed";
     const Tenant* const owner = known.tenants != nullptr ? known.tenants->owner_of(topic) : nullptr;
     return owner != nullptr && owner->record.removing ? "the topic's tenant was removed" : nullptr;
+}
+
+// Whether the stored user of the author is now in another tenant than the author was, or in none.
+// `groups` are those of its line, if it showed a password.
+bool has_moved(const WillRights::Known& known, const AuthChain& users, const WillAuthor& author,
+               std::span<const std::string> groups) {
+    const Tenant* const own = tenant_of(known, author);
+    const std::vector<std::string> named = tenants_among(
+        users.identify(author.username, login_of(author), groups, author.listener).groups);
+    if (named.empty()) {
+        // The files of another node may have named it.
+        return std::ranges::count(author.groups, kTenantOfUserMark) > 0 &&
+               (!known.among_others || users.knows(author.username));
+    }
+    return std::ranges::any_of(named, [own](const std::string& each) {
+        return own == nullptr || each != own->record.name;
+    });
+}
+
+// Why the author's name may not be used any more. Null: it may.
+const char* name_fault(const AuthChain& users, const WillAuthor& author) {
+    if (users.was_removed(author.username)) return "the user was deleted";
+    const std::optional<Login> login = login_of(author);
+    // As a new password does, this stops no message that was acknowledged.
+    const bool refused =
+        login && !author.of_message && users.refusal(author.username, *login) != nullptr;
+    return refused ? "the user may not use this login method any more" : nullptr;
 }
 
 bool rules_allow(const WillRights::Known& known, const WillAuthor& author, const Identity& identity,
@@ -136,7 +165,8 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
     if (author.key != 0 && withdrawn(shared_key)) return "the pre-shared key was removed";
     const AuthChain nobody{};
     const AuthChain& users = known.users != nullptr ? *known.users : nobody;
-    std::vector<std::string> groups = author.groups;
+    if (const char* const why = name_fault(users, author)) return why;
+    std::vector<std::string> groups;
     if (author.basis == Basis::TokenKey) {
         if (!author.of_message && !known.awaits_keys && withdrawn(token_key))
             return "the JWT key was removed";
@@ -149,6 +179,9 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
         if (changed && !author.of_message) return "the user's password has changed";
         groups = user->groups;
     }
+    if (has_moved(known, users, author, groups)) return "the user has moved to another tenant";
+    if (author.basis == Basis::TokenKey || author.basis == Basis::Other) groups = author.groups;
+    std::erase(groups, kTenantOfUserMark);
     const Identity identity =
         users.identify(author.username, login_of(author), groups, author.listener);
     return rules_allow(known, author, identity, will, rule) ? nullptr : "denied by access rules";
@@ -179,7 +212,8 @@ std::string will_author(const Principal& who, const WillOrigin& origin,
     author.peer = who.peer;
     // The stored groups are looked up when the will is due.
     const auto own = who.stored.own(who.groups);
-    author.groups.assign(own.begin(), own.end());
+    if (origin.tenant_of_user) author.groups.emplace_back(kTenantOfUserMark);
+    author.groups.insert(author.groups.end(), own.begin(), own.end());
     author.delayed = origin.delayed;
     author.of_message = origin.of_message;
     if (origin.tls != nullptr) {

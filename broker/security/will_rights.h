@@ -36,7 +36,8 @@ struct WillOrigin {
     const TlsPeer* tls = nullptr;  // null: without TLS
     uint64_t tls_mark = 0;         // see ClientTransport::tls_mark()
     bool delayed = false;
-    bool of_message = false;  // see WillAuthor
+    bool of_message = false;      // see WillAuthor
+    bool tenant_of_user = false;  // nothing but its stored user has named the author's tenant
 };
 
 // `will`: as it was left. `goes_to`: its topic, behind a prefix if it is for quarantine.

@@ -38,7 +38,7 @@ void AdminJwt::check(const Config& config, std::vector<ConfigProblem>& problems)
         problems.push_back({"admin.jwt.keys", skipped, "", true});
     if (!jwt.ca.empty() && !KeyUrl::is_url(jwt.keys))
         problems.push_back({"admin.jwt.ca", "has no effect without a JWKS URL", "", true});
-    warn_of_public_admin_issuer(jwt, problems);
+    check_public_admin_issuer(jwt, problems);
 }
 
 Status AdminJwt::reload(const Config& config) {

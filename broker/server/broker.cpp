@@ -461,7 +461,8 @@ Status Broker::open_security(const CarriedState* carried) {
     }
     credentials_.emplace(CredentialStore::Parts{
         node_.config, *cluster_, audit_, node_.own_metrics, node_.log, carried_.auth_seed,
-        node_.plan.password_workers, node_.plan.acl_cache_bytes, [this] { wake_for_rights(); }});
+        node_.plan.password_workers, node_.plan.acl_cache_bytes, [this] { wake_for_rights(); },
+        node_.memory_limit});
     return credentials_->open(carried != nullptr ? &carried->credentials : nullptr);
 }
 
@@ -540,6 +541,8 @@ void Broker::open_inspector() {
     rebalancer_->supervise(std::nullopt, node_.config.cluster.rebalance_rate);
     owner_survey_.emplace(node_door(*cluster_), [this] { return cluster_->summary(); });
     node_.status.ask_about_owner = std::bind_front(&OwnerSurvey::ask, &*owner_survey_);
+    client_ids_ = std::make_shared<ClientIdLookup>(*cluster_);
+    node_.status.ask_about_client_id = std::bind_front(&ClientIdLookup::ask, client_ids_.get());
     inspector_ = std::make_unique<Inspector>(Inspector::Parts{
         *cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status, node_.metrics,
         [this] { return metrics_page(); },
@@ -594,6 +597,8 @@ Status Broker::start_admin(const AdminOptions& options) {
     if (AdminJwt* const jwt = carried_.admin_jwt.get())
         target.jwt = std::bind_front(&AdminJwt::log_in, jwt);
     target.rebalancer = &*rebalancer_;
+    target.in_password_file =
+        std::bind_front(&LineTombstones::in_password_file, &credentials_->lines());
     target.tenant_report = [this] { return tenant_accountant_->report(); };
     if (const auto& files = carried_.certificates->link_files()) {
         target.nodes.certificate_fault = std::bind_front(
@@ -660,6 +665,7 @@ void Broker::stop() {
     if (admin_ != nullptr) admin_->stop();
     if (rebalancer_) rebalancer_->close();
     if (owner_survey_) owner_survey_->stop();
+    if (client_ids_ != nullptr) client_ids_->stop();
     if (tenant_remover_) tenant_remover_->stop();
     if (tenant_accountant_) tenant_accountant_->stop();
     if (inspector_ != nullptr) inspector_->stop();

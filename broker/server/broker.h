@@ -19,6 +19,7 @@
 #include "broker/admin/rebalance/rebalancer.h"
 #include "broker/admin/tenants/tenant_remover.h"
 #include "broker/console/console_server.h"
+#include "broker/inspect/client_id_lookup.h"
 #include "broker/inspect/inspector.h"
 #include "broker/inspect/tenant_accountant.h"
 #include "broker/metrics/http_server.h"
@@ -127,6 +128,7 @@ class Broker {
     std::optional<NodeMonitor> monitor_;
     std::optional<Rebalancer> rebalancer_;
     std::optional<OwnerSurvey> owner_survey_;
+    std::shared_ptr<ClientIdLookup> client_ids_;
     std::optional<TenantAccountant> tenant_accountant_;
     std::optional<TenantRemover> tenant_remover_;
     std::unique_ptr<Inspector> inspector_;

@@ -19,6 +19,7 @@
 
 #include "broker/audit/audit_files.h"
 #include "broker/config/address.h"
+#include "broker/security/settings_auth.h"
 #include "broker/server/settings.h"
 #include "cluster/link/system/tls_files.h"
 #include "cluster/runtime/start_check.h"
@@ -128,6 +129,7 @@ class StartCheck {
         const NodeId node = data_directory();
         link_certificate(node);
         local_administrators();
+        note_password_logins(config_, problems_);
         audit_log();
         log_file();
         return std::move(*this).addresses();

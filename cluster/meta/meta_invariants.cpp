@@ -60,6 +60,8 @@ const char* broken_rule(const UserTable& table) {
     const std::string* last = nullptr;
     std::size_t names = 0;
     std::size_t users = 0;
+    std::size_t removed = 0;
+    bool both = false;
     bool found = true;
     table.scan({}, [&](const UserTable::Entry& entry) {
         found =
@@ -67,10 +69,17 @@ const char* broken_rule(const UserTable& table) {
         last = &entry.first;
         ++names;
         if (is_user(entry.first)) ++users;
+        if (entry.first.starts_with(kRemovedKeyPrefix)) {
+            ++removed;
+            both = both || table.contains(entry.first.substr(kRemovedKeyPrefix.size()));
+        }
         return found;
     });
     if (!found) return "they are not in order of name";
-    return names == table.size() && users == table.user_count() ? nullptr : "they are miscounted";
+    if (both) return "a name has both a user and a tombstone";
+    const bool counted =
+        names == table.size() && users == table.user_count() && removed == table.removed_count();
+    return counted ? nullptr : "they are miscounted";
 }
 
 }  // namespace

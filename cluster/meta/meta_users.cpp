@@ -4,6 +4,7 @@
 
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/queue_table.h"
+#include "cluster/meta/user_tombstones.h"
 #include "cluster/mutants.h"
 #include "proto/base/hash.h"
 #include "proto/base/user_line.h"
@@ -121,10 +122,14 @@ std::size_t count_tenants(const UserTable& records) {
 
 MetaCode MetaState::change_users(std::span<const TextChange> changes) {
     const bool has_tenants = allows(cluster_.feature_level, Feature::Tenants);
+    const bool buries = allows(cluster_.feature_level, Feature::ClosedRights);
     bool adds_tenant = false;
     for (const TextChange& change : changes) {
         if (change.name.empty()) return MetaCode::Invalid;
-        if (std::max(change.name.size(), change.text.value_or("").size()) > kTextMax)
+        const std::size_t name_bytes =
+            change.name.size() -
+            (buries && change.name.starts_with(kRemovedKeyPrefix) ? kRemovedKeyPrefix.size() : 0);
+        if (std::max(name_bytes, change.text.value_or("").size()) > kTextMax)
             return MetaCode::LimitExceeded;
         if (allows(cluster_.feature_level, Feature::WaitingMessages) &&
             change.name.starts_with(kQueueKeyPrefix)) {
@@ -140,10 +145,13 @@ MetaCode MetaState::change_users(std::span<const TextChange> changes) {
             return code;
         adds_tenant = adds_tenant || !users_->contains(change.name);
     }
+    const UserTombstones tombstones(*users_, buries ? changes : std::span<const TextChange>());
+    if (buries) changes = tombstones.all_changes();
     UserTable next = users_->with(changes);
     if (adds_tenant && prefixes_overlap(next)) return MetaCode::Exists;
     const std::size_t apart =
-        allows(cluster_.feature_level, Feature::Fleets) ? next.user_count() : 0;
+        (allows(cluster_.feature_level, Feature::Fleets) ? next.user_count() : 0) +
+        (buries ? next.removed_count() : 0);
     const std::size_t others = next.size() - apart;
     const std::size_t tenants = has_tenants && others > kOtherNamesMax ? count_tenants(next) : 0;
     if (apart > kUsersMax || tenants > mqtt::kTenantsMax || others - tenants > kOtherNamesMax)

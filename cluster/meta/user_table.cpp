@@ -32,6 +32,7 @@ void UserTable::append(std::string_view name, std::string_view text) {
     pages_.back()->emplace_back(name, text);
     ++size_;
     if (is_user(name)) ++users_;
+    if (name.starts_with(kRemovedKeyPrefix)) ++removed_;
 }
 
 UserTable UserTable::with(std::span<const TextChange> changes) const {
@@ -55,6 +56,7 @@ void UserTable::apply(const TextChange& change) {
         page.erase(at);
         --size_;
         if (is_user(change.name)) --users_;
+        if (change.name.starts_with(kRemovedKeyPrefix)) --removed_;
         if (page.empty()) pages_.erase(slot);
     } else if (before != nullptr) {
         at->second = *change.text;
@@ -62,6 +64,7 @@ void UserTable::apply(const TextChange& change) {
         page.emplace(at, change.name, *change.text);
         ++size_;
         if (is_user(change.name)) ++users_;
+        if (change.name.starts_with(kRemovedKeyPrefix)) ++removed_;
         if (page.size() < kPageMax) return;
         Page upper(std::make_move_iterator(page.begin() + kPageMax / 2),
                    std::make_move_iterator(page.end()));

@@ -2,6 +2,11 @@
 // that it does not touch, so it costs about the same however many users there are.
 //
 // Names that begin with # are not users: brokers keep bans, tokens, tenants and queues under them.
+// So is the tombstone of a removed user, which `meta` itself writes from level 18 on:
+//
+//   #removed NAME   !:GROUPS   the user was removed, and had these groups
+//   #removed NAME   file       a password file has had a line for it
+//
 // Pure. Thread: any; immutable. Errors: none.
 #pragma once
 
@@ -26,6 +31,15 @@ struct TextChange {
     return !name.starts_with('#');
 }
 
+inline constexpr std::string_view kRemovedKeyPrefix = "#removed ";
+// The text of a tombstone that a broker writes ahead of time, since nobody tells it when a line
+// leaves a file. It counts only where no password file has the name.
+inline constexpr std::string_view kRemovedFromFile = "file";
+
+[[nodiscard]] inline std::string removed_key(std::string_view name) {
+    return std::string(kRemovedKeyPrefix).append(name);
+}
+
 class UserTable {
   public:
     using Entry = std::pair<std::string, std::string>;  // name and text
@@ -40,6 +54,8 @@ class UserTable {
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] bool empty() const { return size_ == 0; }
     [[nodiscard]] std::size_t user_count() const { return users_; }
+    // Of tombstones. Each takes a user's place in the limit.
+    [[nodiscard]] std::size_t removed_count() const { return removed_; }
     // Visits entries in order, from the first name not below `from`, until `visit` returns false.
     void scan(std::string_view from, const std::function<bool(const Entry&)>& visit) const;
     // Visits the entries of those pages that this table does not share with `other`.
@@ -60,6 +76,7 @@ class UserTable {
     std::vector<std::shared_ptr<Page>> pages_;
     std::size_t size_ = 0;
     std::size_t users_ = 0;
+    std::size_t removed_ = 0;
 };
 
 }  // namespace quorate::cluster

@@ -627,6 +627,10 @@ Result<MetaCode> Cluster::change_users(std::vector<TextChange> changes) {
     return impl_->nodes->change(ChangeUsers{std::move(changes)});
 }
 
+Result<MetaCode> Cluster::change_users_briefly(std::vector<TextChange> changes) {
+    return impl_->nodes->change(ChangeUsers{std::move(changes)}, kReplaceLimit);
+}
+
 Result<MetaCode> Cluster::change_rules(std::vector<TextChange> changes) {
     // Unlike a batch, the removal of one list that does not exist is answered NotFound.
     if (changes.size() == 1 && !changes.front().text)

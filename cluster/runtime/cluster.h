@@ -250,6 +250,8 @@ class Cluster {
     [[nodiscard]] Result<MetaCode> replace_user(const ReplaceUser& command);
     // The same for several users, or lists of rules, at once.
     [[nodiscard]] Result<MetaCode> change_users(std::vector<TextChange> changes);
+    // The same with the short wait of replace_user(), for a caller that tries again by itself.
+    [[nodiscard]] Result<MetaCode> change_users_briefly(std::vector<TextChange> changes);
     [[nodiscard]] Result<MetaCode> change_rules(std::vector<TextChange> changes);
     // A switch is answered like those.
     [[nodiscard]] Result<MetaCode> stage(const StageChanges& command);

@@ -39,12 +39,17 @@ void NodeLook::on_workers(const std::function<void(WorkerId)>& read) const {
 }
 
 std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& client_ids,
-                                            bool with_subscriptions) const {
+                                            bool with_subscriptions,
+                                            std::vector<std::string>* unled) const {
     std::vector<SessionLook> out;
     on_workers([&](WorkerId worker) {
         for (const std::string& client_id : client_ids) {
             const ShardRunner& shard = *shards_[shard_of(client_id, layout_.shards).value()];
-            if (shard.services().id() != worker || !shard.serving()) continue;
+            if (shard.services().id() != worker) continue;
+            if (!shard.serving()) {
+                if (unled != nullptr) unled->push_back(client_id);
+                continue;
+            }
             const auto session = shard.state().session(client_id);
             if (!session) continue;
             SessionLook& look = out.emplace_back(look_at_session(shard, *session));
@@ -54,6 +59,13 @@ std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& clie
         }
     });
     return out;
+}
+
+std::optional<NodeId> NodeLook::leader_of(std::string_view client_id) const {
+    const ShardId shard = shard_of(client_id, layout_.shards);
+    const auto* const others = shards_[shard.value()]->services().context().others;
+    if (others == nullptr) return std::nullopt;
+    return others->leaders.at(group_of(shard)).node;
 }
 
 HistoryPage NodeLook::read_history(const HistoryQuery& query,

@@ -92,9 +92,14 @@ class NodeLook {
              const ShardLayout& layout)
         : host_(host), shards_(shards), layout_(layout) {}
 
-    // Those of the clients that have a session in a shard led here.
-    [[nodiscard]] std::vector<SessionLook> sessions(const std::vector<std::string>& client_ids,
-                                                    bool with_subscriptions) const;
+    // Those of the clients that have a session in a shard led here. `unled` gets the IDs of other
+    // shards, unless it is null.
+    [[nodiscard]] std::vector<SessionLook> sessions(
+        const std::vector<std::string>& client_ids, bool with_subscriptions,
+        std::vector<std::string>* unled = nullptr) const;
+    // The node that leads the client's shard, or 0 if none is known. Nothing: this node is
+    // standalone. It never waits.
+    [[nodiscard]] std::optional<NodeId> leader_of(std::string_view client_id) const;
     [[nodiscard]] TopicLook topic(const std::string& name) const;
     // One page, wherever the history is led. It asks again until `within` has passed, and then
     // answers Unavailable.

@@ -236,8 +236,13 @@ Stake stake_of(const NodeOptions& options, const MetaState& meta, NodeId self) {
     });
     if (has_others || meta.node(self) == nullptr || !has_other_seeds(options))
         return Stake::Settled;
-    const bool unused =
-        meta.users()->empty() && meta.rules()->empty() && meta.connectors()->empty();
+    // The names of its password files are noted again in whichever cluster the node ends up.
+    bool unused = meta.rules()->empty() && meta.connectors()->empty();
+    meta.users()->scan("", [&unused](const UserTable::Entry& entry) {
+        unused = unused && entry.first.starts_with(kRemovedKeyPrefix) &&
+                 entry.second == kRemovedFromFile;
+        return unused;
+    });
     return unused ? Stake::Nothing : Stake::Data;
 }
 

@@ -111,7 +111,8 @@ class ApplyService final : public v1::Apply::Service {
         grpc::Status valid = change_status("user", "", target_.change_users(batch));
         if (!valid.ok()) return valid;
         for (const UserOrder& order : batch.orders) {
-            if (order.text && !order.before) stage.set_users_created(stage.users_created() + 1);
+            if (order.text && !order.before && !order.replaces_tombstone)
+                stage.set_users_created(stage.users_created() + 1);
             builder.add({cluster::RecordKind::User, order.name, order.before.value_or(""),
                          order.text.value_or("")});
         }

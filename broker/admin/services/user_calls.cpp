@@ -16,6 +16,10 @@
 namespace quorate::broker {
 namespace {
 
+constexpr int kUserBatchMax = 5000;
+// A larger batch is one entry of the audit log, with the first and the last name.
+constexpr std::size_t kAuditedSinglyMax = 100;
+
 // A user's text is "HASH" or "HASH:group,group".
 std::string without_hash(const std::string& text) {
     const std::string_view groups = groups_of_entry(text);
@@ -58,6 +62,7 @@ void describe_order(const UserOrder& order, v1::UserImportReply::Entry& out) {
     out.set_groups_before(std::string(groups_of_entry(before)));
     out.set_groups(std::string(groups_of_entry(after)));
     out.set_new_password(has_new_password(before, after));
+    out.set_replaces_tombstone(order.replaces_tombstone);
 }
 
 void describe_user(const AdminTarget& target, const std::string& name, std::string_view entry,
@@ -69,6 +74,32 @@ void describe_user(const AdminTarget& target, const std::string& name, std::stri
     out.set_owner(target.owner_of(cluster::RecordKind::User, name));
 }
 
+// The tombstone of a line that is still there refuses nobody, so nobody is told of it.
+bool is_in_force(const AdminTarget& target, std::string_view name, std::string_view tombstone) {
+    return tombstone != cluster::kRemovedFromFile || !target.in_password_file(name);
+}
+
+void describe_removed(std::string_view name, std::string_view tombstone, v1::User& out) {
+    out.set_name(std::string(name));
+    out.set_groups(std::string(groups_of_entry(tombstone)));
+    out.set_tenant(std::string(tenant_of_groups(groups_of_entry(tombstone))));
+    out.set_from_file(tombstone == cluster::kRemovedFromFile);
+}
+
+bool is_selected(const v1::UserListRequest& request, const std::string& lower_text,
+                 std::string_view name, std::string_view groups) {
+    return name != request.after() &&
+           (request.tenant().empty() || tenant_of_groups(groups) == request.tenant()) &&
+           (lower_case(name).contains(lower_text) || lower_case(groups).contains(lower_text));
+}
+
+// False: the page is full, and now says where the next one begins.
+bool page_has_room(const v1::UserListRequest& request, v1::UserListReply& reply) {
+    if (request.limit() == 0 || std::cmp_less(reply.users_size(), request.limit())) return true;
+    reply.set_next(reply.users().rbegin()->name());
+    return false;
+}
+
 }  // namespace
 
 grpc::Status UserCalls::list(const grpc::ServerContext& context, const v1::UserListRequest& request,
@@ -76,24 +107,73 @@ grpc::Status UserCalls::list(const grpc::ServerContext& context, const v1::UserL
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
     const auto users = target_.users();
     const std::string wanted = lower_case(request.text());
-    const auto matches = [&](std::string_view text) {
-        return lower_case(text).find(wanted) != std::string::npos;
-    };
     reply.set_total(static_cast<uint32_t>(users->user_count()));
     users->scan(request.after(), [&](const cluster::UserTable::Entry& entry) {
-        const std::string& name = entry.first;
-        const std::string_view groups = groups_of_entry(entry.second);
-        if (!cluster::is_user(name) || name == request.after()) return true;
-        if (!request.tenant().empty() && tenant_of_groups(groups) != request.tenant()) return true;
-        if (!matches(name) && !matches(groups)) return true;
-        if (request.limit() != 0 && std::cmp_equal(reply.users_size(), request.limit())) {
-            reply.set_next(reply.users().rbegin()->name());
-            return false;
-        }
-        describe_user(target_, name, entry.second, *reply.add_users());
+        const auto& [name, text] = entry;
+        if (!cluster::is_user(name) || !is_selected(request, wanted, name, groups_of_entry(text)))
+            return true;
+        if (!page_has_room(request, reply)) return false;
+        describe_user(target_, name, text, *reply.add_users());
         return true;
     });
     return grpc::Status::OK;
+}
+
+grpc::Status UserCalls::list_removed(const grpc::ServerContext& context,
+                                     const v1::UserListRequest& request,
+                                     v1::UserListReply& reply) const {
+    if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+    const auto users = target_.users();
+    const std::string wanted = lower_case(request.text());
+    reply.set_total(static_cast<uint32_t>(users->removed_count()));
+    users->scan(cluster::removed_key(request.after()), [&](const cluster::UserTable::Entry& entry) {
+        const auto& [key, text] = entry;
+        if (!key.starts_with(cluster::kRemovedKeyPrefix)) return false;
+        const std::string_view name =
+            std::string_view(key).substr(cluster::kRemovedKeyPrefix.size());
+        if (!is_in_force(target_, name, text) ||
+            !is_selected(request, wanted, name, groups_of_entry(text)))
+            return true;
+        if (!page_has_room(request, reply)) return false;
+        describe_removed(name, text, *reply.add_users());
+        return true;
+    });
+    return grpc::Status::OK;
+}
+
+grpc::Status UserCalls::forget(const grpc::ServerContext& context,
+                               const v1::UserForgetRequest& request,
+                               v1::UserForgetReply& reply) const {
+    std::vector<std::string> names{request.name()};
+    names.insert(names.end(), request.more().begin(), request.more().end());
+    AdminChange audited;
+    const auto act = [&]() -> grpc::Status {
+        if (std::cmp_greater(names.size(), kUserBatchMax))
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    "expected at most 5,000 names in one request"};
+        const auto users = target_.users();
+        std::vector<std::string> keys;
+        for (const std::string& name : names) {
+            const std::string* const text =
+                users->find(keys.emplace_back(cluster::removed_key(name)));
+            if (text == nullptr || !is_in_force(target_, name, *text))
+                return not_found("removed user", name);
+            describe_removed(name, *text, *reply.add_users());
+        }
+        audited = {names.size() == 1 ? "a tombstone" : fmt::format("{} tombstones", names.size()),
+                   "none"};
+        if (request.dry_run()) return grpc::Status::OK;
+        std::vector<cluster::TextChange> changes;
+        changes.reserve(keys.size());
+        for (const std::string& key : keys)
+            changes.push_back({key, std::nullopt});
+        return change_status("removed user", names.front(),
+                             target_.change_records(std::move(changes)));
+    };
+    const std::string on = names.size() > kAuditedSinglyMax
+                               ? names.front() + " to " + names.back()
+                               : fmt::format("{}", fmt::join(names, " "));
+    return gate_.perform({context, request.dry_run()}, on, act, audited);
 }
 
 grpc::Status UserCalls::show(const grpc::ServerContext& context, const v1::UserShowRequest& request,
@@ -146,9 +226,10 @@ grpc::Status UserCalls::set_password(const grpc::ServerContext& context,
 }
 
 grpc::Status UserCalls::remove(const grpc::ServerContext& context,
-                               const v1::UserRemoveRequest& request) const {
+                               const v1::UserRemoveRequest& request, v1::UserReply& reply) const {
     AdminChange told;
     const auto remove = [&] {
+        reply.set_no_tombstone(!target_.has(cluster::Feature::ClosedRights));
         told = {user_now(request.name()), "none"};
         return change({request.name(), std::nullopt, request.dry_run()});
     };
@@ -158,8 +239,6 @@ grpc::Status UserCalls::remove(const grpc::ServerContext& context,
 grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
                                      const v1::UserImportRequest& request,
                                      v1::UserImportReply& reply) const {
-    // A larger batch is one entry of the audit log, with the first and the last name.
-    constexpr std::size_t kAuditedSinglyMax = 100;
     UserBatch batch{{},
                     request.file().empty() ? "users" : request.file().substr(0, 512),
                     request.dry_run(),
@@ -202,9 +281,8 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
 
 grpc::Status UserCalls::change_all(const v1::UserImportRequest& request, UserBatch& batch,
                                    std::string& on) const {
-    constexpr int kBatchMax = 5000;
     if (!target_.change_users) return users_disabled();
-    if (request.lines_size() + request.remove_size() > kBatchMax)
+    if (request.lines_size() + request.remove_size() > kUserBatchMax)
         return {grpc::StatusCode::INVALID_ARGUMENT, "expected at most 5,000 users in one request"};
     for (const v1::UserImportRequest::Line& each : request.lines()) {
         const TextLine line{batch.file, each.number(), each.text()};

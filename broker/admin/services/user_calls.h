@@ -7,6 +7,8 @@
 #include "broker/admin/admin_server.h"
 
 namespace quorate::v1 {
+class UserForgetReply;
+class UserForgetRequest;
 class UserImportReply;
 class UserImportRequest;
 class User;
@@ -15,6 +17,7 @@ class UserListReply;
 class UserListRequest;
 class UserPutRequest;
 class UserRemoveRequest;
+class UserReply;
 class UserSetPasswordRequest;
 }  // namespace quorate::v1
 
@@ -34,7 +37,14 @@ class UserCalls {
     [[nodiscard]] grpc::Status set_password(const grpc::ServerContext& context,
                                             const v1::UserSetPasswordRequest& request) const;
     [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,
-                                      const v1::UserRemoveRequest& request) const;
+                                      const v1::UserRemoveRequest& request,
+                                      v1::UserReply& reply) const;
+    [[nodiscard]] grpc::Status list_removed(const grpc::ServerContext& context,
+                                            const v1::UserListRequest& request,
+                                            v1::UserListReply& reply) const;
+    [[nodiscard]] grpc::Status forget(const grpc::ServerContext& context,
+                                      const v1::UserForgetRequest& request,
+                                      v1::UserForgetReply& reply) const;
     [[nodiscard]] grpc::Status import_users(const grpc::ServerContext& context,
                                             const v1::UserImportRequest& request,
                                             v1::UserImportReply& reply) const;

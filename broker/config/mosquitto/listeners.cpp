@@ -460,10 +460,22 @@ class ListenerWriter {
         if (from != nullptr && from->number == 0) out_.put(key, "false", from);
     }
 
+    // mosquitto gives a name to whoever proves it, whether or not a password file has it too.
+    void write_shared_names(const std::vector<const Section*>& listeners) {
+        const auto has_identity = [](const Section* each) { return identity_of(*each) != nullptr; };
+        const auto has_passwords = [&](const Section* each) {
+            return !has_identity(each) && go_auth_.password_file(security_of(*each)) != nullptr;
+        };
+        if (std::ranges::any_of(listeners, has_passwords) &&
+            (go_auth_.has_hook() || std::ranges::any_of(listeners, has_identity)))
+            out_.put("password_users_may_use", "[certificate, psk, hook]");
+    }
+
     void write_global_auth(const std::vector<const Section*>& listeners) {
         out_.section("auth");
         out_.put("ignore_denied_will", "true");
         out_.put("deny_action", "ignore");
+        write_shared_names(listeners);
         if (conf_.per_listener()) return;
         const Setting* const anonymous = conf_.global.find("allow_anonymous");
         const bool open = allows(anonymous) && GoAuth::plugin_of(conf_.global) == nullptr;

@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include <quorate/v1/admin.pb.h>
@@ -27,7 +28,7 @@
 namespace quorate::ctl {
 namespace {
 
-Answer<ExitCode> list_users(AdminClient& client, const Request& request) {
+Answer<ExitCode> list_users(bool removed, AdminClient& client, const Request& request) {
     v1::UserListReply reply;
     v1::UserListRequest asked;
     asked.set_text(request.value);
@@ -39,7 +40,9 @@ Answer<ExitCode> list_users(AdminClient& client, const Request& request) {
         asked.set_limit(std::min(left, kUsersPerPage));
         left -= asked.limit();
         v1::UserListReply page;
-        if (auto refusal = client.call({"Admin.UserList"}, asked, page)) return *refusal;
+        if (auto refusal =
+                client.call({removed ? "Admin.RemovedUserList" : "Admin.UserList"}, asked, page))
+            return *refusal;
         reply.MergeFrom(page);
         reply.set_next(page.next());
     } while (left > 0 && !reply.next().empty());
@@ -53,11 +56,13 @@ Answer<ExitCode> list_users(AdminClient& client, const Request& request) {
                         });
     if (passwords) out.titles.emplace_back("PASSWORD");
     if (owners) out.titles.emplace_back("OWNER");
+    if (removed) out.titles.emplace_back("REMOVED FROM");
     for (const v1::User& user : reply.users()) {
         out.names.push_back(user.name());
         out.rows.push_back({user.name(), user.groups().empty() && people ? "-" : user.groups()});
         if (passwords) out.rows.back().emplace_back(user.no_password() ? "no" : "yes");
         if (owners) out.rows.back().push_back(user.owner().empty() ? "-" : user.owner());
+        if (removed) out.rows.back().emplace_back(user.from_file() ? "file" : "cluster");
     }
     return tell(request, reply, std::move(out));
 }
@@ -355,8 +360,35 @@ Answer<ExitCode> remove_user(bool with_sessions, AdminClient& client, const Requ
     if (absent && (absent->code != ExitCode::NotFound || !with_sessions || request.name.empty() ||
                    !may_have_sessions(client, request.name)))
         return *absent;
+    if (reply.no_tombstone())
+        remark(
+            "warning: below feature level 18 a removal leaves no tombstone, so a certificate, key "
+            "or token of this name still logs in; `quoratectl user ban` refuses it");
     if (auto refusal = settle_removed_users(client, request, {request.name}, with_sessions))
         return *refusal;
+    return ExitCode::Ok;
+}
+
+Answer<ExitCode> forget_users(std::span<const std::string> names, AdminClient& client,
+                              const Request& request) {
+    constexpr std::size_t kNamesPerForget = 1000;  // so that the longest fit into a request
+    while (!names.empty()) {
+        const auto batch = names.first(std::min<std::size_t>(names.size(), kNamesPerForget));
+        names = names.subspan(batch.size());
+        v1::UserForgetRequest asked;
+        asked.set_name(batch.front());
+        asked.mutable_more()->Assign(batch.begin() + 1, batch.end());
+        asked.set_dry_run(request.dry_run);
+        v1::UserForgetReply reply;
+        if (auto refusal = client.call({"Admin.UserForget"}, asked, reply)) return *refusal;
+        for (const v1::User& user : reply.users()) {
+            remark(
+                fmt::format("a certificate, key, token, auth hook or password file {} log in as "
+                            "\"{}\" again{}{}",
+                            request.dry_run ? "could" : "can", user.name(),
+                            user.groups().empty() ? "" : ", without the groups ", user.groups()));
+        }
+    }
     return ExitCode::Ok;
 }
 
@@ -422,15 +454,52 @@ void add_generate_command(CommandTable& table) {
         table.dry_run);
 }
 
+void add_list_command(CommandTable& table) {
+    const auto removed = std::make_shared<bool>(false);
+    table.add(
+        "user list",
+        [removed](AdminClient& client, const Request& request) {
+            return list_users(*removed, client, request);
+        },
+        "List the users and their groups.", "--search plant-7 --limit 100\n--removed",
+        Flag{"--search", &table.to.value, "TEXT", "Only users with this in their name or groups"},
+        Flag{"--removed", removed.get(), "", "List the removed users, whose names are refused"},
+        table.limit, table.after);
+}
+
+void add_removal_commands(CommandTable& table) {
+    const auto sessions = std::make_shared<bool>(false);
+    table.add(
+        "user remove",
+        [sessions](AdminClient& client, const Request& request) {
+            return remove_user(*sessions, client, request);
+        },
+        "Remove a user and disconnect its clients. Every login method refuses the name until it is "
+        "put again or forgotten. It names the durable sessions that remain.",
+        "alice\npump-7 --sessions", Flag{"NAME", &table.to.name, "", "User name"},
+        Flag{"--sessions", sessions.get(), "",
+             "Also delete its sessions with their queues, even if the user is gone already"},
+        table.dry_run);
+    const auto names = std::make_shared<std::vector<std::string>>();
+    table.add(
+        "user forget",
+        [names](AdminClient& client, const Request& request) {
+            return forget_users(*names, client, request);
+        },
+        "Delete the tombstones of removed users, and free their places in the limit of users. A "
+        "certificate, key, token, auth hook or password file can then log these names in again, "
+        "without their former groups and tenant, so revoke such credentials first.",
+        "alice\npump-7 pump-8 --dry-run",
+        Flag{"NAME", names.get(), "", "Names from `user list --removed`", check_not_empty},
+        table.dry_run);
+}
+
 }  // namespace
 
 void add_user_commands(CommandTable& table) {
     table.add_group("user",
                     "Manage the cluster's MQTT users. The nodes need auth.cluster_users: true.");
-    table.add(
-        "user list", list_users, "List the users and their groups.", "--search plant-7 --limit 100",
-        Flag{"--search", &table.to.value, "TEXT", "Only users with this in their name or groups"},
-        table.limit, table.after);
+    add_list_command(table);
     add_put_command(table);
     add_generate_command(table);
     table.add("user set-password", set_user_password,
@@ -452,17 +521,7 @@ void add_user_commands(CommandTable& table) {
         Flag{"NAME", &table.to.name, "", "User name", check_not_empty},
         Flag{"GROUPS", &table.to.value, "", "Group names separated by commas; '' for none"},
         table.dry_run);
-    const auto sessions = std::make_shared<bool>(false);
-    table.add(
-        "user remove",
-        [sessions](AdminClient& client, const Request& request) {
-            return remove_user(*sessions, client, request);
-        },
-        "Remove a user and disconnect its clients. It names the durable sessions that remain.",
-        "alice\npump-7 --sessions", Flag{"NAME", &table.to.name, "", "User name"},
-        Flag{"--sessions", sessions.get(), "",
-             "Also delete its sessions with their queues, even if the user is gone already"},
-        table.dry_run);
+    add_removal_commands(table);
     const Flag name{"NAME", &table.to.name, "", "User name", check_not_empty};
     table.add("user ban", change_ban,
               "Disconnect a user's clients and refuse them on all nodes. It may be a user of any "

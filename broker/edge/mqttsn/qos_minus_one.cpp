@@ -83,6 +83,10 @@ bool QosMinusOne::offer(const PeerAddress& source, const Message& message) {
         refusals_.note(refused::kSessionlessDenied, source, "banned");
         return true;
     }
+    if (loop.options.auth != nullptr && loop.options.auth->was_removed(user_)) {
+        refusals_.note(refused::kSessionlessDenied, source, "the user was removed");
+        return true;
+    }
     if (!settings_.allows_publish(mqtt::QoS::AtMostOnce, message.has(kRetain),
                                   topic.size() + message.data.size())) {
         refusals_.note(refused::kSessionlessDenied, source, "mqtt.retain or mqtt.max_packet_size");

@@ -27,6 +27,45 @@ void Caller::submit(RequestId id, std::vector<Message> messages) {
         message_bytes_ += message.topic.size() + message.properties.size() + message.payload.size();
     deadline_ = front_end().now() + front_end().context().options.publish_timeout;
     waited_for_rate_ = false;
+    // For each list, since a connection may outlast many sessions of its ID.
+    const bool checks =
+        !login_.client_id.empty() && front_end().context().status.ask_about_client_id;
+    id_check_ = checks ? IdCheck::Due : IdCheck::Done;
+    id_check_at_ = front_end().now();
+}
+
+bool Caller::awaits_client_id() {
+    if (stopped_ || id_check_ == IdCheck::Done) return false;
+    LoopContext& loop = front_end().context();
+    if (id_check_ == IdCheck::Asked || loop.now < id_check_at_) return true;
+    id_check_ = IdCheck::Asked;
+    auto answer = [this, &loop, who = client().key(), id = feeding_id_](ClientIdUse use) {
+        loop.post([this, &loop, who, id, use] {
+            // This caller lives as long as it is the transport of that client.
+            const Client* const found = loop.find(who);
+            if (found != nullptr && found->transport() != nullptr) on_client_id(id, use);
+        });
+    };
+    loop.status.ask_about_client_id(std::string(client().client_id()),
+                                    std::string(client().principal().username), std::move(answer));
+    return true;
+}
+
+void Caller::on_client_id(RequestId id, ClientIdUse use) {
+    constexpr LoopTime kAskAgainAfter{50};
+    if (!feeding() || id != feeding_id_) return;
+    id_check_ = use == ClientIdUse::Unknown ? IdCheck::Due : IdCheck::Done;
+    id_check_at_ = front_end().now() + kAskAgainAfter;
+    if (use == ClientIdUse::Foreign) {
+        stopped_ = {StatusCode::Forbidden,
+                    "the session of this client ID belongs to another user; use another client ID"};
+        front_end().context().log.info(
+            {"publish_api_client_id_refused", "request names the client ID of another user"},
+            {{"user", client().principal().username},
+             {"client", client().client_id()},
+             {"peer", peer().text()}});
+    }
+    wake();
 }
 
 Caller::Replies Caller::run() {
@@ -61,6 +100,7 @@ bool Caller::feed_message() {
                 : Outcome{StatusCode::Unavailable,
                           "not published: the broker did not take it within mqtt.publish_timeout"};
     }
+    if (awaits_client_id()) return false;
     if (packet().empty()) {
         if (!stopped_ && unacked_.size() >= window_) return false;
         // PUBREL frees the identifiers of QoS 2, and with them their part of the window.

@@ -63,6 +63,10 @@ class Caller final : public SessionlessPublisher {
     void on_throttled(bool by_rate) override { waited_for_rate_ = by_rate; }
     void on_envelope(uint32_t ticket, const EnvelopeResult& result) override;
     void on_ack(const mqtt::Ack& ack) override;
+    // Whether the list still waits to hear whose session has the client ID. It sets `stopped_` if
+    // that is another user's.
+    [[nodiscard]] bool awaits_client_id();
+    void on_client_id(RequestId id, ClientIdUse use);
     // False: nothing more can be fed for the moment.
     [[nodiscard]] bool feed_message();
     [[nodiscard]] PacketId free_packet_id();
@@ -86,6 +90,9 @@ class Caller final : public SessionlessPublisher {
     LoopTime deadline_{0};            // for the front end to take its messages
     bool waited_for_rate_ = false;    // the last time that one of them waited
     std::optional<Outcome> stopped_;  // of the rest: none may overtake one that is sent again
+    enum class IdCheck : uint8_t { Due, Asked, Done };
+    IdCheck id_check_ = IdCheck::Done;
+    LoopTime id_check_at_{0};  // when it is due
 
     PacketId packet_id_;
     uint16_t last_id_ = 0;

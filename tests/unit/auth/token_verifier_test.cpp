@@ -314,7 +314,7 @@ TEST_CASE("Without an issuer, the URL of the keys tells whether they are public"
         config.auth.jwt.keys = keys;
         config.auth.jwt.issuer = named_issuer;
         std::vector<ConfigProblem> problems;
-        warn_of_public_issuer(config, problems);  // which fetches nothing
+        check_public_issuer(config, problems);  // which fetches nothing
         return !problems.empty();
     };
     const char* const entra = "https://login.microsoftonline.com/t/discovery/v2.0/keys";
