@@ -3,6 +3,7 @@
 #include <grpcpp/server_context.h>
 
 #include "broker/admin/method_table.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -37,7 +38,7 @@ grpc::Status AdminGate::perform(const AdminCall& call, const std::string& on,
     grpc::Status status = access_.admit(context, call.role.value_or(method.role), who);
     const bool admitted = status.ok();
     if (admitted) status = act();
-    const std::string answer = status.ok() ? "done" : status.error_message();
+    const std::string answer = status.ok() ? "done" : without_url_paths(status.error_message());
     note({who, peer_of(context), what, on, answer, change.before, change.after, admitted});
     return status;
 }

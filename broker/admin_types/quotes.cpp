@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "proto/base/url_text.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -41,7 +43,9 @@ std::string cause_without_quotes(std::string_view cause) {
     return out.append(kWithheld);
 }
 
-std::string error_without_quotes(std::string_view error) {
+std::string error_without_quotes(std::string_view whole) {
+    const std::string text = without_url_paths(whole);
+    const std::string_view error = text;
     for (const std::string_view about_one :
          {"a message was rejected: ", "a command was not written: "}) {
         if (error.starts_with(about_one))

@@ -11,7 +11,7 @@ namespace quorate::broker {
 
 // Of the cause for which a message was rejected, only the far side's code.
 [[nodiscard]] std::string cause_without_quotes(std::string_view cause);
-// Of a connector's last error. Failures of the connection stay whole.
-[[nodiscard]] std::string error_without_quotes(std::string_view error);
+// Of a connector's last error. Failures of the connection stay, but for the paths of URLs.
+[[nodiscard]] std::string error_without_quotes(std::string_view whole);
 
 }  // namespace quorate::broker

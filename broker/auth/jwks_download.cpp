@@ -16,6 +16,7 @@
 #include "broker/http/client.h"
 #include "broker/http/url.h"
 #include "proto/base/text_file.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -106,10 +107,6 @@ Result<std::string> read_jwks_bearer(const std::string& file) {
                  file + ": expected a token of printable ASCII without spaces on the first line"};
 }
 
-std::string without_query(const std::string& url) {
-    return url.substr(0, url.find('?'));
-}
-
 const char* redirect_fault(const std::string& from, const std::string& to) {
     const auto here = http_target(from);
     const auto there = http_target(to);
@@ -127,9 +124,9 @@ Result<std::string> download_jwks(const JwksSource& source, const std::atomic<bo
     JwksSource next = source;
     const auto failed = [&](const std::string& cause) {
         const std::string via =
-            next.url == source.url ? "" : " (redirected to " + without_query(next.url) + ")";
+            next.url == source.url ? "" : " (redirected to " + shown_url(next.url) + ")";
         return Error{ErrorCode::Unavailable,
-                     fmt::format("{}{}: {}", without_query(source.url), via, cause)};
+                     fmt::format("{}{}: {}", shown_url(source.url), via, cause)};
     };
     Result<std::string> bearer = std::string();
     if (!source.bearer_file.empty()) bearer = read_jwks_bearer(source.bearer_file);

@@ -1,7 +1,7 @@
 // The HTTP side of a JWKS URL: which servers are trusted, which redirects are followed.
 //
 // Thread: any; download_jwks() blocks. Errors: Unavailable as "URL: cause", without the URL's
-// query. Bounded: kJwksTimeout for all requests together, kJwksRedirectsMax, TokenKeys::kBytesMax.
+// path. Bounded: kJwksTimeout for all requests together, kJwksRedirectsMax, TokenKeys::kBytesMax.
 #pragma once
 
 #include <atomic>
@@ -29,9 +29,6 @@ struct JwksSource {
 
 // The token in a JwksSource::bearer_file. An error never shows what the file holds.
 [[nodiscard]] Result<std::string> read_jwks_bearer(const std::string& file);
-
-// For messages: a query may hold a secret.
-[[nodiscard]] std::string without_query(const std::string& url);
 
 // Why a redirect between these absolute URLs is not followed; null: it is.
 [[nodiscard]] const char* redirect_fault(const std::string& from, const std::string& to);

@@ -6,6 +6,8 @@
 
 #include <pthread.h>
 
+#include "proto/base/url_text.h"
+
 namespace quorate::broker {
 
 bool KeyUrl::is_url(std::string_view text) {
@@ -87,7 +89,7 @@ void KeyUrl::run() {
             lock.unlock();
             const Result<std::string> text = download_jwks(source, stops_);
             Result<TokenKeys> read =
-                text.ok() ? TokenKeys::parse(*text, without_query(source.url)) : text.error();
+                text.ok() ? TokenKeys::parse(*text, shown_url(source.url)) : text.error();
             lock.lock();
             if (source.url != source_.url) continue;
             accept(text, std::move(read));

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/metrics/memory_watch.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -56,7 +57,8 @@ std::string end_of_log(const std::string& file) {
     in.seekg(from);
     in.read(text.data(), static_cast<std::streamsize>(text.size()));
     text.resize(static_cast<std::size_t>(in.gcount()));
-    return from == 0 ? text : text.substr(text.find('\n') + 1);
+    // An earlier release may have written the file.
+    return without_url_paths(from == 0 ? text : text.substr(text.find('\n') + 1));
 }
 
 void fill(const Metrics& metrics, const cluster::ClusterCounts& counts, v1::NodeFigures& out) {

@@ -15,6 +15,7 @@
 #include "cluster/runtime/damage_watch.h"
 #include "cluster/runtime/node_look.h"
 #include "cluster/steward/disk_judge.h"
+#include "proto/base/url_text.h"
 #include "storage/disk_watch.h"
 
 namespace quorate::broker {
@@ -117,7 +118,7 @@ Result<std::string> reload(const OwnFacts& facts, ReloadScope scope, uint32_t se
     for (const std::string& option : outcome->changed)
         out.add_changed(option);
     for (const std::string& problem : outcome->problems)
-        out.add_problems(readable(problem));
+        out.add_problems(readable(without_url_paths(problem)));
     return reply.SerializeAsString();
 }
 

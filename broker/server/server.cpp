@@ -31,6 +31,7 @@
 #include "broker/server/settings.h"
 #include "broker/server/start_checks.h"
 #include "proto/base/log.h"
+#include "proto/base/url_text.h"
 #include "proto/base/version.h"
 
 namespace quorate::broker {
@@ -138,7 +139,7 @@ void report_warnings(const std::vector<std::string>& warnings, const LogOptions&
                      Logger& logger) {
     const bool json = options.format == LogFormat::Json;
     if (!json || !options.to_stderr || !options.file.empty()) {
-        std::fputs(warning_lines(warnings).c_str(), stderr);
+        std::fputs(without_url_paths(warning_lines(warnings)).c_str(), stderr);
     }
     if (!json && options.file.empty()) return;
     for (const std::string& each : warnings) {
@@ -237,7 +238,7 @@ int run_server(int argc, char** argv, const char* revision, const ServerSeams& s
                                      check_only ? check_start : check_surroundings);
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->serves()) {
-        std::fputs(warning_lines(start->warnings).c_str(), stderr);
+        std::fputs(without_url_paths(warning_lines(start->warnings)).c_str(), stderr);
     }
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->access_question.empty()) {
@@ -256,7 +257,8 @@ int run_server(int argc, char** argv, const char* revision, const ServerSeams& s
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);
         std::fflush(stdout);  // first, also where a script merges both streams
-        std::fputs(exit_now->err.c_str(), stderr);
+        // Standard error is the log of a service.
+        std::fputs(without_url_paths(exit_now->err).c_str(), stderr);
         return exit_now->code;
     }
     if (const auto* hash = std::get_if<HashPassword>(&parsed))

@@ -8,6 +8,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/log_names.h"
+#include "proto/base/url_text.h"
 
 namespace quorate {
 namespace {
@@ -82,7 +83,12 @@ void append_value(std::string& out, const LogField& field, LogFormat format) {
         case LogField::Kind::Text: {
             const bool quotes = format == LogFormat::Json || needs_quotes(field.text());
             if (quotes) out += '"';
-            append_escaped(out, field.text(), format);
+            // No caller knows every URL that a library may put into an error.
+            if (field.text().contains("://")) {
+                append_escaped(out, without_url_paths(field.text()), format);
+            } else {
+                append_escaped(out, field.text(), format);
+            }
             if (quotes) out += '"';
             return;
         }

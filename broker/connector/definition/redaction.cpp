@@ -5,6 +5,7 @@
 
 #include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -28,34 +29,27 @@ bool has_constant(std::string_view value) {
     return !value.empty() && (!value.starts_with("${") || value.find('}') != value.size() - 1);
 }
 
-std::string redacted_url(std::string_view url, Redaction& out) {
-    const auto may_be_key = [](std::string_view segment) {
-        const bool word = segment.find_first_not_of("abcdefghijklmnopqrstuvwxyz-_") == segment.npos;
-        return segment.size() >= (word ? 16U : 8U);
-    };
-    const std::size_t query = std::min(url.find('?'), url.size());
-    std::string shown;
-    std::size_t index = 0;
-    for (const std::string_view segment : split_fields(url.substr(0, query), '/')) {
-        if (index++ > 0) shown += '/';
-        const bool of_path = index > 3;  // after SCHEME://HOST
-        shown += of_path && may_be_key(segment) && has_constant(segment) ? kRedacted : segment;
-    }
-    if (query == url.size()) return shown;
-    char separator = '?';
+void note_likely_keys(std::string_view url, Redaction& out) {
+    const std::size_t query = url.find('?');
+    if (query == std::string_view::npos) return;
     for (const std::string_view field : split_fields(url.substr(query + 1), '&')) {
         const std::string_view name =
             field.substr(0, field.ends_with('=') ? 0 : field.find('=') + 1);
-        const std::string_view value = field.substr(name.size());
-        const bool hidden =
-            has_constant(value) && !is_named(name, {"db=", "rp=", "bucket=", "org=", "precision="});
-        shown.append(1, std::exchange(separator, '&'))
-            .append(name)
-            .append(hidden ? kRedacted : value);
-        if (hidden && (mentions_key(name) || is_named(name, {"p=", "sig=", "code="})))
+        if (has_constant(field.substr(name.size())) &&
+            (mentions_key(name) || is_named(name, {"p=", "sig=", "code="})))
             out.likely_keys.push_back("url " + shown_key(name));
     }
-    return shown;
+}
+
+void redact_urls(Element& element, std::string_view key, Redaction& out) {
+    for (Element& child : element.children)
+        redact_urls(child, element.type == Element::Type::List ? key : child.key, out);
+    // The URI in the address of an OPC UA node names a namespace, and leads nowhere.
+    if (element.text.starts_with("nsu=")) return;
+    std::string shown = key.ends_with("url") ? shown_url(element.text, kRedacted)
+                                             : without_url_paths(element.text, kRedacted);
+    out.changed = out.changed || shown != element.text;
+    element.text = std::move(shown);
 }
 
 // `key` and `parent`: the names that lead to it. `named`: one of those names a key.
@@ -70,10 +64,10 @@ void redact_value(Element& element, std::string_view key, std::string_view paren
     if (!has_constant(element.text)) return;
     const bool header = parent == "headers" && !is_named(key, {"content-type", "accept"});
     if (header && named) out.likely_keys.push_back("header " + shown_key(key));
-    std::string shown = key == "url" ? redacted_url(element.text, out) : element.text;
-    if (header || named || key == "body" || key == "username") shown = kRedacted;
-    out.changed = out.changed || shown != element.text;
-    element.text = std::move(shown);
+    if (key == "url") note_likely_keys(element.text, out);
+    if (!header && !named && key != "body" && key != "username") return;
+    out.changed = true;
+    element.text = kRedacted;
 }
 
 }  // namespace
@@ -86,6 +80,7 @@ Redaction redact(Element& connector) {
             redact_value(section, section.key, "", true, out);
         if (is_named(section.key, {"http", "kafka", "mqtt"}))
             redact_value(section, section.key, "", false, out);
+        redact_urls(section, section.key, out);
     }
     return out;
 }

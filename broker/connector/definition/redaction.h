@@ -1,5 +1,5 @@
-// Removes from a definition what may be a key: the values of headers, bodies, user names, the query
-// and long path segments of a URL, and constants with names like api_key. Placeholders stay.
+// Removes from a definition what may be a key: the values of headers, bodies, user names, the path
+// and query of every URL, and constants with names like api_key. Lone placeholders stay.
 //
 // Thread: any. Errors: none.
 #pragma once

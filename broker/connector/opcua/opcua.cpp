@@ -10,6 +10,7 @@
 #include "broker/connector/opcua/gateway.h"
 #include "broker/connector/opcua/server_check.h"
 #include "proto/base/environment.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker::connector {
 namespace opcua {
@@ -111,7 +112,7 @@ class OpcuaDriver final : public Driver {
     [[nodiscard]] SessionPlan plan() const override {
         return gateway::session_plan(settings_.table());
     }
-    [[nodiscard]] std::string target() const override { return settings_.url.text; }
+    [[nodiscard]] std::string target() const override { return shown_url(settings_.url.text); }
     [[nodiscard]] std::vector<std::string> output_filters() const override {
         return {settings_.table().result_filter()};
     }

@@ -193,8 +193,8 @@ class CopyCases(SiteCase):
             writer.publish("good/x", qos=1)
             wait_until(lambda: f"{status}: bad: private" in seen_by("inspect"), "the error")
             for role in ("read", "operate"):
-                self.assertIn("db=plant&p=REDACTED", seen_by(role))
-                self.assertNotRegex(seen_by(role), "private|hush")
+                self.assertIn(far.url + "/REDACTED", seen_by(role))
+                self.assertNotRegex(seen_by(role), "private|hush|db=plant")
         self.assertEqual(["hush" in seen_by(role) for role in ("inspect", "admin")], [False, True])
         self.assertNotRegex("".join(node.output() for node in site.nodes), "private|hush")
 

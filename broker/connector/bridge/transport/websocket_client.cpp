@@ -64,8 +64,9 @@ class WebSocketClient final : public Stream {
         if (end == std::string::npos && received_.size() <= kResponseBytesMax) return false;
         const std::string_view head = std::string_view(received_).substr(0, end);
         if (end == std::string::npos || !head.starts_with("HTTP/1.1 101")) {
-            return websocket_error("the server answered " +
-                                   printable(head.substr(0, head.find('\r')), 80));
+            // The reason after the status may repeat the path.
+            const std::size_t shown = std::min(head.find('\r'), head.find('/', head.find(' ')));
+            return websocket_error("the server answered " + printable(head.substr(0, shown), 80));
         }
         if (header_value(head, "sec-websocket-accept") != accept_)
             return websocket_error("the answer has a wrong Sec-WebSocket-Accept");
