@@ -31,5 +31,5 @@ target_sources(broker_admin PRIVATE
     apply/tenant_stage.cpp services/tenant_service.cpp tenants/tenant_remover.cpp
     tenants/tenant_sweep.cpp tenants/tenant_views.cpp
     overview/backlog_problems.cpp overview/fill_forecast.cpp
-    apply/queue_stage.cpp queues/queue_removal.cpp queues/queue_views.cpp
+    apply/queue_stage.cpp queues/group_purge.cpp queues/queue_removal.cpp queues/queue_views.cpp
     services/queue_service.cpp)

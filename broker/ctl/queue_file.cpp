@@ -18,9 +18,9 @@ const char* set_queue_setting(std::string_view key, const std::string& text,
     const std::optional<uint64_t> number = text == "off" ? 0 : broker::parse_integer(text);
     if (key == "full") {
         to.set_full(text);
-    } else if (key == "emqx") {
+    } else if (key == "emqx" || key == "cross_tenant") {
         if (text != "true" && text != "false") return "true or false";
-        to.set_emqx(text == "true");
+        key == "emqx" ? to.set_emqx(text == "true") : to.set_cross_tenant(text == "true");
     } else if (key == "max_bytes") {
         const std::optional<broker::ByteSize> size = broker::parse_size(text);
         if (!size) return "a size such as 100MiB";
@@ -36,7 +36,7 @@ const char* set_queue_setting(std::string_view key, const std::string& text,
         key == "max_messages" ? to.set_max_messages(most) : to.set_max_deliveries(most);
     } else {
         return "one of the keys name, filter, tenant, max_messages, max_bytes, full, max_age, "
-               "max_deliveries and emqx";
+               "max_deliveries, emqx and cross_tenant";
     }
     return nullptr;
 }
@@ -44,11 +44,13 @@ const char* set_queue_setting(std::string_view key, const std::string& text,
 std::string queue_lines(const std::string& filter, const v1::QueueSettings& settings) {
     return fmt::format(
         "filter: {}\nmax_messages: {}\nmax_bytes: {}\nfull: {}\nmax_age: {}s\nmax_deliveries: "
-        "{}\nemqx: {}\n",
+        "{}\nemqx: {}\n{}",
         filter, settings.has_max_messages() ? settings.max_messages() : kQueueMessagesDefault,
         settings.has_max_bytes() ? settings.max_bytes() : kQueueBytesDefault,
         settings.has_full() ? settings.full() : "pace", settings.max_age_seconds(),
-        settings.max_deliveries(), settings.emqx());
+        settings.max_deliveries(), settings.emqx(),
+        settings.has_cross_tenant() ? fmt::format("cross_tenant: {}\n", settings.cross_tenant())
+                                    : "");
 }
 
 Status read_queues(const YAML::Node& document, std::string_view file,
@@ -86,6 +88,9 @@ Status read_queues(const YAML::Node& document, std::string_view file,
         if (std::ranges::any_of(
                 out, [&](const auto& other) { return queue_title(other) == queue_title(queue); }))
             return problem(entry, fmt::format("queue {:.64} is listed twice", queue.name()));
+        // It is the only value for a tenant's queue, so the server does not store it.
+        if (!queue.tenant().empty() && !queue.settings().cross_tenant())
+            queue.mutable_settings()->clear_cross_tenant();
         // The server does the same, but `apply` compares the settings before it sends them.
         if (queue.settings().has_max_bytes() && !queue.settings().has_max_messages())
             queue.mutable_settings()->set_max_messages(kQueueMessagesMax);

@@ -75,6 +75,7 @@ Answer<ExitCode> remove_from_shard(const char* method, AdminClient& client,
                                    const Request& request) {
     v1::RemoveRequest asked;
     asked.set_name(request.name);
+    asked.set_shared(request.clients.shared);
     asked.set_dry_run(request.dry_run);
     v1::RemoveReply reply;
     if (auto refusal = client.call({method}, asked, reply)) return *refusal;

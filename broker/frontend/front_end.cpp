@@ -727,6 +727,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     publishes_->sweep(loop_.now, loop_.options.publish_timeout);
     mode_->sweep();
     sessions_.sweep();
+    subscriptions_.sweep_grants();
     retained_.sweep();
     holds_.sweep();
     sys_.sweep();

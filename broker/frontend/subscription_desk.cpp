@@ -645,7 +645,6 @@ void SubscriptionDesk::arrived(uint64_t id) {
 }
 
 void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
-    grants_.sweep();
     std::vector<uint64_t> late;
     for (const auto& [id, request] : requests_) {
         if (asking_.contains(request.client.slot)) continue;  // HookAcl limits that wait

@@ -76,6 +76,8 @@ class SubscriptionDesk {
     [[nodiscard]] bool reviewing() const { return !reviews_.empty(); }
     // Whether a shard has yet to confirm a grant that changed rules have given or taken.
     [[nodiscard]] bool awaits_grants() const { return grants_.waits(); }
+    // Runs once a second.
+    void sweep_grants() { grants_.sweep(); }
     [[nodiscard]] std::size_t count_of(const Client& client) const;
     // The whole filters of its shared subscriptions.
     [[nodiscard]] std::vector<std::string> groups_of(const Client& client) const;

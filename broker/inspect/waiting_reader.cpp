@@ -34,6 +34,7 @@ void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestio
         if (queue.declared != nullptr) {
             added.set_terms(comparable_terms(*queue.declared));
             added.set_keeps_old_policy(queue.declared->keeps_old_policy);
+            added.set_passed_over(shard.shared().passed_over(name));
         }
         added.set_routed(state.awaited_route(cluster::share_filter_of(name)) == RouteSerial());
         added.set_members(static_cast<uint32_t>(group->members.size()));

@@ -134,6 +134,22 @@ bool LoopGroup::loops_are_through() const {
     return true;
 }
 
+// A node loses its lease if it takes a second for a change, so a shard without a leader must not
+// hold it up.
+void LoopGroup::await_grants() const {
+    constexpr std::chrono::milliseconds kGrantsLimit{400};
+    const auto deadline = node_.clock.now() + kGrantsLimit;
+    const auto waits = std::make_shared<std::atomic<bool>>(true);
+    while (waits->exchange(false) && node_.clock.now() < deadline) {
+        post([waits](FrontEnd& loop) {
+            if (loop.access().reviewing() || loop.subscriptions().awaits_grants())
+                waits->store(true);
+        });
+        if (!loops_are_through()) return;
+        if (waits->load()) std::this_thread::sleep_for(kRulesPoll);
+    }
+}
+
 std::size_t LoopGroup::clients() const {
     std::size_t left = 0;
     for (const auto& made : loops_)

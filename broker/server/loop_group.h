@@ -37,6 +37,8 @@ class LoopGroup {
     }
     // Whether each loop has done all that it was posted, within some seconds.
     [[nodiscard]] bool loops_are_through() const;
+    // Waits a moment for shards to commit the grants that new rules give to connected clients.
+    void await_grants() const;
     [[nodiscard]] std::size_t clients() const;
     // The last turn of a loop that has not turned for limits.loop_stall.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> overdue_turn() const;

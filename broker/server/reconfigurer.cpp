@@ -217,7 +217,10 @@ bool Reconfigurer::use_rules() {
 }
 
 bool Reconfigurer::loops_have_rules() {
-    if (parts_.loops.loops_are_through()) return true;
+    if (parts_.loops.loops_are_through()) {
+        if (parts_.credentials.tenants() != nullptr) parts_.loops.await_grants();
+        return true;
+    }
     node_.log.error(
         {"acl_apply_delayed", "a stalled event loop has not applied the new ACL rules yet"});
     return false;

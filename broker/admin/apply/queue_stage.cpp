@@ -9,6 +9,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/queues/queue_views.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/tenants/tenant_table.h"
 
 namespace quorate::broker {
 namespace {
@@ -30,6 +31,7 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
                           StageBuilder& builder) {
     constexpr auto kRefused = grpc::StatusCode::FAILED_PRECONDITION;
     const auto records = target.users();
+    const auto tenants = request.queues().empty() ? nullptr : TenantTable::read(*records);
     std::vector<cluster::QueueRecord> aliased;
     std::vector<cluster::QueueRecord> pruned;
     std::size_t total = cluster::QueueTable::read(*records)->all().size();
@@ -44,6 +46,14 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
                                           each.name())};
         // A file without `full` does not take back a choice that a command has made.
         if (stored && stored->terms.chosen) wanted->terms.chosen = true;
+        // Nor does a file without `cross_tenant` take the tenants from a queue of an older level.
+        if (stored && stored->terms.cross_tenant == cluster::CrossTenant::Unmarked &&
+            !each.settings().has_cross_tenant())
+            wanted->terms.cross_tenant = cluster::CrossTenant::Unmarked;
+        if (!stored || stored->terms.cross_tenant != wanted->terms.cross_tenant) {
+            if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
+                return status_of(reach.error());
+        }
         if (!stored) ++total;
         if (wanted->emqx && !(stored && stored->emqx)) aliased.push_back(*wanted);
         builder.add({cluster::RecordKind::User, wanted->key(), stored ? stored->text() : "",

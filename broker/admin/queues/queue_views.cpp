@@ -9,6 +9,7 @@
 
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/tenants/tenant_table.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
@@ -47,6 +48,37 @@ const char* take_settings(const v1::QueueSettings& given, cluster::QueueRecord& 
     return terms.deliveries_max > cluster::QueueTerms::kDeliveriesMax
                ? "max_deliveries: expected 0 to 1000"
                : nullptr;
+}
+
+// Null: it is valid, and `terms` has it.
+const char* take_cross_tenant(const AdminTarget& target, const v1::DeclaredQueuePutRequest& request,
+                              bool is_new, cluster::QueueTerms& terms) {
+    using enum cluster::CrossTenant;
+    const v1::QueueSettings& given = request.settings();
+    if (!request.tenant().empty())
+        return given.cross_tenant() ? "cross_tenant: a tenant's queue gets only its own topics"
+                                    : nullptr;
+    // Below that level every queue stores the messages of tenants.
+    if (!target.has(cluster::Feature::ClosedRights))
+        return given.has_cross_tenant() && !given.cross_tenant()
+                   ? "cross_tenant: false requires feature level 18; finish the upgrade first"
+                   : nullptr;
+    if (is_new) terms.cross_tenant = NotAsked;
+    if (given.has_cross_tenant()) terms.cross_tenant = given.cross_tenant() ? Yes : No;
+    return nullptr;
+}
+
+// Whether the filter matches some topic below the prefix, which ends with a slash.
+bool reaches_below(std::string_view filter, std::string_view prefix) {
+    while (!prefix.empty() && filter != "#") {
+        const std::size_t ends = filter.find('/');
+        const std::size_t own = prefix.find('/');
+        const std::string_view level = filter.substr(0, ends);
+        if (ends == filter.npos || (level != "+" && level != prefix.substr(0, own))) return false;
+        filter.remove_prefix(ends + 1);
+        prefix.remove_prefix(own + 1);
+    }
+    return true;
 }
 
 mqtt::Mount mount_of_queue(const cluster::UserTable& records, const cluster::QueueRecord& queue) {
@@ -128,18 +160,48 @@ Result<cluster::QueueRecord> wanted_queue(const AdminTarget& target,
     if (const char* const fault = take_settings(request.settings(), record)) return invalid(fault);
     if (request.settings().has_full() && target.has(cluster::Feature::KeptMessages))
         record.terms.chosen = true;
+    if (const char* const fault = take_cross_tenant(target, request, !base, record.terms))
+        return invalid(fault);
     return record;
+}
+
+Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenants) {
+    const Tenant* const owner = tenants != nullptr ? tenants->owner_of(record.filter) : nullptr;
+    if (owner == nullptr || !record.terms.skips_tenants()) return {};
+    return Error{
+        ErrorCode::InvalidArgument,
+        fmt::format("queue {} would store nothing, because all its topics belong to tenant "
+                    "{}; give it --cross-tenant (cross_tenant: true), or declare it with "
+                    "--tenant and that tenant's own filter",
+                    record.name, owner->record.name)};
+}
+
+std::string reach_warning(const cluster::QueueRecord& record, const TenantTable* tenants) {
+    if (tenants == nullptr || record.terms.cross_tenant != cluster::CrossTenant::NotAsked)
+        return {};
+    for (const Tenant& each : tenants->all()) {
+        if (!reaches_below(record.filter, each.record.prefix) &&
+            !reaches_below(record.filter, mqtt::tenant_root(each.record.name)))
+            continue;
+        return fmt::format(
+            "the filter also matches topics of tenants, such as {}, which the queue stores only "
+            "with --cross-tenant",
+            each.record.name);
+    }
+    return {};
 }
 
 std::string audited_queue(const std::optional<cluster::QueueRecord>& record) {
     if (!record) return "none";
     const cluster::QueueTerms& terms = record->terms;
+    constexpr std::array kCrossing{"", "", ", cross_tenant false", ", cross_tenant true"};
     return fmt::format(
         "filter {}, max_messages {}, max_bytes {}, full {}, max_age {}s, max_deliveries {}, emqx "
-        "{}",
+        "{}{}",
         record->filter, terms.limits.messages_max, terms.limits.bytes_max,
         kFullNames.at(static_cast<std::size_t>(terms.limits.policy)), terms.age_s,
-        terms.deliveries_max, record->emqx);
+        terms.deliveries_max, record->emqx,
+        kCrossing.at(static_cast<std::size_t>(terms.cross_tenant)));
 }
 
 QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::QueueRecord> queues,
@@ -172,6 +234,7 @@ QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::Que
         for (const v1::WaitingPart::Group& each : part.groups()) {
             add(each);
             if (each.part() && each.queued() > 0) filled_parts_[each.group()].push_back(shard);
+            if (each.queued() > 0) backlog_ends_[each.group()][shard] = each.next();
         }
         if (read.ok()) continue;
         v1::MissingPart& missing = *missing_.Add();
@@ -197,6 +260,11 @@ const v1::WaitingPart::Group& QueueSurvey::group(const std::string& name) const 
 std::vector<ShardId> QueueSurvey::parts_with_messages(const std::string& group) const {
     const auto found = filled_parts_.find(group);
     return found != filled_parts_.end() ? found->second : std::vector<ShardId>();
+}
+
+std::map<ShardId, uint64_t> QueueSurvey::backlog_ends(const std::string& group) const {
+    const auto found = backlog_ends_.find(group);
+    return found != backlog_ends_.end() ? found->second : std::map<ShardId, uint64_t>();
 }
 
 std::optional<cluster::QueueRecord> QueueSurvey::undefined(const std::string& name) const {
@@ -234,6 +302,10 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
     settings.set_max_age_seconds(record.terms.age_s);
     settings.set_max_deliveries(record.terms.deliveries_max);
     settings.set_emqx(record.emqx);
+    const cluster::CrossTenant crossing = record.terms.cross_tenant;
+    if (crossing == cluster::CrossTenant::Yes || crossing == cluster::CrossTenant::No)
+        settings.set_cross_tenant(crossing == cluster::CrossTenant::Yes);
+    out.set_stores_tenants(mount.tenant().empty() && !record.terms.skips_tenants());
     out.set_owner(target_.owner_of(cluster::RecordKind::User, record.key()));
     const std::string dead = cluster::dead_letter_group(record.group());
     out.set_group("$share/" + record.group());
@@ -242,6 +314,7 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
     out.set_keeps_old_policy(own.keeps_old_policy() || group(dead).keeps_old_policy());
     out.set_ready(own.routed() && own.terms() == comparable_terms(record.terms) &&
                   !group(dead).terms().empty() && !(record.terms.chosen && out.keeps_old_policy()));
+    out.set_passed_over(own.passed_over());
     out.set_members(own.members());
     out.set_queued(own.queued());
     out.set_queued_bytes(own.queued_bytes());

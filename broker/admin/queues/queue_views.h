@@ -22,6 +22,8 @@ class Status;
 
 namespace quorate::broker {
 
+class TenantTable;
+
 // Each shard walks all of them at each change, and one answer between nodes lists them.
 inline constexpr std::size_t kDeclaredQueuesMax = 2000;
 
@@ -44,6 +46,13 @@ struct WaitingId {
 [[nodiscard]] Result<cluster::QueueRecord> wanted_queue(
     const AdminTarget& target, const v1::DeclaredQueuePutRequest& request,
     const mqtt::TenantRecord* tenant, const std::optional<cluster::QueueRecord>& base);
+// Refuses a queue that would store nothing, because its filter lies in a tenant. `tenants` may be
+// null.
+[[nodiscard]] Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenants);
+// Says that the queue passes over a tenant's topics that its filter matches, unless its definition
+// asks for that. Empty: there is nothing to say.
+[[nodiscard]] std::string reach_warning(const cluster::QueueRecord& record,
+                                        const TenantTable* tenants);
 // For the audit log.
 [[nodiscard]] std::string audited_queue(const std::optional<cluster::QueueRecord>& record);
 
@@ -63,6 +72,9 @@ class QueueSurvey {
     [[nodiscard]] std::vector<ShardId> parts_with_messages(const std::string& group) const;
     // Returns the queue of that stored name which shards still hold, with its name and filter.
     [[nodiscard]] std::optional<cluster::QueueRecord> undefined(const std::string& name) const;
+    // For each shard that holds a backlog of the group, the number of its next message.
+    [[nodiscard]] std::map<ShardId, uint64_t> backlog_ends(const std::string& group) const;
+    [[nodiscard]] grpc::Status check_complete() const;
     // These two refuse what would take an `$queue/` group's members from it, and what would delete
     // messages. Both refuse when a shard has not answered.
     [[nodiscard]] grpc::Status check_aliases(const cluster::QueueRecord& record) const;
@@ -70,12 +82,12 @@ class QueueSurvey {
 
   private:
     [[nodiscard]] std::vector<std::string> aliased_groups(const cluster::QueueRecord& record) const;
-    [[nodiscard]] grpc::Status check_complete() const;
     void add(const v1::WaitingPart::Group& found);
 
     const AdminTarget& target_;
     std::map<std::string, v1::WaitingPart::Group> groups_;  // with the messages of their parts
     std::map<std::string, std::vector<ShardId>> filled_parts_;
+    std::map<std::string, std::map<ShardId, uint64_t>> backlog_ends_;
     google::protobuf::RepeatedPtrField<v1::MissingPart> missing_;
 };
 

@@ -10,6 +10,7 @@
 #include "broker/admin/services/change_wait.h"
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/admin/tenants/tenant_views.h"
+#include "broker/tenants/tenant_table.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/mount.h"
 #include "proto/mqtt/topic.h"
@@ -180,6 +181,13 @@ class QueueService final : public v1::Queues::Service {
             if (!wanted.ok()) return status_of(wanted.error());
             if (stored && stored->filter != wanted->filter)
                 return queue_conflict("the filter of a queue cannot change; create another queue");
+            if (!stored || stored->terms.cross_tenant != wanted->terms.cross_tenant) {
+                const auto tenants = TenantTable::read(*records);
+                if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
+                    return status_of(reach.error());
+                if (std::string text = reach_warning(*wanted, tenants.get()); !text.empty())
+                    reply.add_warnings(std::move(text));
+            }
             const QueueSurvey survey(target_, {&*wanted, 1}, QueueSurvey::Shards::Homes);
             if (!stored || !stored->emqx) {
                 if (grpc::Status taken = survey.check_aliases(*wanted); !taken.ok()) return taken;

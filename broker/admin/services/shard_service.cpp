@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/queues/group_purge.h"
 #include "broker/admin/services/queue_browser.h"
 #include "broker/admin/services/retained_sweep.h"
 #include "broker/admin/services/shard_leaders.h"
@@ -155,8 +156,18 @@ class ShardService final : public v1::Shards::Service {
     }
     grpc::Status QueuePurge(grpc::ServerContext* context, const v1::RemoveRequest* request,
                             v1::RemoveReply* reply) override {
-        return remove(*context, *request, *reply,
-                      {client_shard(request->name()), &Question::mutable_purge_queue});
+        if (!request->shared())
+            return remove(*context, *request, *reply,
+                          {client_shard(request->name()), &Question::mutable_purge_queue});
+        AdminChange change;
+        const auto purge = [&] {
+            const grpc::Status status = purge_group(target_, *context, *request, *reply);
+            change = {fmt::format("{} messages", reply->removed() + reply->kept()),
+                      fmt::format("{} messages", reply->kept())};
+            return status;
+        };
+        return gate_.perform({*context, request->dry_run(), {}, " --shared"}, request->name(),
+                             purge, change);
     }
 
     grpc::Status SubscriptionList(grpc::ServerContext* context, const v1::ListRequest* request,

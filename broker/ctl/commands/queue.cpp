@@ -114,7 +114,9 @@ void add_queue_commands(CommandTable& table) {
     table.add("queue purge", std::bind_front(remove_from_shard, "Shards.QueuePurge"),
               "Delete a queue's messages. Messages in flight stay, and so do QoS 2 messages that "
               "may have been sent.",
-              "pump-7 --dry-run\npump-7 --yes", table.client, table.yes, table.dry_run);
+              "pump-7 --dry-run\npump-7 --yes\n--shared '$share/workers/jobs/#' --yes",
+              Flag{"CLIENT", &table.to.name, "", whose, check_not_empty}, shared, table.yes,
+              table.dry_run);
 }
 
 }  // namespace quorate::ctl

@@ -17,6 +17,8 @@ struct WaitingFlags {
     std::map<std::string, std::string> settings;  // by their keys in a file; empty: not given
     bool emqx = false;
     bool no_emqx = false;
+    bool cross_tenant = false;
+    bool no_cross_tenant = false;
     bool delete_data = false;
 };
 
@@ -26,10 +28,11 @@ Answer<ExitCode> list_declared(const WaitingFlags& flags, AdminClient& client,
     asked.set_tenant(flags.tenant);
     v1::DeclaredQueueListReply reply;
     if (auto refusal = client.call({"Queues.DeclaredQueueList"}, asked, reply)) return *refusal;
-    Rows out{{"NAME", "FILTER", "STATE", "WORKERS", "QUEUED", "BYTES", "DEAD LETTERS",
-              "MAX MESSAGES", "MAX BYTES", "FULL", "MAX AGE", "MAX DELIVERIES", "EMQX"},
-             {},
-             {}};
+    Rows out{
+        {"NAME", "FILTER", "STATE", "WORKERS", "QUEUED", "BYTES", "DEAD LETTERS", "MAX MESSAGES",
+         "MAX BYTES", "FULL", "MAX AGE", "MAX DELIVERIES", "EMQX", "CROSS TENANT"},
+        {},
+        {}};
     for (const v1::DeclaredQueue& queue : reply.queues()) {
         const v1::QueueSettings& set = queue.settings();
         out.names.push_back(queue_title(queue));
@@ -41,7 +44,12 @@ Answer<ExitCode> list_declared(const WaitingFlags& flags, AdminClient& client,
              queue.keeps_old_policy() && request.output.for_people() ? "pace (old)" : set.full(),
              set.max_age_seconds() == 0 ? "off" : fmt::format("{}s", set.max_age_seconds()),
              set.max_deliveries() == 0 ? "off" : std::to_string(set.max_deliveries()),
-             set.emqx() ? "yes" : "no"});
+             set.emqx() ? "yes" : "no", queue.stores_tenants() ? "yes" : "no"});
+        if (queue.passed_over() == 0) continue;
+        remark(fmt::format(
+            "warning: queue {0} has not stored {1} of tenants that its workers may read; choose "
+            "with `quoratectl queue set {0} --cross-tenant` or --no-cross-tenant",
+            queue.name(), counted(queue.passed_over(), "message")));
     }
     return tell(request, reply, std::move(out));
 }
@@ -61,6 +69,10 @@ Answer<ExitCode> put_declared(const WaitingFlags& flags, AdminClient& client,
                            fmt::format("--{}: expected {}", replaced(key, '_', "-"), expected)};
     }
     if (flags.emqx || flags.no_emqx) asked.mutable_settings()->set_emqx(!flags.no_emqx);
+    if (flags.cross_tenant && flags.no_cross_tenant)
+        return Refusal{ExitCode::Usage, "--cross-tenant cannot be used with --no-cross-tenant"};
+    if (flags.cross_tenant || flags.no_cross_tenant)
+        asked.mutable_settings()->set_cross_tenant(flags.cross_tenant);
     if (!creates && !asked.has_settings())
         return Refusal{ExitCode::Usage, "expected a setting to change, such as --max-deliveries 5"};
     v1::DeclaredQueueReply reply;
@@ -165,25 +177,30 @@ Answer<ExitCode> cancel_delayed(const WaitingFlags& flags, AdminClient& client,
 
 std::vector<Flag> with_queue_settings(WaitingFlags& flags, std::vector<Flag> own) {
     auto& set = flags.settings;
-    own.insert(own.end(),
-               {{"--max-messages", &set["max_messages"], "NUMBER",
-                 "Its limit in messages (default: 1000000, or 12000000 with --max-bytes)"},
-                {"--max-bytes", &set["max_bytes"], "SIZE", "Its limit in bytes (default: 1GiB)"},
-                {"--full",
-                 &set["full"],
-                 "POLICY",
-                 "What happens at a limit. pace slows publishers and then refuses them, with or "
-                 "without a worker; reject only refuses (default: pace)",
-                 nullptr,
-                 nullptr,
-                 {"pace", "reject", "drop_oldest", "drop_newest"}},
-                {"--max-age", &set["max_age"], "AGE",
-                 "Drop a message that has waited this long, such as 7d (default: off)"},
-                {"--max-deliveries", &set["max_deliveries"], "NUMBER",
-                 "Make a message a dead letter after this many deliveries without an "
-                 "acknowledgement (default: off)"},
-                {"--emqx", &flags.emqx, "",
-                 "Workers may also subscribe to $queue/NAME and $queue/NAME/FILTER"}});
+    own.insert(
+        own.end(),
+        {{"--max-messages", &set["max_messages"], "NUMBER",
+          "Its limit in messages (default: 1000000, or 12000000 with --max-bytes)"},
+         {"--max-bytes", &set["max_bytes"], "SIZE", "Its limit in bytes (default: 1GiB)"},
+         {"--full",
+          &set["full"],
+          "POLICY",
+          "What happens at a limit. pace slows publishers and then refuses them, with or "
+          "without a worker; reject only refuses (default: pace)",
+          nullptr,
+          nullptr,
+          {"pace", "reject", "drop_oldest", "drop_newest"}},
+         {"--max-age", &set["max_age"], "AGE",
+          "Drop a message that has waited this long, such as 7d (default: off)"},
+         {"--max-deliveries", &set["max_deliveries"], "NUMBER",
+          "Make a message a dead letter after this many deliveries without an "
+          "acknowledgement (default: off)"},
+         {"--emqx", &flags.emqx, "",
+          "Workers may also subscribe to $queue/NAME and $queue/NAME/FILTER"},
+         {"--cross-tenant", &flags.cross_tenant, "",
+          "Also store the messages of tenants; a worker needs a cross_tenant rule to read them"},
+         {"--no-cross-tenant", &flags.no_cross_tenant, "",
+          "Store no tenant's messages, which is the default, and do not warn of that"}});
     return own;
 }
 

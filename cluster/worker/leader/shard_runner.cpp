@@ -934,7 +934,7 @@ void ShardRunner::publish_group(const GroupPublish& publish) {
         return;
     log_.warn({"queue_lacks_grant",
                "a declared queue does not store a tenant's messages that its worker may read; "
-               "`quoratectl queue set NAME` with --cross-tenant on or off decides"},
+               "choose with `quoratectl queue set NAME --cross-tenant` or --no-cross-tenant"},
               {{"group", publish.group.group}});
 }
 

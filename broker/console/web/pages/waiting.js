@@ -22,17 +22,20 @@ function createQueue() {
   const [name, filter] = [nameInput({ required: true, autofocus: true }), nameInput({ required: true })];
   const tenant = nameInput();
   const deliveries = h("input", { type: "number", min: 0, max: 1000, step: 1, placeholder: "No limit" });
+  const crosses = h("input", { type: "checkbox" });
   /** @param {boolean} dryRun */
   const send = (dryRun) => call("Queues/DeclaredQueueCreate", { name: name.value, filter: filter.value,
-    tenant: tenant.value, settings: { max_deliveries: Number(deliveries.value) }, dry_run: dryRun });
+    tenant: tenant.value, dry_run: dryRun,
+    settings: { max_deliveries: Number(deliveries.value), ...(crosses.checked && { cross_tenant: true }) } });
   return {
     title: "Declare a queue",
     confirm: "Create queue",
     fields: [field("Name", name), field("Topic filter", filter, "It cannot be changed later."),
       field("Tenant", tenant, "Optional."),
-      field("Deliveries", deliveries, "After this many without an acknowledgement, a message is a dead letter.")],
+      field("Deliveries", deliveries, "After this many without an acknowledgement, a message is a dead letter."),
+      h("label", { class: "row" }, crosses, "Also store the messages of tenants")],
     command: () => quoratectl("queue create", [name.value || "NAME", filter.value || "FILTER"],
-      { tenant: tenant.value, "max-deliveries": deliveries.value }),
+      { tenant: tenant.value, "max-deliveries": deliveries.value, "cross-tenant": crosses.checked }),
     preview: async () => (await send(true)).warnings.map((text) => notice("warning", text)),
     run: () => send(false).then(() => `Created the queue ${name.value}.`),
   };
@@ -88,7 +91,9 @@ function queueTable({ queues, missing }, button) {
     columns: [
       { title: "Name", cell: ({ name, ready }) => [literal(name), !ready && badge("warning", "Pending")] },
       { title: "Tenant", optional: true, cell: ({ tenant }) => literal(tenant) },
-      { title: "Topic filter", cell: ({ filter }) => literal(filter) },
+      { title: "Topic filter", cell: (queue) => [literal(queue.filter),
+        queue.settings?.cross_tenant === true && badge("info", "Cross-tenant"),
+        Number(queue.passed_over) > 0 && badge("warning", "Skips tenants that its workers may read")] },
       { title: "Workers", numeric: true, cell: ({ members }) => count(members) },
       { title: "Waiting", numeric: true, cell: ({ group, queued }) => backlog(group, queued) },
       { title: "Size", numeric: true, optional: true, cell: (queue) => bytes(queue.queued_bytes) },

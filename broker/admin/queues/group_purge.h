@@ -1,0 +1,19 @@
+// Purges the backlog of a shared group or a declared queue, at its home and in its parts. What its
+// members have been given stays, and so does what arrives meanwhile.
+//
+// Thread: one that may wait. Errors: as a gRPC status for the caller. Spec: G18, R-13.
+#pragma once
+
+#include "broker/admin/queues/queue_views.h"
+
+namespace grpc {
+class ServerContext;
+}
+
+namespace quorate::broker {
+
+[[nodiscard]] grpc::Status purge_group(const AdminTarget& target,
+                                       const grpc::ServerContext& context,
+                                       const v1::RemoveRequest& request, v1::RemoveReply& reply);
+
+}  // namespace quorate::broker
