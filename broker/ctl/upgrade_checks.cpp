@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -313,6 +314,104 @@ void find_lone_node(const UpgradeFacts& facts, const UpgradeReport& out) {
             "let it reach its peers first.");
 }
 
+void find_password_users(const UpgradeFacts& facts, const UpgradeReport& out) {
+    constexpr std::size_t kNamedMax = 20;
+    for (const auto& [method, users] : facts.password_users_by_login) {
+        std::string names;
+        for (const std::string& user : users | std::views::take(kNamedMax))
+            names += (names.empty() ? "" : ", ") + user;
+        out.add(
+            "login " + method,
+            fmt::format("It will refuse {} whose clients use it now, because of a stored "
+                        "password: {}{}.",
+                        counted(users.size(), "user"), names,
+                        users.size() > kNamedMax ? " and more" : ""),
+            fmt::format("Add the group $login:{0} with `quoratectl user set-groups`, which also "
+                        "lets the user's groups count for allow rules, or set "
+                        "auth.password_users_may_use: [{0}] with the new program.",
+                        method));
+    }
+}
+
+bool has_text_option(const UpgradeFacts& facts, std::string_view option) {
+    return has_option(facts, option, [](const std::string& value) {
+        const std::string text = yaml_root(value).Scalar();
+        return !text.empty() && text != "none" && text != "false";
+    });
+}
+
+void find_shared_names(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto any = [&facts](std::initializer_list<std::string_view> options) {
+        return std::ranges::any_of(options,
+                                   [&](auto each) { return has_text_option(facts, each); });
+    };
+    // The options do not show a listener's own methods, but its clients do.
+    const std::size_t by_file = facts.logins.count("password_file");
+    const bool passwords =
+        by_file > 0 || any({"auth.cluster_users", "auth.password_file", "auth.password_dir"});
+    const bool others =
+        facts.logins.size() > by_file ||
+        any({"auth.certificate_name", "auth.jwt.keys", "auth.hook.url", "auth.hook.target"});
+    if (!passwords || !others) return;
+    out.add(
+        "users",
+        "A certificate, key, token or auth hook will not log in a name that has a password, nor "
+        "one whose user or line you remove from then on.",
+        "Give such users the group $login:METHOD; `quorate --check-config` names those of "
+        "password files. A script that removes a user to drop its groups should put it "
+        "without groups.");
+}
+
+void find_ignored_limits(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto is = [&facts](std::string_view option, std::string_view text) {
+        return has_option(facts, option, [text](const std::string& value) {
+            return yaml_root(value).Scalar() == text;
+        });
+    };
+    if (has_text_option(facts, "auth.jwt.keys") && !is("auth.jwt.access_claim", "acl")) {
+        out.add("auth.jwt", "A token with an acl claim that is not read will be refused.",
+                "If a log has event=jwt_acl_claim_unused, set auth.jwt.access_claim: acl, or "
+                "auth.jwt.ignore_acl_claim: true with the new program.");
+    }
+    if (has_text_option(facts, "auth.hook.target") ||
+        (has_text_option(facts, "auth.hook.url") && is("auth.hook.format", "quorate"))) {
+        out.add("auth.hook",
+                "An answer with an unknown member, a null access or empty rules will refuse the "
+                "login.",
+                "If a log has event=auth_hook_member_unused, correct the service, or list those "
+                "members in auth.hook.ignored_members with the new program.");
+    }
+}
+
+// Whether the issuer is limited depends on the ACL file, which only the node can read.
+void find_public_issuers(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto is_public = [](const std::string& value) {
+        constexpr auto kHosts = std::to_array<std::string_view>(
+            {"accounts.google.com", "www.googleapis.com", "token.actions.githubusercontent.com",
+             "//gitlab.com", "login.microsoftonline.com", "login.windows.net"});
+        return std::ranges::any_of(kHosts, [&value](auto host) { return value.contains(host); });
+    };
+    for (const std::string section : {"auth.jwt", "admin.jwt"}) {
+        if (!has_option(facts, section + ".issuer", is_public) &&
+            !has_option(facts, section + ".keys", is_public))
+            continue;
+        out.add(section,
+                "Anybody can get a token from its issuer. A node will not start if nothing limits "
+                "what such a token may do.",
+                "Run `quorate --check-config` with the new program, which says what to set.");
+    }
+}
+
+void find_publish_api(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto serves_it = [](const std::string& value) {
+        return value.contains("\"http") || value.contains("\"grpc");
+    };
+    if (!has_option(facts, "listeners", serves_it)) return;
+    out.add("publish API",
+            "A request whose Quorate-Client-Id names the session of another user will get 403.",
+            "Let such a caller send its own ID or none, and allow its topics by its user name.");
+}
+
 struct UpgradeCheck {
     const char* code;
     Severity severity;
@@ -331,6 +430,11 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"will_refuse", Severity::Notice, cluster::Feature::KeptMessages, find_refusing},
     {"default_count", Severity::Notice, cluster::Feature::KeptMessages, find_default_counts},
     {"publishes_refused", Severity::Notice, cluster::Feature::KeptMessages, find_refused_publishes},
+    {"password_user_login", Severity::Action, cluster::Feature::ClosedRights, find_password_users},
+    {"shared_names", Severity::Notice, cluster::Feature::ClosedRights, find_shared_names},
+    {"ignored_limit", Severity::Notice, cluster::Feature::ClosedRights, find_ignored_limits},
+    {"public_issuer", Severity::Notice, cluster::Feature::ClosedRights, find_public_issuers},
+    {"foreign_client_id", Severity::Notice, cluster::Feature::ClosedRights, find_publish_api},
 });
 
 }  // namespace

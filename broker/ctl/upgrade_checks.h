@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,9 @@ struct UpgradeFacts {
     std::map<std::string, std::string> protocols;  // of the overview's denied clients, if connected
     v1::MetricListReply denials;                   // quorate_acl_total
     v1::MetricListReply content_refusals;          // quorate_content_refused_total
+    std::set<std::string> logins;  // the methods of connected clients, other than cluster_users
+    // By login method, the cluster users with a password whose clients are connected by it.
+    std::map<std::string, std::set<std::string>> password_users_by_login;
 };
 
 struct UpgradeFinding {

@@ -71,7 +71,9 @@ Status check_tenant(const cluster::UserTable* records, std::string_view groups) 
     if (record && record->active()) return {};
     return Error{ErrorCode::InvalidArgument,
                  fmt::format("tenant \"{}\" {}; see `quoratectl tenant list`", tenant,
-                             record ? "is being removed" : "does not exist")};
+                             !record           ? "does not exist"
+                             : record->removed ? "was removed"
+                                               : "is being removed")};
 }
 
 // A new password must neither take a user out of its tenant nor give its name to another customer.

@@ -17,8 +17,7 @@ namespace quorate::broker {
 namespace {
 
 void read_reply(const HookEndpoint& endpoint, const HookReply& reply) {
-    const auto proof =
-        read_login_reply(endpoint, reply, {"bob", {}, {}, [](const std::string&) {}});
+    const auto proof = read_login_reply(endpoint, reply, {"bob", {}, {}});
     if (!proof.ok() || *proof == nullptr) return;
     ASSERT(reply.status == 200, "only a success lets a client in");
     ASSERT(is_printable_name((*proof)->username, SIZE_MAX), "a name that a log can bear");

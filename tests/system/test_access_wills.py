@@ -84,7 +84,8 @@ class Authors(UsersCase):
 
     def test_it_outlives_a_restart_and_neither_its_certificate_nor_its_shared_key(self):
         key, tls = "7f" * 16, {"verify_client": "optional", "psk_file": "keys"}
-        self.begin({"auth.password_file": "users", "auth.certificate_name": "common_name"}, tls,
+        self.begin({"auth.password_file": "users", "auth.certificate_name": "common_name",
+                    "auth.password_users_may_use": ["certificate", "psk"]}, tls,
                    users="".join(hashed(user, "p") for user in ("ann", "bob", "cy", "di")),
                    keys=f"cy:{key}\ndi:{key}\n")
         made = self.broker.certificates

@@ -115,7 +115,7 @@ class OneNode(Cases, unittest.TestCase):
                 ("admin.jwt.roles", "[]", 2, "expected at least one"),
                 ("admin.jwt.keys", "''", 2, "expected a file or URL"),
                 ("admin.jwt.keys", "http://sso.invalid/keys", 2, "an https JWKS URL"),
-                ("admin.jwt.issuer", "https://gitlab.com", 0, "anybody can get a token"),
+                ("admin.jwt.issuer", "https://gitlab.com", 2, "anybody can get a token"),
                 ("console.rest", "true", 2, "expected console.listen"),
                 ("console.jwt_header", "X Token", 2, "expected the name of a header")):
             options = {**self.issuer.options, option: value}

@@ -25,7 +25,7 @@ NEEDS = {
         ConnectorTest ConnectorTry ConnectorBrowse ConnectorRemove DeadLetterPurge HistoryReplay
         HistoryPurge TopicPublish ApplyBegin ApplyStage ApplySwitch TenantCreate TenantUpdate
         TenantRemove DeclaredQueueCreate DeclaredQueueUpdate DeclaredQueueDelete
-        DeclaredQueuePurgeDead DelayedCancel""",
+        DeclaredQueuePurgeDead DelayedCancel UserForget""",
 }
 
 

@@ -151,34 +151,48 @@ class KeysBehindAUrl(UsersCase):
         client.close()
         self.assertEqual(watcher.expect(wire.PUBLISH).topic, "gone")
 
-    def test_a_public_issuer_is_warned_of_until_a_claim_is_required(self):
+    def test_a_public_issuer_needs_an_option_until_a_claim_is_required(self):
         keys, google = self.folder() / "keys", "https://accounts.google.com"
         keys.write_text(key_set(OLD))
-        broker = self.start_with({"auth.jwt.keys": str(keys), "auth.jwt.issuer": google})
-        self.assertIn("anybody can get a token from Google", broker.output())
-        self.assertIn("anybody can get a token from Google", "".join(broker.hang_up()))
+        broker = self.start_with({"auth.jwt.keys": str(keys), "auth.jwt.issuer": google,
+                                  "auth.jwt.allow_public_issuer": True})
         stranger = self.attempt(broker, "x", self.token(OLD, iss=google))
         self.assertNotIn("anybody", "".join(broker.reload(
+            auth__jwt__allow_public_issuer=False,
             auth__jwt__required_claims=["scope=mqtt"], auth__jwt__groups_claim="scope",
             auth__jwt__split_groups=True)))
         self.assertEqual(stranger.wait_closed().code, 0x87)
         self.assertEqual(self.code(broker, "x", self.token(OLD, iss=google)), 0x86)
         self.assertEqual(self.code(broker, "x", self.token(OLD, iss=google, scope="a mqtt")), 0)
 
-    def test_check_config_warns_only_if_a_stranger_gets_every_topic(self):
+    def test_a_token_with_an_unread_acl_claim_needs_an_option(self):
+        keys = self.folder() / "keys"
+        keys.write_text(key_set(OLD))
+        broker = self.start_with({"auth.jwt.keys": str(keys)})
+        token = self.token(OLD, acl={"publish": ["up/#"]})
+        self.assertEqual(self.code(broker, "x", token), 0x86)
+        broker.reload(auth__jwt__ignore_acl_claim=True)
+        client = self.attempt(broker, "x", token)
+        self.assertEqual(client.connack.code, 0)
+        broker.reload(auth__jwt__ignore_acl_claim=False)
+        self.assertEqual(client.wait_closed().code, 0x87)
+
+    def test_check_config_refuses_only_if_a_stranger_gets_every_topic(self):
         folder = self.folder()
         (folder / "keys").write_text(key_set(OLD))
         (folder / "wide.yaml").write_text("rules: [{allow: all}]")
         (folder / "staff.yaml").write_text("rules: [{allow: all, group: staff}]")
         github = {"keys": "keys", "issuer": "https://token.actions.githubusercontent.com"}
-        for auth, warns in (({"jwt": github}, True), ({"jwt": github, "acl": "wide.yaml"}, True),
+        for auth, fails in (({"jwt": github}, True), ({"jwt": github, "acl": "wide.yaml"}, True),
+                            ({"jwt": {**github, "allow_public_issuer": True}}, False),
                             ({"jwt": github, "acl": "staff.yaml"}, False),
                             ({"jwt": {**github, "access_claim": "acl"}}, False),
                             ({"jwt": {**github, "issuer": github["issuer"] + "/acme"}}, False)):
             (folder / "q.yaml").write_text(json.dumps({"auth": auth}))
             done = subprocess.run([BINARY, "--config", "q.yaml", "--check-config"], cwd=folder,
                                   capture_output=True, text=True, check=False)
-            self.assertEqual((done.returncode, "anybody" in done.stderr), (0, warns), done.stderr)
+            self.assertEqual((done.returncode, "anybody" in done.stderr), (2 * fails, fails),
+                             done.stderr)
 
 
 if __name__ == "__main__":

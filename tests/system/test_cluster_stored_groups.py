@@ -1,105 +1,29 @@
 """A name has its stored groups with every login method, and no limit of rights is lost silently."""
 
-import json
 import pathlib
-import socket
-import subprocess
 import tempfile
 import unittest
 
 from lib import mqtt_wire as wire
 from lib.case import quorate_only
-from lib.certs import make_leaf
-from lib.client import Client
-from lib.json_log import log_entries
+from lib.login_cases import METHODS, LoginCase
 from lib.login_fleet import fast_line
-from lib.nodes import Nodes
 from lib.rights_cases import DENIED, publishes, rule, rules
 from lib.scram import Scram
-from lib.tokens import jwt, key_set
-from lib.transport import Stream
 from lib.users import ctl, hashed
 from lib.wait import wait_until
-from lib.webhook import Webhook, reply
-
-SECRET, KEY = b"k" * 32, "7f" * 16
-METHODS = ("certificate", "psk", "jwt", "hook", "password_file")
 
 
 @quorate_only
-class OneNode(unittest.TestCase):
-    """The hook is asked on ws alone. Clients use the first node, and the administrator the last."""
-    count = 1
-
-    @classmethod
-    def setUpClass(cls):
-        folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        for name, text in {
-                "keys": key_set(SECRET), "psk": f"psk:{KEY}\n",
-                "users": fast_line("password_file") + fast_line("bare")
-                + fast_line("filed", groups="acme"),
-                "acl": rules({"deny": "all", "group": "acme", "topic": "globex/#"},
-                             {"allow": "all", "group": "acme", "topic": "acme/#"},
-                             {"allow": "all", "topic": ["globex/#", "open/#"]})}.items():
-            (folder / name).write_text(text, "utf-8")
-        cls.answers = {}
-        hook = Webhook(lambda request: reply(200, json.dumps({
-            "allowed": True, **cls.answers.get(json.loads(request.body)["username"], dict)()
-        }).encode())).start()
-        cls.addClassCleanup(hook.stop)
-        cls.nodes = Nodes(cls.count, {
-            "auth.cluster_users": True, "auth.certificate_name": "common_name",
-            "auth.jwt.keys": str(folder / "keys"), "auth.password_file": str(folder / "users"),
-            "auth.hook.url": hook.url, "auth.hook.timeout": "20s", "auth.acl": str(folder / "acl"),
-            "log.format": "json"}, ("tcp", "tls", "ws"), {
-                "tcp": {"auth": {"chain": ["jwt", "password_file", "cluster_users"]}},
-                "ws": {"auth": {"chain": ["hook"]}},
-                "tls_options": {"verify_client": "optional", "psk_file": str(folder / "psk")}})
-        cls.addClassCleanup(cls.nodes.stop)
-        cls.node = cls.nodes.start()[0]
-
-    def ctl(self, *arguments, code=0, given=""):
-        got, out, err = ctl(self.nodes[-1], *arguments, given=given)
-        self.assertEqual(got, code, out + err)
-        return out + err
-
-    def put(self, line):
-        self.ctl("user", "put", given=line)
-
-    def open(self, method, user):
-        if method == "certificate":
-            context, made = self.node.certificates.client_context(), self.node.certificates
-            context.load_cert_chain(*make_leaf(made.folder, user, made.authority))
-            return self.node.client(5, "tls", context=context)
-        if method != "psk":
-            return self.node.client(5, "ws" if method == "hook" else "tcp")
-        ours, its = socket.socketpair()
-        with its:
-            tunnel = self.enterContext(subprocess.Popen(
-                ["openssl", "s_client", "-quiet", "-psk_identity", user, "-psk", KEY, "-connect",
-                 f"127.0.0.1:{self.node.ports['tls']}"], stdin=its, stdout=its,
-                stderr=subprocess.DEVNULL))
-        self.addCleanup(tunnel.kill)
-        return Client(Stream(ours))
-
-    def log_in(self, method, user, code=0, **more):
-        client = self.open(method, user)
-        self.addCleanup(client.close)
-        client.deadline = 30
-        password = jwt(SECRET, sub=user, exp=4e9) if method == "jwt" else "right"
-        connack = client.connect(user, username=user, password=password.encode(), **more)
-        self.assertEqual(connack.code, code)
-        return client
+class OneNode(LoginCase):
+    options = {"auth.password_users_may_use": ["certificate", "password_file"],
+               "auth.hook.ignored_members": ["request_id"]}
 
     def assert_rights(self, client, user, own, *words):
         """Only the customer `own` has topics for it, by the broker and by its preview."""
         for each in ("acme", "globex"):
             self.assertEqual(publishes(client, each), each == own, (user, each))
             self.ctl("acl", "test", "publish", each, f"user={user}", *words, code=int(each != own))
-
-    def await_log(self, event, field, wanted):
-        wait_until(lambda: wanted == sorted(each[field][:10] for node in self.nodes for each
-                                            in log_entries(node) if each["event"] == event), event)
 
     def test_stored_groups_deny_with_every_method_and_allow_only_with_a_named_one(self):
         for method in METHODS:
@@ -110,6 +34,7 @@ class OneNode(unittest.TestCase):
                     self.put(f"{entry}:{groups}")
                 else:
                     self.ctl("user", "remove", method)
+                    self.ctl("user", "forget", method)
                 self.assertEqual(client.wait_closed().code, DENIED)
                 client = self.log_in(method, method)
                 self.assert_rights(client, method, own, f"login={method}")
@@ -164,14 +89,15 @@ class OneNode(unittest.TestCase):
         reader.subscribe("acme/will", qos=1)
         self.assertEqual(reader.message().payload, b"named")
 
-    def test_the_rules_of_a_hook_count_and_an_unknown_member_warns_once(self):
-        self.answers.update(ruled=lambda: {"rules": [rule("allow", "all", "own/#")], "acess": {}},
-                            wrong=lambda: {"access": {"pub": ["a"]}, "acess": {}})
+    def test_the_rules_of_a_hook_count_and_a_member_that_would_be_ignored_refuses(self):
+        self.answers["ruled"] = lambda: {"rules": [rule("allow", "all", "own/#")], "request_id": 7,
+                                         "groups": None}
         self.assertTrue(publishes(self.log_in("hook", "ruled"), "own/a"))
-        self.log_in("hook", "wrong", 0x88)
-        self.answers["null"] = lambda: {"rules": None, "groups": None}
-        self.log_in("hook", "null")
-        self.await_log("auth_hook_member_unused", "member", ["access.pub", "acess", "rules"])
+        for number, answer in enumerate(({"acess": {}}, {"access": None}, {"rules": []},
+                                         {"access": {"pub": ["a"]}})):
+            self.answers[f"wrong{number}"] = answer.copy
+            self.log_in("hook", f"wrong{number}", 0x88)
+        wait_until(lambda: "auth.hook.ignored_members" in self.node.output(), self.node.output)
 
     def test_dead_rules_are_found_across_the_file_and_the_lists(self):
         self.ctl("acl", "put", "globex", given=rules({"allow": "all", "topic": "g/#"}))

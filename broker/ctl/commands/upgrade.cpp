@@ -7,7 +7,10 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/upgrade_checks.h"
+#include "broker/ctl/user_import.h"
 #include "cluster/meta/features.h"
+#include "proto/base/text_file.h"
+#include "proto/base/user_line.h"
 
 namespace quorate::ctl {
 namespace {
@@ -27,6 +30,7 @@ class UpgradeSurvey {
         read_connectors();
         read_lists();
         read_denials();
+        read_logins();
         return std::move(unchecked_);
     }
 
@@ -114,6 +118,37 @@ class UpgradeSurvey {
         ask("denials", {"Upkeep.MetricList"}, metric, facts_.denials);
         metric.set_name("quorate_content_refused_total");
         ask("content rules", {"Upkeep.MetricList"}, metric, facts_.content_refusals);
+    }
+
+    void read_logins() {
+        std::map<std::string, std::set<std::string>> logins;  // by user
+        v1::ClientListReply clients;
+        const auto add = [&] {
+            for (const v1::Client& each : clients.clients()) {
+                if (!is_group_name(std::string(kLoginGroup) + each.login_method())) continue;
+                logins[each.user()].insert(each.login_method());
+                facts_.logins.insert(each.login_method());
+            }
+            note_missing("logins", clients);
+            return true;
+        };
+        ask("logins", {"Admin.ClientList", {}, add}, v1::ClientListRequest(), clients);
+        v1::UserListRequest asked;
+        asked.set_limit(kUsersPerPage);
+        for (bool more = !logins.empty(); more; more = !asked.after().empty()) {
+            v1::UserListReply page;
+            if (!ask("users", {"Admin.UserList"}, asked, page)) return;
+            for (const v1::User& user : page.users()) {
+                const auto found = logins.find(user.name());
+                if (found == logins.end() || user.no_password()) continue;
+                const auto groups = split_fields(user.groups(), ',');
+                for (const std::string& method : found->second) {
+                    if (std::ranges::count(groups, std::string(kLoginGroup) + method) == 0)
+                        facts_.password_users_by_login[method].insert(user.name());
+                }
+            }
+            asked.set_after(page.next());
+        }
     }
 
     AdminClient& client_;

@@ -77,7 +77,7 @@ class GrpcClient:
 
     def __init__(self, port, certificates=None, identity=None):
         self.grpc, self.types = importlib.import_module("grpc"), protobuf_module()
-        target = f"127.0.0.1:{port}"
+        target, self.metadata = f"127.0.0.1:{port}", []
         options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
         if certificates is None:
             self.channel = self.grpc.insecure_channel(target, options)
@@ -88,7 +88,8 @@ class GrpcClient:
 
     def begin(self, method, request, login=ANN):
         call = self.channel.unary_unary(f"/quorate.v1.Publisher/{method}")
-        return call.future(request, DEADLINE, [("authorization", login)] if login else [])
+        return call.future(request, DEADLINE,
+                           self.metadata + ([("authorization", login)] if login else []))
 
     def begin_publish(self, login=ANN, **fields):
         return self.begin("Publish", self.types.PublishMessage(**fields).SerializeToString(), login)
@@ -321,6 +322,33 @@ class Shared:
         self.assertEqual(one.sock.recv(1), b"")
         one.close()
         self.assertEqual(as_pump("device/pump/a"), 403)
+
+    def test_a_request_never_speaks_under_the_id_of_another_users_session(self):
+        tom, one = "Bearer " + jwt(SECRET, sub="tom", exp=4e9), self.connection()
+
+        def speak(login, name, over=None):
+            body = {"topic": f"device/{name}/a"}
+            return self.post(body, login, {"Quorate-Client-Id": name}, over).status
+        for name in map("valve{}".format, range(6)):  # in several shards, and so on several nodes
+            self.assertEqual(speak(tom, name, one), 200)
+            holder = self.durable(name)
+            self.assertEqual([speak(tom, name, one), speak(ANN, name)], [403, 200])
+            holder.disconnect()
+            self.assertEqual([speak(tom, name), speak(ANN, name)], [403, 200])
+            self.subscriber(client_id=name)  # a clean session replaces it
+            self.assertEqual(speak(tom, name), 403)
+        answer = self.post([{"topic": "a"}] * 2, None, {"Quorate-Client-Id": "valve0"},
+                           self.connection("open"))
+        self.assertEqual([each["status"] for each in answer.json["results"]], [403, 403])
+
+    @needs_grpc
+    def test_grpc_never_speaks_under_the_id_of_another_users_session(self):
+        self.subscriber(client_id="gate")
+        tom = "Bearer " + jwt(SECRET, sub="tom", exp=4e9)
+        client = self.grpc()
+        client.metadata.append(("quorate-client-id", "gate"))
+        self.assertEqual([client.publish(login, topic="device/gate/a") for login in (tom, ANN)],
+                         ["PERMISSION_DENIED", "OK"])
 
     def test_a_revoked_credential_stops_working_on_an_open_connection(self):
         leaf = make_leaf(self.folder, "leaving", self.certificates.authority)

@@ -114,8 +114,8 @@ class HookCases(SiteCase):
         self.assertIn("would end 1 subscription ", self.ctl("acl", "remove", "own", "--dry-run"))
 
         token = jwt(secret, sub="pump", exp=4102444800, acl={"pub": ["up/${username}/#"]})
-        self.assertEqual(self.code("pump", token), 0)
-        site.await_log("jwt_acl_claim_unused", "access_claim")
+        self.assertEqual(self.code("pump", token), 0x86)
+        site.await_log("authentication_refused", "access_claim")
         site[0].options["auth.jwt.access_claim"] = "acl"
         site[0].restart_after_kill()
         site.await_ready()

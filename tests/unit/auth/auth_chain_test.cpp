@@ -295,6 +295,61 @@ TEST_CASE("Stored groups allow only where the record or the option names the met
     CHECK(allowing("b", Login::Psk) == 1);
 }
 
+TEST_CASE("A tombstone refuses its name for every method, also without cluster users", "[auth]") {
+    const auto table = std::make_shared<const cluster::MetaUsers>(cluster::UserTable().with(
+        std::vector<cluster::TextChange>{{"#removed gone", "!:ops,$login:jwt"},
+                                         {"#removed alice", cluster::kRemovedFromFile},
+                                         {"#removed bob", cluster::kRemovedFromFile}}));
+    const Users users(std::string(kAlice) + "\n");
+    for (const bool only_tombstones : {false, true}) {
+        const auto chain = users.load()->with_cluster_users(
+            std::make_shared<const ClusterUsers>(table, 1, nullptr, only_tombstones));
+        for (const Login login : {Login::PasswordFile, Login::Certificate, Login::Psk, Login::Jwt,
+                                  Login::Hook, Login::Configured}) {
+            CHECK(chain->refusal("gone", login) != nullptr);
+            CHECK(chain->refusal("bob", login) != nullptr);
+            CHECK(chain->refusal("stranger", login) == nullptr);
+        }
+        CHECK(chain->refusal("alice", Login::PasswordFile) == nullptr);
+    }
+}
+
+TEST_CASE("A user with a password needs leave for any other method", "[auth]") {
+    const TempDir dir;
+    const std::string hash = std::string(kAlice).substr(6);
+    std::ofstream(dir.file("users"))
+        << "plain:" << hash << "\nnamed:" << hash << ":$login:psk\nboth:" << hash << "\n";
+    const std::string stored_named = hash + ":$login:psk";
+    const auto table = std::make_shared<const cluster::MetaUsers>(
+        cluster::UserTable().with(std::vector<cluster::TextChange>{
+            {"stored", hash}, {"stored-named", stored_named}, {"both", hash}, {"bare", "!"}}));
+    AuthOptions options;
+    options.chains = {{AuthMethod::Certificate}, {AuthMethod::PasswordFile}};
+    options.listeners = {{"a"}, {"b", CertificateName::None, dir.file("users")}};
+    options.stored_groups_allow = {"certificate"};
+    options.password_users_may_use = {"jwt"};
+    const auto load = [&](std::vector<Login> others) {
+        options.other_logins = std::move(others);
+        std::vector<AuthFault> faults;
+        return AuthChain::load(options, faults)
+            ->with_cluster_users(std::make_shared<const ClusterUsers>(table, 1, nullptr));
+    };
+    const auto chain = load({Login::Certificate});
+    for (const std::string name : {"plain", "named", "stored", "stored-named"}) {
+        INFO(name);
+        CHECK(chain->refusal(name, Login::Certificate) != nullptr);
+        CHECK(chain->refusal(name, Login::Hook) != nullptr);
+        CHECK((chain->refusal(name, Login::Psk) == nullptr) == name.ends_with("named"));
+        CHECK(chain->refusal(name, Login::Jwt) == nullptr);
+        CHECK(chain->refusal(name, Login::Configured) == nullptr);
+    }
+    CHECK(chain->refusal("both", Login::PasswordFile) != nullptr);
+    CHECK(chain->refusal("bare", Login::Certificate) == nullptr);
+    CHECK(chain->guarded_lines().size() == 3);
+    CHECK(load({Login::Jwt})->guarded_lines().size() == 1);  // the line with a group
+    CHECK(load({})->guarded_lines().empty());
+}
+
 TEST_CASE("A user without a password is checked against a real hash and refused", "[auth]") {
     const std::string hash = PasswordHash::make_scram("x", ScramHash::Sha256);
     const auto chain = stored_users({{"a", "!"}, {"b", "!:ops"}, {"c", "!"}, {"z", hash}});

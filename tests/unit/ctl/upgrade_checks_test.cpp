@@ -132,5 +132,27 @@ TEST_CASE("denied publishers are found unless they use MQTT 5 or are disconnecte
     CHECK(old.found() == Lines{"publishes_refused content rules"});
 }
 
+TEST_CASE("logins that will be refused are named, or the options that could lead to them",
+          "[ctl]") {
+    OldCluster old;
+    old.option("auth.cluster_users", "true");
+    old.option("auth.certificate_name", "none");
+    old.option("auth.hook.format", "quorate");
+    old.option("listeners", R"([{url: "tcp://0.0.0.0:1883"}])");
+    v1::Option& keys = old.option("auth.jwt.keys", R"("")");
+    CHECK(old.found().empty());
+    old.logins.insert("psk");
+    old.password_users_by_login["psk"] = {"ann", "bob"};
+    CHECK(old.found() == Lines{"password_user_login login psk", "shared_names users"});
+    CHECK(upgrade_findings(old)[0].text.contains("ann, bob."));
+    old.password_users_by_login.clear();
+    keys.set_value(R"("https://www.googleapis.com/oauth2/v3/certs")");
+    old.option("auth.hook.url", R"("https://users.example/login")");
+    old.option("listeners", R"([{url: "grpcs://0.0.0.0:8443"}])");
+    CHECK(old.found() == Lines{"shared_names users", "ignored_limit auth.jwt",
+                               "ignored_limit auth.hook", "public_issuer auth.jwt",
+                               "foreign_client_id publish API"});
+}
+
 }  // namespace upgrade_checks_test
 }  // namespace quorate::ctl

@@ -68,10 +68,30 @@ TEST_CASE("the member rules is honoured as in hook.proto, or refuses the login",
     CHECK(rights::writes(*access, "a/a"));
     CHECK_FALSE(rights::writes(*access, "a/b"));
     CHECK_FALSE(rights::writes(*access, "b"));
-    CHECK(with("[]").value()->access == nullptr);
-    for (const char* wrong : {"{}", "1", "[1]", R"([{"permission": "deny", "topik": "a"}])"})
+    for (const char* wrong : {"[]", "{}", "1", "[1]", R"([{"permission": "deny", "topik": "a"}])"})
         CHECK_FALSE(with(wrong).ok());
     CHECK_FALSE(with(rules + R"(, "access": {})").ok());
+}
+
+TEST_CASE("a member that would limit nothing refuses the login until it is listed", "[hook]") {
+    const auto with = [](const std::string& members, std::vector<std::string> ignored = {}) {
+        HookEndpoint endpoint = endpoint_of(HookFormat::Quorate);
+        endpoint.ignored_members = std::move(ignored);
+        return read_login_reply(endpoint, {200, "application/json", "{" + members + "}"}, {"bob"});
+    };
+    for (const std::string member : {R"("acess": {"publish": []})", R"("acess": null)",
+                                     R"("access": null)", R"("rules": null)", R"("rules": [])"}) {
+        INFO(member);
+        const std::string name = member.substr(1, member.find('"', 1) - 1);
+        const auto refused = with(R"("allowed": true, )" + member, {"other"});
+        REQUIRE_FALSE(refused.ok());
+        CHECK(refused.error().message.contains('"' + name + '"'));
+        CHECK(with(R"("allowed": true, )" + member, {name}).value()->access == nullptr);
+        CHECK(with(R"("allowed": false, )" + member).value() == nullptr);
+    }
+    CHECK_FALSE(with(R"("allowed": true, "access": [], "expires": 1)").ok());
+    CHECK(with(R"("allowed": true, "access": [], "rules": null)").value()->access != nullptr);
+    CHECK(with(R"("allowed": true, "groups": null, "username": null)").value() != nullptr);
 }
 
 TEST_CASE("a password that is no text is sent in Base64", "[hook]") {
@@ -101,7 +121,7 @@ TEST_CASE("templates and headers that cannot work are refused", "[hook]") {
 
 TEST_CASE("an answer in Quorate's format is taken whole or not at all", "[hook]") {
     const auto full = answered(HookFormat::Quorate, R"({"allowed": true, "username": "b",
-        "groups": ["g"], "valid_s": 2, "access": {"publish": ["a/#"]}, "note": 1})");
+        "groups": ["g"], "valid_s": 2, "access": {"publish": ["a/#"]}})");
     REQUIRE((full.ok() && *full != nullptr));
     CHECK(((*full)->username == "b" && (*full)->groups == Filters{"g"} && (*full)->ends_at == 3s));
     CHECK(rights::writes(*(*full)->access, "a/b"));

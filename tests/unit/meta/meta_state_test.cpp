@@ -172,7 +172,7 @@ TEST_CASE("Users come, change and go, and who reads them keeps what he has") {
     CHECK(texts_of(*before) == MetaTexts{{"alice", "one"}});
     CHECK(texts_of(*meta.state.users()) == MetaTexts{{"alice", "two"}});
     meta.ask(RemoveUser{"alice"});
-    CHECK(meta.state.users()->empty());
+    CHECK(meta.state.users()->user_count() == 0);
     const std::string text(MetaState::kTextMax + 1, 'x');
     CHECK(meta.code(PutUser{text, "x"}) == MetaCode::LimitExceeded);
     CHECK(meta.code(PutUser{"x", text}) == MetaCode::LimitExceeded);

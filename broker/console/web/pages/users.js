@@ -129,7 +129,8 @@ function removeUser(name) {
       const partial = listed.length >= CLIENTS_COUNTED || missing.length > 0;
       return [notice(clients > 0 || partial ? "warning" : "info",
         "Dry run: the user can be removed. " +
-        `This would disconnect ${partial ? "at least " : ""}${plural(clients, "client")}.`),
+        `This would disconnect ${partial ? "at least " : ""}${plural(clients, "client")}.`,
+        " Every login method would refuse its name until it is added again or forgotten."),
       left && notice("warning", `${left.trim()} The command deletes them with --sessions.`),
       missingNotice(missing)];
     },
@@ -138,6 +139,33 @@ function removeUser(name) {
       return `Removed the user ${name}.${left}`;
     },
   };
+}
+
+/** @param {v1.User} user @returns {Action} */
+function forgetUser({ name, groups }) {
+  return {
+    title: ["Forget the removed user ", shortLiteral(name), "?"],
+    confirm: "Forget user",
+    danger: true,
+    command: () => quoratectl("user forget", [name]),
+    preview: async () => {
+      await call("Admin/UserForget", { name, dry_run: true });
+      return [notice("warning", "A certificate, key, token, authentication hook or password file " +
+        "could then log in with this name again",
+        groups ? [", without the groups ", literal(groups)] : "", ".")];
+    },
+    run: async () => {
+      await call("Admin/UserForget", { name });
+      return `Forgot the user ${name}.`;
+    },
+  };
+}
+
+/** @param {v1.User} user */
+function groupsCell({ groups }) {
+  return h("div", { class: "row user-groups" },
+    groups ? splitGroups(groups).map((group) => badge("info", literal(group)))
+      : h("span", { class: "muted" }, "None"));
 }
 
 /** @param {number[]} nodes those without auth.cluster_users @param {boolean} here */
@@ -153,6 +181,8 @@ function disabledNotice(nodes, here) {
 class UsersPage {
   /** @type {v1.UserListReply | null} */
   #reply = null;
+  /** Whether the reply lists removed users. */
+  #ofRemoved = false;
   #changeable = true;
   #warnings = h("div", { class: "stack" });
   #actions = h("div", { class: "row" });
@@ -167,21 +197,26 @@ class UsersPage {
         page.remember({ q: this.search.value });
         this.#turnTo([]);
       } });
+    this.removed = h("input", { type: "checkbox", onchange: () => this.#turnTo([]) });
     page.show({ title: "Access", lead: "Who may connect, and which topics they may use." },
       accessTabs("Users"), this.#warnings,
       card({ title: "Cluster users", actions: this.#actions },
         h("p", { class: "muted" }, "These users can connect to every node that has ",
           h("code", {}, "auth.cluster_users: true"), ". Users of password files, certificates, " +
           "JSON Web Tokens and authentication hooks are listed only if they are added here."),
-        h("div", { class: "user-search" }, field("Search users", this.search)), this.#list));
+        h("div", { class: "user-search" }, field("Search users", this.search)),
+        h("label", { class: "row" }, this.removed, "Show removed users, whose names are refused"),
+        this.#list));
     this.reload = page.poll((signal) => this.#load(signal), EVERY_MS);
     if (hasRole("operate")) page.poll((signal) => this.#checkOption(signal), EVERY_MS);
   }
 
   /** @param {AbortSignal} signal */
   async #load(signal) {
-    this.#reply = await call("Admin/UserList",
+    const ofRemoved = this.removed.checked;
+    this.#reply = await call(ofRemoved ? "Admin/RemovedUserList" : "Admin/UserList",
       { text: this.search.value.trim(), limit: PAGE_SIZE, after: this.#trail.at(-1) }, signal);
+    this.#ofRemoved = ofRemoved;
     if (this.#reply.users.length === 0 && this.#trail.length > 0) this.#turnTo([]);
     else this.#show();
   }
@@ -201,7 +236,7 @@ class UsersPage {
       "aria-disabled": !to && "true", onclick: () => to && this.#turnTo(to) }, label);
     return (first > 0 || next !== "") && h("div", { class: "row end", "data-key": "pager" },
       h("span", { class: "muted" }, `${count(first + 1)}–${count(first + users.length)}`,
-        this.search.value.trim() === "" && ` of ${count(total)}`),
+        this.search.value.trim() === "" && !this.#ofRemoved && ` of ${count(total)}`),
       button("Previous", first > 0 && trail.slice(0, -1)),
       button("Next", next !== "" && [...trail, next]));
   }
@@ -223,8 +258,29 @@ class UsersPage {
       () => ({ ...make(), done: () => reloadTwice(this.reload) }));
   }
 
+  /** @param {v1.UserListReply} reply */
+  #showRemoved(reply) {
+    update(this.#actions);
+    update(this.#list, table({
+      rows: reply.users,
+      key: (user) => user.name,
+      empty: "No removed user was found.",
+      columns: [
+        { title: "User name", cell: (user) => [literal(user.name),
+          user.from_file && h("small", {}, "from a password file")] },
+        { title: "Former groups", cell: (user) => !user.from_file && groupsCell(user) },
+        { title: "Actions", numeric: true, cell: (user) => h("div", { class: "row end" },
+          actionButton({ label: "Forget", role: "admin", class: "small" },
+            () => ({ ...forgetUser(user), done: () => reloadTwice(this.reload) }))) }],
+    }), this.#pager(reply));
+  }
+
   #show() {
     if (!this.#reply) return;
+    if (this.#ofRemoved) {
+      this.#showRemoved(this.#reply);
+      return;
+    }
     const { users, total } = this.#reply;
     const none = this.#changeable && hasRole("admin")
       ? "There are no cluster users yet. Add one for each device or application."
@@ -241,9 +297,7 @@ class UsersPage {
         { title: "User name", cell: (user) => [literal(user.name),
           user.no_password && h("small", {}, "no password"),
           user.owner && h("small", {}, "applied by ", literal(user.owner))] },
-        { title: "Groups", cell: (user) => h("div", { class: "row user-groups" },
-          user.groups ? splitGroups(user.groups).map((group) => badge("info", literal(group)))
-            : h("span", { class: "muted" }, "None")) },
+        { title: "Groups", cell: groupsCell },
         { title: "Actions", numeric: true, cell: (user) => h("div", { class: "row end" },
           this.#button("Edit", "small", () => editUser(user)),
           this.#button("Remove", "small", () => removeUser(user.name))) }],

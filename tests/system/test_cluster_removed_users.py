@@ -1,0 +1,151 @@
+"""No login gains a right because its user was removed or moved, or has a password."""
+
+import json
+import subprocess
+import unittest
+
+from lib.broker import Broker
+from lib.case import quorate_only
+from lib.login_cases import METHODS, LoginCase
+from lib.login_fleet import fast_line
+from lib.rights_cases import DENIED, publishes
+from lib.users import ctl
+from lib.wait import wait_until
+
+NOT_FOUND = 3
+OTHERS = ("certificate", "psk", "jwt", "hook")
+DURABLE = {"clean": False, "props": {"session_expiry": 600}}
+
+
+@quorate_only
+class OneNode(LoginCase):
+    def names(self, *flags):
+        return self.ctl("user", "list", "-o", "name", *flags).split()
+
+    def write_lines(self, text):
+        (self.folder / "users").write_text(text, "utf-8")
+
+    def test_a_removed_name_is_refused_by_every_method_until_it_is_put_or_forgotten(self):
+        for method in METHODS:
+            line = f"{fast_line(method).strip()}:acme,$login:{method}"
+            self.put(line)
+            client = self.log_in(method, method)
+            self.ctl("user", "remove", method)
+            self.assertEqual(client.wait_closed().code, DENIED)
+            self.log_in(method, method, DENIED)
+            self.assertEqual((method in self.names(), method in self.names("--removed")),
+                             (False, True))
+            self.ctl("user", "remove", method, code=NOT_FOUND)
+            self.put(line)
+            self.log_in(method, method)
+            self.ctl("user", "forget", method, code=NOT_FOUND)
+            self.ctl("user", "remove", method)
+            self.assertIn("without the groups acme",
+                          self.ctl("user", "forget", method, "--dry-run"))
+            self.log_in(method, method, DENIED)
+            self.ctl("user", "forget", method)
+            self.log_in(method, method)
+
+    def test_apply_and_the_removal_of_a_tenant_leave_tombstones_that_a_backup_keeps(self):
+        self.ctl("tenant", "create", "gone")
+        self.put("swept:!:$tenant:gone")
+        self.ctl("tenant", "remove", "gone", "--delete-data", "--yes")
+        file = self.folder / "fleet.users"
+        for text in ("pruned:!\nkept:!\n", "kept:!\n"):
+            file.write_text(text, "utf-8")
+            self.ctl("apply", "-f", str(file), "--owner", "fleet", "--prune", "--yes")
+        self.assertLessEqual({"pruned", "swept"}, set(removed := self.names("--removed")))
+        for user, code in (("swept", DENIED), ("pruned", DENIED), ("kept", 0)):
+            self.log_in("certificate", user, code)
+        backup = str(self.folder / "backup")
+        self.ctl("backup", "create", backup)
+        restored = Broker({"auth.cluster_users": True})
+        self.addCleanup(restored.stop)
+        subprocess.run([*restored.command(), "--restore", backup], cwd=restored.home, timeout=120,
+                       check=True, capture_output=True)
+        listed = ctl(restored.start(), "user", "list", "--removed", "-o", "name")[1]
+        self.assertLessEqual(set(removed), set(listed.split()))
+
+    def test_a_line_that_leaves_its_file_while_no_node_runs_leaves_a_tombstone(self):
+        before = (self.folder / "users").read_text("utf-8")
+        line = fast_line("lined", groups="acme,$login:certificate")
+
+        def tombstones():
+            return json.loads(self.ctl("-o", "json", "user", "list", "--removed"))["total"]
+        wait_until(lambda: tombstones() >= 3, "the first lines are noted")
+        noted = tombstones()
+        self.write_lines(before + line)
+        self.ctl("config", "reload")
+        wait_until(lambda: tombstones() > noted, "the line is noted")
+        self.assertFalse(publishes(self.log_in("certificate", "lined"), "globex/a"))
+        self.ctl("user", "forget", "lined", code=NOT_FOUND)
+        for node in self.nodes:
+            node.kill()
+        self.write_lines(before)
+        self.nodes.start()
+        self.log_in("certificate", "lined", DENIED)
+        self.assertIn("lined", self.names("--removed"))
+        self.write_lines(before + line)
+        self.ctl("config", "reload")
+        client = self.log_in("certificate", "lined")
+        self.write_lines(before)
+        self.ctl("config", "reload")
+        self.assertEqual(client.wait_closed().code, DENIED)
+        self.ctl("user", "forget", "lined")
+        self.log_in("certificate", "lined")
+
+    def test_a_user_with_a_password_logs_in_otherwise_only_if_its_record_says_so(self):
+        for method in OTHERS:
+            self.put(fast_line(method))
+            self.log_in(method, method, DENIED)
+            self.ctl("user", "set-groups", method, f"$login:{method}")
+            client = self.log_in(method, method)
+            self.put(fast_line(method))
+            self.assertEqual(client.wait_closed().code, DENIED)
+            self.log_in("password", method)
+            self.ctl("user", "remove", method)
+        self.ctl("user", "forget", *OTHERS)
+        for method in ("certificate", "jwt", "hook"):
+            self.log_in(method, "filed", DENIED)
+        done = subprocess.run([*self.node.command(), "--check-config"], cwd=self.node.home,
+                              capture_output=True, text=True, timeout=60, check=False)
+        self.assertRegex(done.stderr, "login by certificate cannot use their names: .*filed")
+
+    def test_a_user_that_moves_or_goes_acts_no_more_where_it_was(self):
+        for tenant in ("old", "new"):
+            self.ctl("tenant", "create", tenant, "--open")
+        methods = {"by-password": "password", "by-certificate": "certificate", "by-token": "jwt",
+                   "leaver": "certificate", "stayer": "certificate"}
+        self.put("".join(fast_line(user, groups="$tenant:old,$login:certificate,$login:jwt")
+                         for user in (*methods, "next")))
+        reader = self.log_in("password", "next")
+        reader.subscribe("late/#", qos=1)
+        for user, method in methods.items():
+            self.log_in(method, user, **DURABLE, will={
+                "topic": f"late/will/{user}", "payload": b"x", "qos": 1,
+                "props": {"will_delay": 600}}).disconnect(0x04)
+        self.log_in("password", "next", DENIED, client_id="by-certificate")
+        for user, method in methods.items():
+            self.assertTrue(publishes(self.log_in(method, user, client_id=f"{user}-2"),
+                                      f"$delayed/6/late/message/{user}"))
+            if user == "leaver":
+                self.ctl("user", "remove", user)
+            elif user != "stayer":
+                self.ctl("user", "set-groups", user, "$tenant:new")
+        for user in list(methods)[:4]:  # the end of a session makes its will due
+            client = self.log_in("password", "next", client_id=user, **DURABLE)
+            self.assertFalse(client.connack.session_present)
+        self.log_in("password", "next", DENIED, client_id="stayer")
+        self.ctl("session", "delete", "$tenant/old/stayer", "--yes")
+        denied = sorted(f"$tenant/old/{user}"[:10] for user in list(methods)[:4])
+        self.await_log("delayed_message_denied", "client", denied)
+        self.assertCountEqual([each.topic for each in reader.messages(2)],
+                              ["late/will/stayer", "late/message/stayer"])
+
+
+class ThreeNodes(OneNode):
+    count = 3
+
+
+if __name__ == "__main__":
+    unittest.main()
