@@ -54,17 +54,17 @@ void GrantDesk::note_sent(const Client& client, const cluster::GrantChange& chan
     told.in_doubt = false;
 }
 
-void GrantDesk::review(const Client& client) {
+void GrantDesk::review(const Client& client, bool has_resumed) {
     if (!client.session.attached || client.lifecycle.closed) return;
     const std::optional<mqtt::TenantGrant> grant = grant_of(client);
     if (!grant) return;
     const auto told = told_.find(client.slot());
     const bool in_doubt = told != told_.end() && told->second.in_doubt;
     if (!in_doubt && *grant == told_of(client)) return;
-    if (!in_doubt && !told_of(client).includes(*grant)) {
-        loop_.log.info({"session_grant_widened",
-                        "a session has got a grant for tenants; it stores what they publish from "
-                        "now on, and nothing earlier"},
+    if (has_resumed && !told_of(client).includes(*grant)) {
+        loop_.log.warn({"session_grant_late",
+                        "a resumed session has a grant for more tenants than before; it may lack "
+                        "what they published while it was offline"},
                        {{"client", client.client_id()}});
     }
     tell(client);

@@ -29,7 +29,7 @@ class GrantDesk {
     // Adds the grant to the command and sends it. False: the lane is full.
     [[nodiscard]] bool send(const Client& client, uint64_t token, cluster::Subscribe& body);
     // Tells the shard if the rules give the client another grant than it knows.
-    void review(const Client& client);
+    void review(const Client& client, bool has_resumed);
     // Returns true if the token is that of a command which only changed a grant.
     bool on_answer(uint64_t token, bool applied);
     // A Subscribe has not been applied, so the shard may lack its grant.

@@ -143,7 +143,7 @@ bool SubscriptionDesk::begin_review(Client& client, bool tell) {
     if (!client.session.durable) {
         if (grants_.groups_are_behind(client)) tell_window(client);
     } else if (!held_by(client).empty()) {
-        grants_.review(client);
+        grants_.review(client, !tell);
     }
     const bool outside = loop_.options.tenants != nullptr && client.tenant() == nullptr;
     if (client.session.durable && access_.free(client) && !outside) return true;

@@ -162,11 +162,11 @@ TEST_CASE("a named policy is stored as chosen once every node can read that", "[
     request.set_filter("jobs/#");
     const auto wanted = [&] { return wanted_queue(target, request, nullptr, {}).value(); };
     const std::string plain = "1 1000000 1073741824 3 0 0 0 jobs/#";
-    CHECK(wanted().text() == plain);
+    CHECK(wanted().text() == "3 1000000 1073741824 3 0 0 0 0 1 jobs/#");
     request.mutable_settings()->set_full("pace");
     const cluster::QueueRecord chosen = wanted();
     CHECK(chosen.terms.chosen);
-    CHECK(chosen.text() == "2 1000000 1073741824 3 0 0 0 jobs/#");
+    CHECK(chosen.text() == "3 1000000 1073741824 3 0 0 0 1 1 jobs/#");
     CHECK(cluster::QueueRecord::parse(chosen.key(), chosen.text()) == chosen);
     CHECK_FALSE(cluster::QueueRecord::parse(chosen.key(), "3" + plain.substr(1)));
     target.has = [](cluster::Feature) { return false; };

@@ -20,6 +20,8 @@ std::vector<CommandResult> examples() {
     attach.subscriptions = {{"a/#", mqtt::QoS::ExactlyOnce}, {"$share/g/b", {}}};
     attach.replays.push_back({"a/#", {{Epoch(1), CommandNumber(2)}, ShardId(3), "a/b"}});
     attach.replays.push_back({"b", {{Epoch(4), CommandNumber(5)}, ShardId(6), ""}});
+    attach.grant = std::make_shared<const SessionGrant>(
+        SessionGrant{{}, mqtt::TenantGrant::for_all(), ClusterTime(11)});
     RequestedSubscription filter;
     filter.code = mqtt::ReasonCode::GrantedQos2;
     filter.is_new = true;

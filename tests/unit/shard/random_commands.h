@@ -253,6 +253,9 @@ class RandomCommands {
                                     static_cast<uint32_t>(below_(3)), below_(2) == 0});
             out.requests.back().own_copy = out.requests.back().subscription_id == 2;
         }
+        // A grant for all, or the loss of one that is kept for a second.
+        if (const SubscriptionRequest& first = out.requests[0]; first.subscription_id == 1)
+            out.grant = {first.no_local ? mqtt::TenantGrant::for_all() : mqtt::TenantGrant(), 1};
         return out;
     }
 
