@@ -62,7 +62,7 @@ std::optional<Refusal> StagedApply::stage_tenants(const DesiredState& wanted,
     };
     for (const ListedTenant& each : wanted.tenants) {
         if (auto refusal = make_room()) return refusal;
-        *next_.add_tenants() = put_request(each.record);
+        (*next_.add_tenants() = put_request(each.record)).set_reuse(removals.reuse);
     }
     for (const std::string& name : removals.tenants) {
         if (auto refusal = make_room()) return refusal;

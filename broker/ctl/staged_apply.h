@@ -22,6 +22,7 @@ struct Removals {
     bool delete_data = false;
     std::vector<std::string> tenants{};
     std::vector<v1::DeclaredQueueRequest> queues{};
+    bool reuse = false;  // The tombstones that are in the way of new tenants go too.
 };
 
 class StagedApply {

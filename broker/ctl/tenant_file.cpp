@@ -24,9 +24,13 @@ std::string read_tenant_key(const std::string& key, const YAML::Node& value,
         (key == "name" ? out.name : out.prefix) = text;
         return text.empty() ? key + ": expected a string" : "";
     }
+    if (key == "open") {
+        out.access = text == "true" ? mqtt::TenantAccess::Open : mqtt::TenantAccess::Closed;
+        return text == "true" || text == "false" ? "" : "open: expected true or false";
+    }
     const auto* const quota = std::ranges::find(mqtt::kTenantQuotas, key, &mqtt::TenantQuota::key);
     if (quota == mqtt::kTenantQuotas.end()) {
-        std::string known = "name, prefix";
+        std::string known = "name, prefix, open";
         for (const mqtt::TenantQuota& each : mqtt::kTenantQuotas)
             known.append(", ").append(each.key);
         return fmt::format("unknown key \"{:.40}\"; expected {}", key, known);

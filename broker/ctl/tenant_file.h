@@ -2,7 +2,9 @@
 //
 //   tenants:
 //     - {name: acme, max_connections: 500, max_queued_bytes: 1GiB}
-//     - {name: bolt, prefix: customers/bolt/}
+//     - {name: bolt, prefix: customers/bolt/, open: true}
+//
+// Without the key `open`, the record is unmarked.
 //
 // Thread: any; pure functions. Errors: InvalidArgument with file and line.
 #pragma once

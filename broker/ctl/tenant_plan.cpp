@@ -18,8 +18,8 @@ const google::protobuf::FieldDescriptor* quota_field(const mqtt::TenantQuota& qu
     return v1::TenantQuotas::descriptor()->FindFieldByName(std::string(quota.name));
 }
 
-std::string tenant_lines(const std::string& prefix, const v1::TenantQuotas& quotas) {
-    std::string text = fmt::format("prefix: {}\n", prefix);
+std::string tenant_lines(const std::string& prefix, bool open, const v1::TenantQuotas& quotas) {
+    std::string text = fmt::format("prefix: {}\n{}", prefix, open ? "open: true\n" : "");
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas) {
         if (const uint64_t most = quota_of(quotas, quota); most != 0)
             text += fmt::format("{}: {}\n", quota.key, most);
@@ -45,6 +45,8 @@ v1::TenantPutRequest put_request(const mqtt::TenantRecord& record) {
     v1::TenantPutRequest out;
     out.set_name(record.name);
     out.set_prefix(record.prefix);
+    if (record.access != mqtt::TenantAccess::Unmarked)
+        out.set_open(record.access == mqtt::TenantAccess::Open);
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas)
         set_quota(*out.mutable_quotas(), quota, record.quotas.*quota.field);
     return out;
@@ -75,16 +77,21 @@ std::optional<Refusal> plan_tenants(AdminClient& client, const DesiredState& wan
     v1::TenantListReply stored;
     if (auto refusal = list_tenants(client, {}, stored)) return refusal;
     std::map<std::string, TenantChange> all;
+    std::set<std::string> open;
     for (const v1::Tenant& each : stored.tenants()) {
         if (each.state() == "removing") continue;
-        const std::string lines = tenant_lines(each.prefix(), each.quotas());
+        if (each.access() == "open") open.insert(each.name());
+        const std::string lines =
+            tenant_lines(each.prefix(), open.contains(each.name()), each.quotas());
         const bool pruned = !wanted.tenants.empty() && pruned_owner == each.owner();
         all[each.name()] = {each.name(), lines, pruned ? "" : lines};
     }
     for (const ListedTenant& each : wanted.tenants) {
         TenantChange& change = all[each.record.name];
         change.name = each.record.name;
-        change.after = tenant_lines(each.record.prefix, put_request(each.record).quotas());
+        const v1::TenantPutRequest put = put_request(each.record);
+        change.after = tenant_lines(
+            put.prefix(), put.has_open() ? put.open() : open.contains(put.name()), put.quotas());
     }
     for (const ImportedUser& user : wanted.users) {
         const std::string tenant = tenant_of_user(user);

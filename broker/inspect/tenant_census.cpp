@@ -42,7 +42,7 @@ class CensusWalk {
 
     void add(const cluster::ShardRunner& shard, const Tenant* tenant, uint64_t Amounts::*field,
              uint64_t amount) {
-        if (tenant == nullptr) return;
+        if (tenant == nullptr || tenant->record.removed) return;
         census_.held[tenants_->index_of(*tenant)].*field += amount;
         if (shard.leading()) census_.led[tenants_->index_of(*tenant)].*field += amount;
     }
@@ -91,6 +91,7 @@ class CensusWalk {
 
 std::optional<TenantCensus> take_census(const cluster::Cluster& cluster,
                                         std::shared_ptr<const TenantTable> tenants) {
+    if (tenants->all().empty()) return TenantCensus();  // Only tombstones are left.
     const auto walk = std::make_shared<CensusWalk>(std::move(tenants));
     for (uint32_t shard = 0; shard < cluster.layout().shards;) {
         const auto read = std::make_shared<std::promise<bool>>();

@@ -6,19 +6,17 @@
 
 #include <quorate/v1/inspect.pb.h>
 
-#include "broker/access/filter_sets.h"
 #include "broker/admin/readable.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/inspect/loop_visit.h"
+#include "broker/inspect/tenant_messages.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
 
 constexpr uint32_t kSweepPageEntries = 500;
-constexpr uint32_t kSweptQueueMessages = 1024;  // of another client's queue
-constexpr uint64_t kSweptQueueBytes = 4U << 20U;
 constexpr std::size_t kEndedQueuesMax = 32;  // in one pass, because each is a commit
 constexpr std::chrono::milliseconds kSweepStepTakes{250};
 
@@ -70,7 +68,11 @@ class ShardSweep {
         : tenants_(tenants), question_(question), place_(question.from()) {}
 
     Status read_page(const cluster::ShardRunner& shard) {
-        if (!place_.sessions_done()) return read_sessions(shard);
+        if (!place_.sessions_done()) {
+            read_sessions(shard);
+            return {};
+        }
+        if (place_.retained_done()) return messages_.read_page(shard);
         place_.set_topic(shard.state().walk_retained(
             place_.topic(), kSweepPageEntries,
             [this](std::string_view topic, uint32_t, bool exempt) {
@@ -79,163 +81,81 @@ class ShardSweep {
                 // One that is exempt ends with its client's connection (G12).
                 if (owner != nullptr && question_.remove() && !exempt) topics_.emplace_back(topic);
             }));
-        done_ = place_.topic().empty();
-        return {};
+        place_.set_retained_done(place_.topic().empty());
+        return place_.retained_done() ? messages_.read_page(shard) : Status();
     }
 
     [[nodiscard]] bool goes_on() const {
-        return !done_ && client_ids_.size() + topics_.size() < kSweepPageEntries;
+        return !messages_.done() && !messages_.has_batch() &&
+               client_ids_.size() + topics_.size() < kSweepPageEntries;
     }
 
     Result<std::string> finish(const cluster::ShardLook& look) {
         if (const Status removed = look.remove_all(client_ids_, topics_); !removed.ok())
             return removed.error();
-        if (!delayed_.keys.empty()) {
-            if (const auto cancelled = look.commit(delayed_); !cancelled.ok())
-                return cancelled.error();
-        }
+        if (const Status removed = messages_.remove(look); !removed.ok()) return removed.error();
         for (const std::string& group : queues_) {
             const auto ended = look.commit(cluster::DeclareQueue{group, std::nullopt});
             if (!ended.ok() && ended.error().code != ErrorCode::NotFound) return ended.error();
         }
-        if (!done_) *found_.part().mutable_next() = place_;
+        if (!messages_.done()) *found_.part().mutable_next() = place_;
         return found_.part().SerializeAsString();
     }
 
   private:
-    Status read_sessions(const cluster::ShardRunner& shard) {
+    void read_sessions(const cluster::ShardRunner& shard) {
         const auto page = shard.state().sessions(SessionId(place_.session()), kSweepPageEntries);
         for (const cluster::SessionView& session : page) {
             place_.set_session(session.id.value());
             if (const Tenant* const tenant = tenants_.of_client(session.client_id)) {
                 found_.add(tenant, &v1::TenantHoldings::set_sessions, session.client_id);
                 if (question_.remove()) client_ids_.push_back(session.client_id);
-            } else if (Status read = read_other_session(shard, session); !read.ok()) {
-                return read;
+            } else if (!question_.leaving()) {
+                read_subscriptions(shard, session);
             }
         }
-        if (page.size() == kSweepPageEntries) return {};
+        if (page.size() == kSweepPageEntries) return;
         place_.set_sessions_done(true);
-        read_delayed(shard.state().delayed());
-        const Status read = read_groups(shard);
-        return read.ok() && question_.leaving() ? read_outbox(shard) : read;
+        read_groups(shard);
     }
 
     // Connectors may read every tenant, so theirs do not count.
-    Status read_other_session(const cluster::ShardRunner& shard,
-                              const cluster::SessionView& session) {
-        if (session.of_tenant || session.client_id.starts_with(kInternalClientPrefix)) return {};
-        const bool older = session.queued > 0 && question_.leaving() &&
-                           cluster::look_at_session(shard, session).oldest >=
-                               std::chrono::seconds(question_.closed_s());
-        const Tenant* reached = nullptr;
-        for (const cluster::SubscriptionView& each : shard.state().subscriptions(session.id)) {
-            if (!question_.leaving()) found_.add_subscription(tenants_, each.filter);
-            if (older && reached == nullptr) reached = first_reached(each.filter);
-        }
-        if (reached == nullptr) return {};
-        const Tenant* owner = nullptr;
-        uint64_t seen = 0;
-        const Status read = shard.state().read_queue(
-            session.id, session.first_unacked, kSweptQueueMessages, kSweptQueueBytes, shard.time(),
-            [&](const cluster::QueueEntryView& entry) {
-                ++seen;
-                owner = tenants_.owner_of(entry.message.topic);
-                return owner == nullptr;
-            });
-        // The part of a long queue that was not read may have one too.
-        if (owner == nullptr && seen < session.queued) owner = reached;
-        found_.add(owner, &v1::TenantHoldings::set_other_queues, session.client_id);
-        return read;
+    void read_subscriptions(const cluster::ShardRunner& shard,
+                            const cluster::SessionView& session) {
+        if (session.of_tenant || session.client_id.starts_with(kInternalClientPrefix)) return;
+        for (const cluster::SubscriptionView& each : shard.state().subscriptions(session.id))
+            found_.add_subscription(tenants_, each.filter);
     }
 
-    void read_delayed(const cluster::DelayedMessages& delayed) {
-        constexpr std::size_t kCancelledMax = 32'768;  // The next pass takes more.
-        bool any = false;
-        for (const auto& [holder, use] : delayed.holders()) {
-            if (tenants_.find(holder.tenant) == nullptr) continue;
-            v1::TenantHoldings& held = (*found_.part().mutable_found())[holder.tenant];
-            held.set_delayed(use.messages);
-            any = question_.remove();
-        }
-        for (auto at = delayed.all().begin();
-             any && at != delayed.all().end() && delayed_.keys.size() < kCancelledMax; ++at) {
-            if (tenants_.find(at->holder->first.tenant) != nullptr)
-                delayed_.keys.push_back(at->key);
-        }
-    }
-
-    Status read_groups(const cluster::ShardRunner& shard) {
+    void read_groups(const cluster::ShardRunner& shard) {
         for (const std::string& group : shard.state().groups()) {
-            const std::string filter = "$share/" + group;
             const Tenant* const tenant = tenants_.of_share_name(group);
-            found_.add(tenant, &v1::TenantHoldings::set_shared_queues, filter);
-            const auto queue = shard.state().group_queue(group);
+            if (tenant == nullptr) continue;
+            found_.add(tenant, &v1::TenantHoldings::set_shared_queues, "$share/" + group);
             // A queue that has only lost its definition keeps its messages.
-            if (tenant != nullptr && question_.remove() && queue.declared != nullptr &&
+            if (question_.remove() && shard.state().group_queue(group).declared != nullptr &&
                 shard.is_undefined_queue(group) && queues_.size() < kEndedQueuesMax)
                 queues_.push_back(group);
-            if (!question_.leaving() || queue.messages == 0 ||
-                !mqtt::tenant_of_share_name(group).empty() || first_reached(filter) == nullptr)
-                continue;
-            const Tenant* owner = nullptr;
-            Status read =
-                shard.state().read_group(group, queue.first, kSweptQueueMessages, shard.time(),
-                                         [&](MessageNumber, const mqtt::MessageView& message) {
-                                             owner = tenants_.owner_of(message.topic);
-                                             return owner == nullptr;
-                                         });
-            if (!read.ok()) return read;
-            found_.add(owner, &v1::TenantHoldings::set_other_queues, filter);
         }
-        return {};
-    }
-
-    // A will or a QoS 2 message could otherwise be retained after the last look at its topic.
-    Status read_outbox(const cluster::ShardRunner& shard) {
-        for (const cluster::OutboxTarget& target : shard.state().outbox_targets()) {
-            const Tenant* owner = nullptr;
-            Status read =
-                shard.state().outbox_window(target, {}, kSweptQueueMessages, shard.time(),
-                                            [&](const cluster::OutboxEntryView& entry) {
-                                                if (owner == nullptr)
-                                                    owner = tenants_.owner_of(entry.message.topic);
-                                            });
-            if (!read.ok()) return read;
-            found_.add(owner, &v1::TenantHoldings::set_other_queues, "an outbox");
-        }
-        return {};
-    }
-
-    [[nodiscard]] const Tenant* first_reached(std::string_view whole_filter) const {
-        const auto parsed = mqtt::parse_filter(whole_filter);
-        if (!parsed) return nullptr;
-        if (!mqtt::has_wildcard(parsed->filter)) return tenants_.owner_of(parsed->filter);
-        for (const Tenant& tenant : tenants_.all()) {
-            if (common_filter(parsed->filter, tenant.record.prefix + "#") ||
-                common_filter(parsed->filter, mqtt::tenant_root(tenant.record.name) + "#"))
-                return &tenant;
-        }
-        return nullptr;
     }
 
     const TenantTable& tenants_;
     const v1::TenantSweepQuestion& question_;
     v1::TenantSweepQuestion::Place place_;
-    bool done_ = false;
     Findings found_;
+    TenantMessageSearch messages_{tenants_, question_, place_, found_.part()};
     std::vector<std::string> client_ids_;
     std::vector<std::string> topics_;
     std::vector<std::string> queues_;
-    cluster::CancelDelayed delayed_;
 };
 
 // The node that asks may be behind, and the name may be a new tenant's by now.
 bool are_being_removed(const cluster::Cluster& cluster, const TenantTable& tenants) {
     const auto records = cluster.users();
     return std::ranges::all_of(tenants.all(), [&](const Tenant& each) {
-        const std::optional<mqtt::TenantRecord> stored = stored_tenant(*records, each.record.name);
-        return stored && stored->removing && stored->prefix == each.record.prefix;
+        const std::optional<mqtt::TenantRecord> stored =
+            tenant_or_tombstone(*records, each.record.name);
+        return stored && stored->gone() && stored->prefix == each.record.prefix;
     });
 }
 

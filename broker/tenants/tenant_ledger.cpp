@@ -55,7 +55,8 @@ bool TenantLedger::may_retain(std::string_view topic, uint64_t bytes,
                               std::optional<uint64_t> replaced) {
     const std::shared_ptr<const TenantTable> table = tenants();
     const Tenant* const owner = table != nullptr ? table->owner_of(topic) : nullptr;
-    return owner == nullptr || account(owner->record.name)->may_retain(bytes, replaced);
+    return owner == nullptr || owner->record.removed ||
+           account(owner->record.name)->may_retain(bytes, replaced);
 }
 
 }  // namespace quorate::broker

@@ -7,11 +7,25 @@
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
+namespace {
+
+bool is_no_tombstone(const mqtt::TenantRecord& record) {
+    return !record.removed;
+}
+
+const Tenant* tenant_among(std::span<const Tenant> sorted, std::string_view name) {
+    const auto name_of = [](const Tenant& tenant) { return std::string_view(tenant.record.name); };
+    const auto found = std::ranges::lower_bound(sorted, name, {}, name_of);
+    return found != sorted.end() && found->record.name == name ? &*found : nullptr;
+}
+
+}  // namespace
 
 TenantTable::TenantTable(std::vector<mqtt::TenantRecord> records, const TenantTable* earlier) {
+    live_ = records.size() - std::ranges::stable_partition(records, is_no_tombstone).size();
     tenants_.reserve(records.size());
     for (mqtt::TenantRecord& record : records) {
-        const Tenant* const known = earlier != nullptr ? earlier->find(record.name) : nullptr;
+        const Tenant* const known = earlier != nullptr ? earlier->named(record.name) : nullptr;
         auto mount = known != nullptr && known->record.prefix == record.prefix
                          ? known->mount
                          : std::make_shared<const mqtt::Mount>(
@@ -34,15 +48,19 @@ std::shared_ptr<const TenantTable> TenantTable::read(const cluster::UserTable& r
         return entry.first.starts_with(mqtt::kTenantKeyPrefix);
     });
     if (found.empty()) return nullptr;
-    if (earlier != nullptr && std::ranges::equal(found, earlier->all(), {}, {}, &Tenant::record))
+    std::ranges::stable_partition(found, is_no_tombstone);
+    if (earlier != nullptr && std::ranges::equal(found, earlier->tenants_, {}, {}, &Tenant::record))
         return earlier;
     return std::make_shared<const TenantTable>(std::move(found), earlier.get());
 }
 
 const Tenant* TenantTable::find(std::string_view name) const {
-    const auto name_of = [](const Tenant& tenant) { return std::string_view(tenant.record.name); };
-    const auto found = std::ranges::lower_bound(tenants_, name, {}, name_of);
-    return found != tenants_.end() && found->record.name == name ? &*found : nullptr;
+    return tenant_among(all(), name);
+}
+
+const Tenant* TenantTable::named(std::string_view name) const {
+    const Tenant* const found = find(name);
+    return found != nullptr ? found : tenant_among(tombstones(), name);
 }
 
 const Tenant* TenantTable::owner_of(std::string_view topic) const {
@@ -59,7 +77,7 @@ const Tenant* TenantTable::owner_of(std::string_view topic) const {
 
 const Tenant* TenantTable::of_client(std::string_view stored_id) const {
     const auto name = mqtt::split_tenant_name(stored_id);
-    return name ? find(name->tenant) : nullptr;
+    return name ? named(name->tenant) : nullptr;
 }
 
 }  // namespace quorate::broker

@@ -1,5 +1,8 @@
 // `TenantTable`: the tenants as of one state of `meta`, by name and by the topics that they own.
 //
+// The tombstone of a removed tenant still owns its topics, client IDs and groups, so that they stay
+// guarded. It is no tenant otherwise: all() and find() leave it out.
+//
 // Thread: any; immutable. Owner: shared by the loops; a change makes another one. A broker without
 // tenants has no table, so that its messages pay for one test of a pointer.
 #pragma once
@@ -34,25 +37,29 @@ class TenantTable {
     TenantTable(const TenantTable&) = delete;  // the index points into it
     TenantTable& operator=(const TenantTable&) = delete;
 
-    // Returns null if there is no tenant, and `earlier` if nothing has changed.
+    // Returns null if there is no tenant and no tombstone, and `earlier` if nothing has changed.
     [[nodiscard]] static std::shared_ptr<const TenantTable> read(
         const cluster::UserTable& records, std::shared_ptr<const TenantTable> earlier = nullptr);
 
-    // Sorted by name.
-    [[nodiscard]] std::span<const Tenant> all() const { return tenants_; }
+    // Both are sorted by name.
+    [[nodiscard]] std::span<const Tenant> all() const { return std::span(tenants_).first(live_); }
+    [[nodiscard]] std::span<const Tenant> tombstones() const {
+        return std::span(tenants_).subspan(live_);
+    }
     // Requires: it is one of all().
     [[nodiscard]] std::size_t index_of(const Tenant& tenant) const {
         return static_cast<std::size_t>(&tenant - tenants_.data());
     }
     // This and the next three return null if there is no such tenant.
     [[nodiscard]] const Tenant* find(std::string_view name) const;
+    // These three also return a tombstone.
     // The tenant under whose prefix or root a stored topic lies, or a whole filter. That includes
     // the level of the prefix itself, because `PREFIX#` matches it.
     [[nodiscard]] const Tenant* owner_of(std::string_view topic) const;
     [[nodiscard]] const Tenant* of_client(std::string_view stored_id) const;
     [[nodiscard]] const Tenant* of_share_name(std::string_view stored) const {
         const std::string_view name = mqtt::tenant_of_share_name(stored);
-        return name.empty() ? nullptr : find(name);
+        return name.empty() ? nullptr : named(name);
     }
     // The topic as its tenant knows it, or as it is if it has none. Empty: it lies under a prefix,
     // and the tenant has no name for it.
@@ -62,7 +69,10 @@ class TenantTable {
     }
 
   private:
-    std::vector<Tenant> tenants_;
+    [[nodiscard]] const Tenant* named(std::string_view name) const;
+
+    std::vector<Tenant> tenants_;  // The tombstones come last.
+    std::size_t live_ = 0;
     std::unordered_map<std::string_view, const Tenant*> by_prefix_;  // without its last slash
     uint32_t levels_min_ = UINT32_MAX;                               // of those keys
     uint32_t levels_max_ = 0;

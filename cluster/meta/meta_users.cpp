@@ -4,11 +4,10 @@
 
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/queue_table.h"
+#include "cluster/meta/tenant_changes.h"
 #include "cluster/meta/user_tombstones.h"
 #include "cluster/mutants.h"
 #include "proto/base/hash.h"
-#include "proto/base/user_line.h"
-#include "proto/mqtt/mount.h"
 #include "proto/mqtt/tenant_record.h"
 
 namespace quorate::cluster {
@@ -51,39 +50,6 @@ bool could_be_stored(const StagedChange& change) {
            change.text.size() <= kBytesMax.at(static_cast<std::size_t>(change.kind) - 1);
 }
 
-// A tenant keeps its prefix, and nothing brings one back whose data is being deleted. An active one
-// does not go, so a node that finishes a removal late cannot take a new tenant of that name.
-MetaCode check_tenant(const TextChange& change, const UserTable& before, uint32_t level) {
-    const std::string* const stored = before.find(change.name);
-    const auto was = stored != nullptr ? mqtt::parse_tenant(change.name, *stored) : std::nullopt;
-    if (!change.text) return was && was->active() ? MetaCode::Stale : MetaCode::Applied;
-    const auto wanted = mqtt::parse_tenant(change.name, *change.text);
-    if (!wanted || (wanted->closing && !allows(level, Feature::KeptMessages)))
-        return MetaCode::Invalid;
-    const bool taken =
-        was && (was->prefix != wanted->prefix || (was->removing && !wanted->removing));
-    return taken ? MetaCode::Exists : MetaCode::Applied;
-}
-
-// Empty unless the record is a tenant's user or queue.
-std::string_view tenant_of_record(std::string_view name, std::string_view text) {
-    if (is_user(name)) return tenant_of_groups(groups_of_entry(text));
-    if (!name.starts_with(kQueueKeyPrefix)) return {};
-    return mqtt::tenant_of_share_name(name.substr(kQueueKeyPrefix.size()));
-}
-
-// A closing tenant goes when it is found empty, so it must not get a user or queue after that look.
-bool enters_closing_tenant(const TextChange& change, const UserTable& before) {
-    const std::string_view name = change.text ? tenant_of_record(change.name, *change.text) : "";
-    if (name.empty()) return false;
-    const std::string* const was = before.find(change.name);
-    if (was != nullptr && tenant_of_record(change.name, *was) == name) return false;
-    const std::string key = mqtt::tenant_key(name);
-    const std::string* const stored = before.find(key);
-    const auto tenant = stored != nullptr ? mqtt::parse_tenant(key, *stored) : std::nullopt;
-    return tenant && tenant->closing;
-}
-
 // Another filter would be another group, and the first would be deleted with its messages.
 MetaCode check_queue(const TextChange& change, const UserTable& before) {
     if (!change.text) return MetaCode::Applied;
@@ -92,20 +58,6 @@ MetaCode check_queue(const TextChange& change, const UserTable& before) {
     const std::string* const stored = before.find(change.name);
     const auto was = stored != nullptr ? QueueRecord::parse(change.name, *stored) : std::nullopt;
     return was && was->filter != wanted->filter ? MetaCode::Exists : MetaCode::Applied;
-}
-
-// Only `meta` sees all tenants at one moment, so it decides between two that are created at once.
-bool prefixes_overlap(const UserTable& records) {
-    std::vector<std::string> prefixes;
-    records.scan(mqtt::kTenantKeyPrefix, [&prefixes](const UserTable::Entry& entry) {
-        auto record = mqtt::parse_tenant(entry.first, entry.second);
-        if (record) prefixes.push_back(std::move(record->prefix));
-        return entry.first.starts_with(mqtt::kTenantKeyPrefix);
-    });
-    std::ranges::sort(prefixes);
-    return std::ranges::adjacent_find(prefixes, [](const auto& one, const auto& next) {
-               return next.starts_with(one);
-           }) != prefixes.end();
 }
 
 std::size_t count_tenants(const UserTable& records) {
@@ -123,7 +75,7 @@ std::size_t count_tenants(const UserTable& records) {
 MetaCode MetaState::change_users(std::span<const TextChange> changes) {
     const bool has_tenants = allows(cluster_.feature_level, Feature::Tenants);
     const bool buries = allows(cluster_.feature_level, Feature::ClosedRights);
-    bool adds_tenant = false;
+    TenantChanges of_tenants(*users_, cluster_.feature_level);
     for (const TextChange& change : changes) {
         if (change.name.empty()) return MetaCode::Invalid;
         const std::size_t name_bytes =
@@ -136,19 +88,13 @@ MetaCode MetaState::change_users(std::span<const TextChange> changes) {
             if (const MetaCode code = check_queue(change, *users_); code != MetaCode::Applied)
                 return code;
         }
-        if (allows(cluster_.feature_level, Feature::KeptMessages) &&
-            enters_closing_tenant(change, *users_))
-            return MetaCode::Stale;
-        if (!has_tenants || !change.name.starts_with(mqtt::kTenantKeyPrefix)) continue;
-        if (const MetaCode code = check_tenant(change, *users_, cluster_.feature_level);
-            code != MetaCode::Applied)
-            return code;
-        adds_tenant = adds_tenant || !users_->contains(change.name);
+        if (const MetaCode code = of_tenants.add(change); code != MetaCode::Applied) return code;
     }
+    changes = of_tenants.finish();
     const UserTombstones tombstones(*users_, buries ? changes : std::span<const TextChange>());
     if (buries) changes = tombstones.all_changes();
     UserTable next = users_->with(changes);
-    if (adds_tenant && prefixes_overlap(next)) return MetaCode::Exists;
+    if (const MetaCode code = of_tenants.check(next); code != MetaCode::Applied) return code;
     const std::size_t apart =
         (allows(cluster_.feature_level, Feature::Fleets) ? next.user_count() : 0) +
         (buries ? next.removed_count() : 0);

@@ -414,6 +414,36 @@ std::vector<SessionId> ShardState::subscribers(std::string_view topic) const {
     return out;
 }
 
+ShardState::SideBodies ShardState::side_bodies(SessionId id) const {
+    SideBodies out;
+    const Session* session = impl_->sessions_.find(id);
+    if (session == nullptr) return out;
+    if (session->will != nullptr) out.wills.push_back(session->will->body);
+    if (const GatewayState* gateway = session->gateway(); gateway != nullptr && gateway->will)
+        out.wills.push_back(gateway->will->body);
+    if (const SuspendedMessages::Backlog* aside = impl_->suspended_.find(id)) {
+        for (const auto& [number, kept] : aside->messages)
+            out.messages.push_back(kept.entry.body);
+    }
+    if (const ReplayHolds::Hold* hold = impl_->holds_.find(id)) {
+        for (const auto& [body, held] : hold->held)
+            out.messages.push_back(held.entry.body);
+    }
+    return out;
+}
+
+Status ShardState::read_body(BodyId body,
+                             const std::function<void(const mqtt::MessageView&)>& visit) const {
+    ASSERT(impl_->store_ != nullptr, "read before load");
+    std::string scratch;
+    const auto flat = impl_->bodies_.read(body, *impl_->store_, scratch);
+    if (!flat.ok()) return flat.error();
+    const auto message = mqtt::decode_message(*flat);
+    if (!message) return corrupt_record("message", *flat);
+    visit(*message);
+    return {};
+}
+
 // What is owed.
 
 void ShardState::let_gos(std::vector<LetGo>& out) const {

@@ -497,6 +497,16 @@ class ShardState {
     // administration.
     [[nodiscard]] std::vector<SessionId> subscribers(std::string_view topic) const;
 
+    // What a session keeps outside its queue, for an administrator's search.
+    struct SideBodies {
+        std::vector<BodyId> wills;
+        std::vector<BodyId> messages;  // suspended, or held behind a replay
+    };
+    [[nodiscard]] SideBodies side_bodies(SessionId session) const;
+    // Requires: the body is one of those, or of the outbox, and nothing was applied since.
+    [[nodiscard]] Status read_body(
+        BodyId body, const std::function<void(const mqtt::MessageView&)>& visit) const;
+
     // Dead letters.
     [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
     // By number from `from` on, until `visit` answers false.

@@ -46,6 +46,10 @@ const char* tenant_prefix_fault(std::string_view prefix) {
     return prefix.starts_with('$') ? "a topic prefix that does not begin with $" : nullptr;
 }
 
+bool has_placeholder(std::string_view prefix) {
+    return prefix.contains("${") || prefix.contains("%u") || prefix.contains("%c");
+}
+
 std::string tenant_prefix(std::string_view name, std::string_view given) {
     if (given.empty()) return std::string("tenants/").append(name).append("/");
     return std::string(given).append(given.ends_with('/') ? "" : "/");

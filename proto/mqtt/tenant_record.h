@@ -19,7 +19,9 @@
 namespace quorate::mqtt {
 
 inline constexpr std::string_view kTenantKeyPrefix = "#tenant ";
-inline constexpr std::size_t kTenantsMax = 50'000;
+// In place of a record's text, this asks `meta` to delete a tombstone. Part of the stored format.
+inline constexpr std::string_view kForgetTenant = "forget";
+inline constexpr std::size_t kTenantsMax = 50'000;  // with the tombstones
 inline constexpr std::size_t kTenantNameBytesMax = 63;
 inline constexpr std::size_t kTenantPrefixBytesMax = 255;
 
@@ -73,12 +75,17 @@ struct TenantRecord {
     TenantAccess access = TenantAccess::Unmarked;
 
     [[nodiscard]] bool active() const { return !removing && !closing && !removed; }
+    // It will never be active again.
+    [[nodiscard]] bool gone() const { return removing || removed; }
     bool operator==(const TenantRecord&) const = default;
 };
 
 // Each returns what was expected instead, as a static text, or null if the value is valid.
 [[nodiscard]] const char* tenant_name_fault(std::string_view name);
 [[nodiscard]] const char* tenant_prefix_fault(std::string_view prefix);
+// Whether the text has `${`, `%u` or `%c`, which other brokers replace in a prefix. A stored prefix
+// may have one, so tenant_prefix_fault() does not ask.
+[[nodiscard]] bool has_placeholder(std::string_view prefix);
 // Returns `given` with a final slash, or `tenants/NAME/` if it is empty.
 [[nodiscard]] std::string tenant_prefix(std::string_view name, std::string_view given = {});
 

@@ -5,8 +5,10 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/apply/ownership.h"
 #include "cluster/meta/queue_table.h"
+#include "proto/base/bytes.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/tenant_record.h"
 
 namespace quorate::broker {
 namespace {
@@ -16,9 +18,33 @@ const char* kind_name(cluster::RecordKind kind) {
     return kind == cluster::RecordKind::Rules ? "acl" : "connector";
 }
 
+bool is_tenant_tombstone(std::string_view name, std::string_view text) {
+    if (!name.starts_with(mqtt::kTenantKeyPrefix)) return false;
+    const auto tenant = mqtt::parse_tenant(name, text);
+    return text == mqtt::kForgetTenant || (tenant && tenant->removed);
+}
+
+// The upgrade to level 18 gives a tenant its mark, and that is no command which has changed it.
+std::string last_writer(const AdminTarget& target, const StageBuilder::Wanted& wanted,
+                        std::string_view writer) {
+    auto tenant = wanted.kind == cluster::RecordKind::User && !writer.empty()
+                      ? mqtt::parse_tenant(wanted.name, wanted.stored)
+                      : std::nullopt;
+    if (!tenant) return std::string(writer);
+    tenant->access = mqtt::TenantAccess::Unmarked;
+    const RecordWriterNote last = read_writer(writer);
+    if (last.fingerprint != target.fingerprint(wanted.kind, mqtt::tenant_text(*tenant)))
+        return std::string(writer);
+    std::string marked;
+    RecordWriter(marked).u64(target.fingerprint(wanted.kind, wanted.stored));
+    return marked.append(last.owner);
+}
+
 // To confirm a queue's policy changes no setting, so it must not conflict with the next apply.
 uint64_t fingerprint_of_settings(const AdminTarget& target, const StageBuilder::Wanted& wanted,
                                  std::string_view text) {
+    if (wanted.kind == cluster::RecordKind::User && is_tenant_tombstone(wanted.name, text))
+        return 0;
     auto queue = wanted.kind == cluster::RecordKind::User
                      ? cluster::QueueRecord::parse(wanted.name, text)
                      : std::nullopt;
@@ -68,7 +94,7 @@ std::string StageBuilder::judge(const Wanted& wanted) {
     v1::Stage& stage = *reply_.mutable_stage();
     const uint64_t fingerprint = fingerprint_of_settings(target_, wanted, wanted.text);
     OverwriteVerdict verdict = judge_overwrite(
-        staging_->writer_of(wanted.kind, wanted.name),
+        last_writer(target_, wanted, staging_->writer_of(wanted.kind, wanted.name)),
         {stage.options().owner(), stage.options().force(),
          wanted.stored == wanted.text ? fingerprint
                                       : fingerprint_of_settings(target_, wanted, wanted.stored),
@@ -118,8 +144,11 @@ void StageBuilder::forget_removed(cluster::RecordKind kind) {
     const auto& texts = kind == cluster::RecordKind::Rules ? records.rules : records.connectors;
     if (texts == nullptr) return;
     staging_->scan_writers(kind, [&](std::string_view name, std::string_view writer) {
-        const bool exists = kind == cluster::RecordKind::User ? records.users->contains(name)
-                                                              : texts->contains(name);
+        const std::string* const beside_users = records.users->find(name);
+        const bool exists =
+            kind == cluster::RecordKind::User
+                ? beside_users != nullptr && !is_tenant_tombstone(name, *beside_users)
+                : texts->contains(name);
         if (!exists && read_writer(writer).owner == reply_.stage().options().owner())
             push({kind, name, "", true});
         return changes_.size() < kForgottenMax;

@@ -36,6 +36,7 @@ SwitchCall::Act user_act(const cluster::StagedChange& change, const std::string*
 
 SwitchCall::Act tenant_act(const cluster::StagedChange& change, const cluster::UserTable& before) {
     const std::string name(change.name.substr(mqtt::kTenantKeyPrefix.size()));
+    if (change.text == mqtt::kForgetTenant) return {"tenant forget", name, "a tombstone", "none"};
     const auto stored = stored_tenant(before, name);
     const auto wanted = mqtt::parse_tenant(change.name, change.text);
     const char* const put = stored ? "tenant set" : "tenant create";

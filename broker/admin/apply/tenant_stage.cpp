@@ -8,14 +8,32 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
-#include "broker/admin/tenants/tenant_sweep.h"
+#include "broker/admin/tenants/tenant_admission.h"
+#include "broker/admin/tenants/tenant_leftovers.h"
 #include "broker/admin/tenants/tenant_views.h"
 
 namespace quorate::broker {
 namespace {
 
+// A file may have thousands of tenants, so a warning speaks of the first and counts the others.
+class TenantWarning {
+  public:
+    void add(const std::string& text) {
+        if (!text.empty() && count_++ == 0) first_ = text;
+    }
+    void tell(v1::ApplyReply& reply) const {
+        if (count_ == 0) return;
+        reply.add_warnings(
+            count_ == 1 ? first_ : fmt::format("{}. Likewise for {} more", first_, count_ - 1));
+    }
+
+  private:
+    std::string first_;
+    std::size_t count_ = 0;
+};
+
 grpc::Status prune_tenants(const AdminTarget& target, const v1::ApplyStageRequest& request,
-                           StageBuilder& builder) {
+                           StageBuilder& builder, v1::ApplyReply& reply) {
     const auto records = target.users();
     std::vector<mqtt::TenantRecord> pruned;
     for (const std::string& name : request.remove_tenants()) {
@@ -27,39 +45,92 @@ grpc::Status prune_tenants(const AdminTarget& target, const v1::ApplyStageReques
                      mqtt::tenant_text(*leaving), true});
         pruned.push_back(std::move(*record));
     }
-    if (request.delete_data()) return grpc::Status::OK;
+    const bool deletes = request.delete_data();
+    if (deletes && !request.stage().options().dry_run()) return grpc::Status::OK;
     std::ranges::sort(pruned, {}, &mqtt::TenantRecord::name);
-    const Result<TenantFindings> found =
-        sweep_tenants(target, {TenantSweep::Purpose::Removal, pruned});
-    return found.ok() ? check_empty_tenants(*found) : status_of(found.error());
+    std::vector<std::string> warnings;
+    const Result<TenantFindings> found = survey_tenants(target, pruned, warnings);
+    if (!found.ok()) return deletes ? grpc::Status::OK : status_of(found.error());
+    reply.mutable_warnings()->Add(warnings.begin(), warnings.end());
+    TenantWarning stays;
+    for (const auto& [name, holdings] : *found) {
+        if (holdings.other_queues() > 0)
+            stays.add(fmt::format("messages of tenant {} stay, guarded, in {}", name,
+                                  leftovers_text(holdings)));
+    }
+    stays.tell(reply);
+    return deletes ? grpc::Status::OK : check_empty_tenants(*found);
+}
+
+// An entry is whole, so what it leaves out has its default. Only the mark is kept, since the
+// upgrade sets that, and to close the tenant would lock its clients out.
+std::optional<mqtt::TenantRecord> mark_of(const std::optional<mqtt::TenantRecord>& stored) {
+    if (!stored) return std::nullopt;
+    mqtt::TenantRecord kept;
+    kept.access = stored->access;
+    return kept;
+}
+
+grpc::Status check_stored(const mqtt::TenantRecord& stored, const mqtt::TenantRecord& wanted) {
+    if (stored.active() && stored.prefix == wanted.prefix) return grpc::Status::OK;
+    return {grpc::StatusCode::FAILED_PRECONDITION,
+            stored.active() ? fmt::format("the prefix of tenant {} cannot change; it is {}",
+                                          stored.name, stored.prefix)
+                            : fmt::format("tenant {} is being removed", stored.name)};
+}
+
+// A tombstone that a new tenant replaces is forgotten first, so that the tenant's owner stays.
+void stage_new_tenants(const cluster::UserTable& records,
+                       const std::vector<mqtt::TenantRecord>& tenants,
+                       const std::vector<mqtt::TenantRecord>& tombstones, StageBuilder& builder) {
+    for (const mqtt::TenantRecord& each : tombstones) {
+        builder.add({cluster::RecordKind::User, mqtt::tenant_key(each.name),
+                     mqtt::tenant_text(each), mqtt::kForgetTenant, true});
+    }
+    for (const mqtt::TenantRecord& each : tenants) {
+        const std::string key = mqtt::tenant_key(each.name);
+        const std::string* const stored = records.find(key);
+        builder.add({cluster::RecordKind::User, key,
+                     stored != nullptr ? *stored : std::string_view(), mqtt::tenant_text(each)});
+    }
 }
 
 }  // namespace
 
 grpc::Status stage_tenants(const AdminTarget& target, const v1::ApplyStageRequest& request,
-                           StageBuilder& builder, v1::ApplyReply& reply) {
+                           StageBuilder& builder, v1::ApplyReply& reply,
+                           const std::function<bool()>& go_on) {
     const auto records = target.users();
     std::vector<mqtt::TenantRecord> fresh;
+    TenantWarning left_open;
     for (const v1::TenantPutRequest& each : request.tenants()) {
-        const Result<mqtt::TenantRecord> wanted = wanted_tenant(each);
-        if (!wanted.ok()) return status_of(wanted.error());
-        const std::optional<mqtt::TenantRecord> stored = stored_tenant(*records, wanted->name);
-        if (stored && (!stored->active() || stored->prefix != wanted->prefix)) {
-            return {grpc::StatusCode::FAILED_PRECONDITION,
-                    !stored->active()
-                        ? fmt::format("tenant {} is being removed", stored->name)
-                        : fmt::format("the prefix of tenant {} cannot change; it is {}",
-                                      stored->name, stored->prefix)};
+        const std::optional<mqtt::TenantRecord> stored = stored_tenant(*records, each.name());
+        mqtt::TenantRecord wanted;
+        grpc::Status status = requested_tenant(target, each, mark_of(stored), wanted);
+        if (!status.ok()) return status;
+        if (!stored) {
+            fresh.push_back(std::move(wanted));
+            continue;
         }
-        builder.add({cluster::RecordKind::User, mqtt::tenant_key(wanted->name),
-                     stored ? mqtt::tenant_text(*stored) : "", mqtt::tenant_text(*wanted)});
-        if (!stored) fresh.push_back(*wanted);
+        if (status = check_stored(*stored, wanted); !status.ok()) return status;
+        builder.add({cluster::RecordKind::User, mqtt::tenant_key(wanted.name),
+                     mqtt::tenant_text(*stored), mqtt::tenant_text(wanted)});
+        if (!each.has_open() && wanted.access == mqtt::TenantAccess::Open)
+            left_open.add(fmt::format(
+                "tenant {} stays open, although its entry does not say so; write `open: true` or "
+                "`open: false`",
+                wanted.name));
     }
+    left_open.tell(reply);
     std::ranges::sort(fresh, {}, &mqtt::TenantRecord::name);
-    std::vector<std::string> warnings;
-    const grpc::Status status = check_new_tenants(target, fresh, warnings);
-    reply.mutable_warnings()->Add(warnings.begin(), warnings.end());
-    return status.ok() ? prune_tenants(target, request, builder) : status;
+    TenantAdmission admitted;
+    const grpc::Status status = admit_tenants(
+        target, fresh, std::ranges::all_of(request.tenants(), &v1::TenantPutRequest::reuse),
+        {request.stage().options().dry_run(), go_on}, admitted);
+    if (!status.ok()) return status;
+    reply.mutable_warnings()->Add(admitted.warnings.begin(), admitted.warnings.end());
+    stage_new_tenants(*records, fresh, admitted.tombstones, builder);
+    return prune_tenants(target, request, builder, reply);
 }
 
 }  // namespace quorate::broker

@@ -185,6 +185,9 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::TenantQuotaReached, "tenant_quota_reached", kSeverityWarning,
      "QuorateLimitReached",
      "Other tenants are not affected. `quoratectl tenant show {0}` has its use and its quotas."},
+    {ProblemKind::TenantPrefixLiteral, "tenant_prefix_literal", kSeverityWarning, "",
+     "All clients of {0} share these topics. A prefix cannot change, so move them to a new tenant, "
+     "and separate them there with ACL rules."},
     {ProblemKind::ClientsDenied, "clients_denied", kSeverityWarning, "QuorateClientsDenied",
      "Correct the rules or the client; `quoratectl top --once` shows which rule denies it. The "
      "problem ends 5 minutes after the last denial."},

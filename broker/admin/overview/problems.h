@@ -68,6 +68,7 @@ enum class ProblemKind : uint8_t {
     LimitNear,
     LimitReached,
     TenantQuotaReached,
+    TenantPrefixLiteral,
     ClientsDenied,
     ConnectorStopped,
     ConnectorQuarantined,

@@ -52,7 +52,9 @@ class ApplyService final : public v1::Apply::Service {
         StageBuilder builder(target_, *reply);
         grpc::Status status = add_users(request->users(), builder, *reply->mutable_stage());
         if (status.ok()) status = add_lists(request->lists(), builder);
-        if (status.ok()) status = stage_tenants(target_, *request, builder, *reply);
+        if (status.ok())
+            status = stage_tenants(target_, *request, builder, *reply,
+                                   [context] { return !context->IsCancelled(); });
         if (status.ok()) status = stage_queues(target_, *request, builder);
         // After the comparison, which another switch would have made wrong.
         if (status.ok() && target_.records().staging->switched() != request->stage().base())

@@ -1,6 +1,7 @@
 #include "broker/admin/services/tenant_service.h"
 
 #include <algorithm>
+#include <deque>
 
 #include <quorate/v1/tenants.grpc.pb.h>
 
@@ -8,6 +9,8 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/services/change_wait.h"
+#include "broker/admin/tenants/tenant_admission.h"
+#include "broker/admin/tenants/tenant_leftovers.h"
 #include "broker/admin/tenants/tenant_sweep.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "proto/base/ascii.h"
@@ -27,6 +30,14 @@ grpc::Status tenant_conflict(const std::string& text) {
 grpc::Status being_removed(const std::string& name) {
     return tenant_conflict(
         fmt::format("tenant {0} is being removed; see `quoratectl tenant show {0}`", name));
+}
+
+grpc::Status no_tombstone(const std::string& name) {
+    return not_found("removed tenant", name);
+}
+
+TenantCaller tenant_caller(const grpc::ServerContext& context, bool dry_run) {
+    return {dry_run, [&context] { return !context.IsCancelled(); }};
 }
 
 template <typename Reply>
@@ -53,7 +64,8 @@ class TenantService final : public v1::Tenants::Service {
         const uint32_t limit =
             request->limit() == 0 ? kTenantsListed : std::min(request->limit(), kTenantsListedMax);
         reply->set_total(static_cast<uint32_t>(tenants->all().size()));
-        for (const Tenant& each : tenants->all()) {
+        reply->set_removed(static_cast<uint32_t>(tenants->tombstones().size()));
+        for (const Tenant& each : request->removed() ? tenants->tombstones() : tenants->all()) {
             const std::string& name = each.record.name;
             if (name <= request->after() || lower_case(name).find(wanted) == name.npos) continue;
             if (std::cmp_equal(reply->tenants_size(), limit)) {
@@ -69,7 +81,9 @@ class TenantService final : public v1::Tenants::Service {
     grpc::Status TenantShow(grpc::ServerContext* context, const v1::TenantShowRequest* request,
                             v1::TenantReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto stored = stored_tenant(*target_.users(), request->name());
+        const auto stored = request->removed() ? tombstone(request->name())
+                                               : stored_tenant(*target_.users(), request->name());
+        if (!stored && request->removed()) return no_tombstone(request->name());
         if (!stored) return not_found("tenant", request->name());
         const auto report = target_.tenant_report();
         describe(*stored, *report, *reply->mutable_tenant());
@@ -83,8 +97,9 @@ class TenantService final : public v1::Tenants::Service {
     grpc::Status TenantCreate(grpc::ServerContext* context, const v1::TenantPutRequest* request,
                               v1::TenantReply* reply) override {
         AdminChange audited;
-        const auto act = [&] { return create(*request, *reply, audited); };
-        return gate_.perform({*context, request->dry_run()}, request->name(), act, audited);
+        const auto act = [&] { return create(*context, *request, *reply, audited); };
+        return gate_.perform({*context, request->dry_run(), {}, request->reuse() ? " --reuse" : ""},
+                             request->name(), act, audited);
     }
 
     grpc::Status TenantUpdate(grpc::ServerContext* context, const v1::TenantPutRequest* request,
@@ -103,7 +118,28 @@ class TenantService final : public v1::Tenants::Service {
             request->name(), act, audited);
     }
 
+    grpc::Status TenantPurge(grpc::ServerContext* context,
+                             const v1::TenantTombstoneRequest* request,
+                             v1::TenantReply* reply) override {
+        AdminChange audited;
+        const auto act = [&] { return purge(*context, *request, *reply, audited); };
+        return gate_.perform({*context, request->dry_run()}, request->name(), act, audited);
+    }
+
+    grpc::Status TenantForget(grpc::ServerContext* context,
+                              const v1::TenantTombstoneRequest* request,
+                              v1::TenantReply* /*reply*/) override {
+        AdminChange audited;
+        const auto act = [&] { return forget(*context, *request, audited); };
+        return gate_.perform({*context, request->dry_run()}, request->name(), act, audited);
+    }
+
   private:
+    [[nodiscard]] std::optional<mqtt::TenantRecord> tombstone(const std::string& name) const {
+        const auto stored = tenant_or_tombstone(*target_.users(), name);
+        return stored && stored->removed ? stored : std::nullopt;
+    }
+
     void describe(const mqtt::TenantRecord& record, const TenantReport& report,
                   v1::Tenant& out) const {
         describe_tenant(record, report.use_of(record.name), out);
@@ -112,46 +148,64 @@ class TenantService final : public v1::Tenants::Service {
 
     Result<TenantFindings> holdings_of(const mqtt::TenantRecord& record,
                                        v1::TenantReply& reply) const {
-        Result<TenantFindings> found =
-            sweep_tenants(target_, {TenantSweep::Purpose::Removal, {&record, 1}});
+        std::vector<std::string> warnings;
+        Result<TenantFindings> found = survey_tenants(target_, {&record, 1}, warnings);
+        reply.mutable_warnings()->Add(warnings.begin(), warnings.end());
         if (found.ok() && !found->empty()) *reply.mutable_holdings() = found->begin()->second;
         return found;
     }
 
     // Unless somebody has changed it since it was read.
     [[nodiscard]] grpc::Status replace(const mqtt::TenantRecord& before,
-                                       const mqtt::TenantRecord& after) const {
-        const Result<cluster::MetaCode> code =
-            target_.replace_record({mqtt::tenant_key(after.name), mqtt::tenant_text(after),
-                                    hash64(mqtt::tenant_text(before))});
+                                       std::string_view text) const {
+        const Result<cluster::MetaCode> code = target_.replace_record(
+            {mqtt::tenant_key(before.name), text, hash64(mqtt::tenant_text(before))});
         if (code.ok() && *code == cluster::MetaCode::Stale)
             return {grpc::StatusCode::ABORTED,
                     "the tenant was changed at the same time; try again"};
-        return change_status("tenant", after.name, code);
+        return change_status("tenant", before.name, code);
     }
 
-    grpc::Status create(const v1::TenantPutRequest& request, v1::TenantReply& reply,
-                        AdminChange& audited) const {
-        const Result<mqtt::TenantRecord> wanted = wanted_tenant(request);
-        if (!wanted.ok()) return status_of(wanted.error());
-        if (const auto stored = stored_tenant(*target_.users(), wanted->name)) {
+    grpc::Status create(const grpc::ServerContext& context, const v1::TenantPutRequest& request,
+                        v1::TenantReply& reply, AdminChange& audited) const {
+        mqtt::TenantRecord wanted;
+        grpc::Status status = requested_tenant(target_, request, std::nullopt, wanted);
+        if (!status.ok()) return status;
+        if (const auto stored = stored_tenant(*target_.users(), wanted.name)) {
             if (!stored->active()) return being_removed(stored->name);
             return tenant_conflict(fmt::format(
                 "tenant {} exists; `quoratectl tenant set` changes its quotas", stored->name));
         }
-        std::vector<std::string> warnings;
-        grpc::Status status = check_new_tenants(target_, {&*wanted, 1}, warnings);
+        TenantAdmission admitted;
+        status = admit_tenants(target_, {&wanted, 1}, request.reuse(),
+                               tenant_caller(context, request.dry_run()), admitted);
         if (!status.ok()) return status;
-        reply.mutable_warnings()->Add(warnings.begin(), warnings.end());
-        describe_tenant(*wanted, {}, *reply.mutable_tenant());
-        audited = {"none", audited_tenant(*wanted)};
-        if (request.dry_run()) return status;
-        const Result<cluster::MetaCode> code =
-            target_.change_records({{mqtt::tenant_key(wanted->name), mqtt::tenant_text(*wanted)}});
-        if (code.ok() && *code == cluster::MetaCode::Exists)
+        reply.mutable_warnings()->Add(admitted.warnings.begin(), admitted.warnings.end());
+        add_hint(wanted, reply);
+        describe_tenant(wanted, {}, *reply.mutable_tenant());
+        audited = {"none", audited_tenant(wanted)};
+        return request.dry_run() ? status : store_new(wanted, admitted.tombstones, reply);
+    }
+
+    grpc::Status store_new(const mqtt::TenantRecord& tenant,
+                           std::span<const mqtt::TenantRecord> tombstones,
+                           v1::TenantReply& reply) const {
+        const std::string text = mqtt::tenant_text(tenant);
+        std::deque<std::string> keys{mqtt::tenant_key(tenant.name)};
+        std::vector<cluster::TextChange> changes{{keys.front(), text}};
+        for (const mqtt::TenantRecord& each : tombstones)
+            changes.push_back(
+                {keys.emplace_back(mqtt::tenant_key(each.name)), mqtt::kForgetTenant});
+        const Result<cluster::MetaCode> code = target_.change_records(std::move(changes));
+        if (code.ok() && (*code == cluster::MetaCode::Exists || *code == cluster::MetaCode::Stale))
             return tenant_conflict("another tenant has just taken this name or prefix");
         reply.set_created(true);
-        return change_status("tenant", wanted->name, code);
+        return change_status("tenant", tenant.name, code);
+    }
+
+    void add_hint(const mqtt::TenantRecord& tenant, v1::TenantReply& reply) const {
+        if (const std::string hint = missing_rule_hint(target_, tenant); !hint.empty())
+            reply.add_warnings(hint);
     }
 
     grpc::Status update(const v1::TenantPutRequest& request, v1::TenantReply& reply,
@@ -159,18 +213,21 @@ class TenantService final : public v1::Tenants::Service {
         const auto stored = stored_tenant(*target_.users(), request.name());
         if (!stored) return not_found("tenant", request.name());
         if (!stored->active()) return being_removed(stored->name);
-        const Result<mqtt::TenantRecord> wanted = wanted_tenant(request, *stored);
-        if (!wanted.ok()) return status_of(wanted.error());
-        if (wanted->prefix != stored->prefix)
+        mqtt::TenantRecord wanted;
+        if (grpc::Status refused = requested_tenant(target_, request, stored, wanted);
+            !refused.ok())
+            return refused;
+        if (wanted.prefix != stored->prefix)
             return tenant_conflict("the prefix of a tenant cannot change; it is " + stored->prefix);
         const auto report = target_.tenant_report();
-        describe(*wanted, *report, *reply.mutable_tenant());
-        const uint64_t most = wanted->quotas.queued_bytes;
+        describe(wanted, *report, *reply.mutable_tenant());
+        if (wanted.access != stored->access) add_hint(wanted, reply);
+        const uint64_t most = wanted.quotas.queued_bytes;
         if (most != 0 && most < reply.tenant().usage().queued_bytes())
             reply.add_warnings(
                 "its queues hold more than the new quota; they keep that, but cannot grow");
-        audited = {audited_tenant(stored), audited_tenant(*wanted)};
-        return request.dry_run() ? grpc::Status::OK : replace(*stored, *wanted);
+        audited = {audited_tenant(stored), audited_tenant(wanted)};
+        return request.dry_run() ? grpc::Status::OK : replace(*stored, mqtt::tenant_text(wanted));
     }
 
     grpc::Status remove(const grpc::ServerContext& context, const v1::TenantRemoveRequest& request,
@@ -190,7 +247,8 @@ class TenantService final : public v1::Tenants::Service {
             const auto leaving = leaving_tenant(target_, *stored, request.delete_data());
             if (!leaving.ok()) return status_of(leaving.error());
             if (*leaving != *stored) {
-                if (grpc::Status written = replace(*stored, *leaving); !written.ok())
+                if (grpc::Status written = replace(*stored, mqtt::tenant_text(*leaving));
+                    !written.ok())
                     return written;
             }
             left = await_removal(context, stored->name);
@@ -198,6 +256,40 @@ class TenantService final : public v1::Tenants::Service {
         }
         if (left) describe(*left, *target_.tenant_report(), *reply.mutable_tenant());
         return grpc::Status::OK;
+    }
+
+    grpc::Status purge(const grpc::ServerContext& context,
+                       const v1::TenantTombstoneRequest& request, v1::TenantReply& reply,
+                       AdminChange& audited) const {
+        const auto stored = tombstone(request.name());
+        if (!stored) return no_tombstone(request.name());
+        using enum TenantSweep::Purpose;
+        const Result<TenantFindings> found =
+            sweep_tenants(target_, {request.dry_run() ? Search : Purge,
+                                    {&*stored, 1},
+                                    tenant_caller(context, request.dry_run()).go_on});
+        if (!found.ok()) return status_of(found.error());
+        if (found->empty()) return grpc::Status::OK;
+        v1::TenantHoldings& deleted = *reply.mutable_holdings() = found->begin()->second;
+        deleted.clear_users();
+        deleted.clear_in_transit();
+        deleted.clear_other_queues();
+        deleted.clear_leftovers();
+        const std::string held = holdings_text(deleted);
+        audited = {fmt::format("{} messages in groups{}{}", deleted.group_messages(),
+                               held.empty() ? "" : ", ", held),
+                   "none"};
+        return grpc::Status::OK;
+    }
+
+    grpc::Status forget(const grpc::ServerContext& context,
+                        const v1::TenantTombstoneRequest& request, AdminChange& audited) const {
+        const auto stored = tombstone(request.name());
+        if (!stored) return no_tombstone(request.name());
+        grpc::Status status =
+            check_nothing_left(target_, {&*stored, 1}, tenant_caller(context, request.dry_run()));
+        audited = {"a tombstone with the prefix " + stored->prefix, "none"};
+        return status.ok() && !request.dry_run() ? replace(*stored, mqtt::kForgetTenant) : status;
     }
 
     // Returns the record if it is still there.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/admin/tenants/tenant_leftovers.h"
 #include "broker/admin/tenants/tenant_sweep.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "cluster/meta/queue_table.h"
@@ -15,8 +16,6 @@ namespace {
 constexpr std::chrono::seconds kRemovalWarnsAfter{20};
 constexpr std::chrono::seconds kRemovalWarnsEvery{60};
 constexpr std::chrono::seconds kRemovalPauseMax{10};
-// A node without a lease refuses publishes, and within this time it has noticed or obeys.
-constexpr std::chrono::seconds kTenantClosedWithin{10};
 constexpr std::size_t kRecordsPerChange = 2000;
 
 // Calls `visit(tenant, key)` for each user and declared queue of these tenants.
@@ -61,7 +60,7 @@ void TenantRemover::supervise(const TenantTable* tenants) {
             if (const Status settled = closing.empty() ? Status() : settle_closing(closing);
                 !settled.ok())
                 note_waiting(closing.front().name, settled.error().message);
-            if (!leaving.empty()) run(leaving, age);
+            if (!leaving.empty()) run(leaving);
             next_run_ = Clock::now() + std::min<Clock::duration>(age / 10, kRemovalPauseMax);
             busy_ = false;
         });
@@ -70,20 +69,22 @@ void TenantRemover::supervise(const TenantTable* tenants) {
 
 // A message can pass from a shard that is not yet swept to one that is, so a tenant has to be found
 // empty twice in a row. The first of the three passes usually deletes.
-void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants,
-                        Clock::duration closed_for) {
+void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants) {
     const std::string& first = tenants.front().name;
     if (const Status removed = remove_users(tenants); !removed.ok())
         return note_waiting(first, removed.error().message);
-    const auto closed = std::max<Clock::duration>(closed_for - kTenantClosedWithin, {});
-    const TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants,
-                            std::chrono::floor<std::chrono::seconds>(closed),
-                            [this] { return !stopped_; }};
+    const TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants, [this] { return !stopped_; }};
     TenantFindings left;
     for (int pass = 0; pass < 3; ++pass) {
         Result<TenantFindings> found = sweep_tenants(target_, sweep);
         if (!found.ok()) return note_waiting(first, found.error().message);
         if (pass > 0) left.merge(*found);
+    }
+    // Without tombstones, only the record guards the tenant's messages that others still have.
+    if (!target_.has(cluster::Feature::ClosedRights)) {
+        Result<TenantFindings> found = find_leftovers(target_, tenants, sweep.go_on);
+        if (!found.ok()) return note_waiting(first, found.error().message);
+        left.merge(*found);
     }
     std::vector<std::string> keys;
     for (const mqtt::TenantRecord& each : tenants) {
@@ -91,8 +92,11 @@ void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants,
     }
     if (const Status written = remove_records(keys); !written.ok())
         return note_waiting(first, written.error().message);
-    if (!left.empty())
-        note_waiting(left.begin()->first, "it holds " + holdings_text(left.begin()->second));
+    if (left.empty()) return;
+    const auto& [name, holdings] = *left.begin();
+    const std::string held = holdings_text(holdings);
+    note_waiting(name, held.empty() ? "others have its messages: " + leftovers_text(holdings)
+                                    : "it holds " + held);
 }
 
 // The look that counts comes after the last moment at which a node could take something new.
@@ -102,7 +106,7 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
     TenantFindings held;
     for (int pass = 0; pass < 2; ++pass) {
         Result<TenantFindings> found = sweep_tenants(
-            target_, {TenantSweep::Purpose::Removal, tenants, {}, [this] { return !stopped_; }});
+            target_, {TenantSweep::Purpose::Removal, tenants, [this] { return !stopped_; }});
         if (!found.ok()) return found.error();
         held.merge(*found);
     }
@@ -149,7 +153,7 @@ Status TenantRemover::remove_users(const std::vector<mqtt::TenantRecord>& tenant
 Status TenantRemover::remove_records(const std::vector<std::string>& keys) const {
     if (Status written = write(keys); !written.ok()) return written;
     for (const std::string& key : keys) {
-        log_.info({"tenant_removed", "tenant removed with all of its data"},
+        log_.info({"tenant_removed", "tenant removed with all that it held"},
                   {{"tenant", key.substr(mqtt::kTenantKeyPrefix.size())}});
     }
     return {};

@@ -1,5 +1,6 @@
-// Finishes the removal of tenants: it deletes their users, queues and data, and then their records.
-// For a closing tenant, it deletes only the record, and only if the tenant holds nothing.
+// Finishes the removal of tenants: it deletes their users, queues and data, and then their records,
+// for which `meta` leaves tombstones. For a closing tenant, it deletes only the record, and only if
+// the tenant holds nothing.
 //
 // The node that leads `meta` does it. Each step can be repeated and the record says what is to be
 // done, so another node goes on after a failure.
@@ -34,7 +35,7 @@ class TenantRemover {
   private:
     using Clock = std::chrono::steady_clock;
 
-    void run(const std::vector<mqtt::TenantRecord>& tenants, Clock::duration closed_for);
+    void run(const std::vector<mqtt::TenantRecord>& tenants);
     [[nodiscard]] Status settle_closing(const std::vector<mqtt::TenantRecord>& tenants);
     // Unless the stored record is no longer `from`.
     [[nodiscard]] Status replace(const mqtt::TenantRecord& from,

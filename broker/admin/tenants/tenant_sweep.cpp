@@ -13,7 +13,6 @@
 #include "broker/admin/tenants/tenant_views.h"
 #include "cluster/meta/features.h"
 #include "proto/base/user_line.h"
-#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
@@ -36,10 +35,10 @@ class Sweeper {
             named.set_prefix(each.prefix);
         }
         asked.set_leaving(sweep_.purpose != Purpose::Creation);
-        asked.set_closed_s(static_cast<uint32_t>(sweep_.closed_for.count()));
+        asked.set_search(sweep_.purpose == Purpose::Search || sweep_.purpose == Purpose::Purge);
         Leaders leaders(target_);
         const std::map<ShardId, std::string> first = leaders.first_pages(of_all);
-        asked.set_remove(sweep_.purpose == Purpose::Deletion);
+        asked.set_remove(sweep_.purpose == Purpose::Deletion || sweep_.purpose == Purpose::Purge);
         for (uint32_t shard = 0; shard < target_.layout.shards; ++shard) {
             v1::TenantSweepPart part;
             const auto known = first.find(ShardId(shard));
@@ -112,22 +111,6 @@ void count_tenant_users(const cluster::UserTable& records,
     });
 }
 
-// Empty: no two of them, and none of them and a stored one, overlap.
-std::string overlap_text(const TenantTable* stored, std::span<const mqtt::TenantRecord> tenants) {
-    std::vector<const mqtt::TenantRecord*> all;
-    for (const Tenant& each : stored != nullptr ? stored->all() : std::span<const Tenant>())
-        all.push_back(&each.record);
-    for (const mqtt::TenantRecord& each : tenants)
-        all.push_back(&each);
-    std::ranges::sort(all, {}, &mqtt::TenantRecord::prefix);
-    const auto pair = std::ranges::adjacent_find(all, [](const auto* one, const auto* next) {
-        return next->prefix.starts_with(one->prefix);
-    });
-    if (pair == all.end()) return {};
-    return fmt::format("the prefix {} of tenant {} overlaps {} of tenant {}", pair[1]->prefix,
-                       pair[1]->name, pair[0]->prefix, pair[0]->name);
-}
-
 }  // namespace
 
 Result<TenantFindings> sweep_tenants(const AdminTarget& target, const TenantSweep& sweep) {
@@ -138,50 +121,21 @@ Result<TenantFindings> sweep_tenants(const AdminTarget& target, const TenantSwee
             return swept.error();
         rest = rest.subspan(count);
     }
-    if (sweep.purpose == TenantSweep::Purpose::Removal && !sweep.tenants.empty())
+    const bool with_users = sweep.purpose == TenantSweep::Purpose::Removal ||
+                            sweep.purpose == TenantSweep::Purpose::Search;
+    if (with_users && !sweep.tenants.empty())
         count_tenant_users(*target.users(), sweep.tenants, found);
     return found;
 }
 
-grpc::Status check_new_tenants(const AdminTarget& target,
-                               std::span<const mqtt::TenantRecord> tenants,
-                               std::vector<std::string>& warnings) {
-    constexpr auto kRefused = grpc::StatusCode::FAILED_PRECONDITION;
-    if (tenants.empty()) return grpc::Status::OK;
-    const auto stored = TenantTable::read(*target.users());
-    if ((stored != nullptr ? stored->all().size() : 0) + tenants.size() > mqtt::kTenantsMax)
-        return {kRefused, "the cluster would have more than its limit of 50,000 tenants"};
-    if (const std::string overlap = overlap_text(stored.get(), tenants); !overlap.empty())
-        return {kRefused, overlap};
-    const Result<TenantFindings> found =
-        sweep_tenants(target, {TenantSweep::Purpose::Creation, tenants});
-    if (!found.ok()) return status_of(found.error());
-    if (!found->empty()) {
-        const auto& [name, holdings] = *found->begin();
-        return {kRefused,
-                fmt::format("the names of tenant {} are in use: {}; delete that, or choose "
-                            "another prefix or name",
-                            name, holdings_text(holdings))};
-    }
-    const uint32_t hashed = target.layout.topic_hash_levels;
-    const auto narrow = std::ranges::find_if(tenants, [hashed](const mqtt::TenantRecord& each) {
-        return hashed != 0 && mqtt::level_count(each.prefix) > hashed;
-    });
-    if (narrow != tenants.end()) {
-        warnings.push_back(fmt::format(
-            "all topics of tenant {} lie in one shard, because cluster.topic_hash_levels is {} and "
-            "the prefix {} fills those levels; a prefix with fewer levels spreads them",
-            narrow->name, hashed, narrow->prefix));
+grpc::Status check_empty_tenants(const TenantFindings& findings) {
+    for (const auto& [name, holdings] : findings) {
+        const std::string held = holdings_text(holdings);
+        if (held.empty()) continue;
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                fmt::format("tenant {} holds {}; removing it needs --delete-data", name, held)};
     }
     return grpc::Status::OK;
-}
-
-grpc::Status check_empty_tenants(const TenantFindings& findings) {
-    if (findings.empty()) return grpc::Status::OK;
-    const auto& [name, holdings] = *findings.begin();
-    return {grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("tenant {} holds {}; removing it needs --delete-data", name,
-                        holdings_text(holdings))};
 }
 
 Result<mqtt::TenantRecord> leaving_tenant(const AdminTarget& target, mqtt::TenantRecord stored,

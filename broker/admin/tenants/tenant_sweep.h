@@ -5,12 +5,10 @@
 // nobody knows what it holds.
 #pragma once
 
-#include <chrono>
 #include <functional>
 #include <map>
 #include <span>
 #include <string>
-#include <vector>
 
 #include <quorate/v1/tenants.pb.h>
 
@@ -19,24 +17,31 @@
 
 namespace quorate::broker {
 
+struct TenantCaller {
+    bool dry_run = false;
+    std::function<bool()> go_on = [] { return true; };  // False: it no longer waits.
+};
+
 struct TenantSweep {
-    enum class Purpose : uint8_t { Creation, Removal, Deletion };
+    enum class Purpose : uint8_t {
+        Creation,  // finds what lies under their names
+        Removal,   // finds what they hold
+        Deletion,  // deletes that
+        Search,    // finds what they hold, and their messages in the queues of others
+        Purge,     // deletes what they hold, and their messages in the groups of others
+    };
 
     Purpose purpose = Purpose::Creation;
     std::span<const mqtt::TenantRecord> tenants;  // sorted by name
-    std::chrono::seconds closed_for{0};           // see TenantSweepQuestion
     std::function<bool()> go_on = [] { return true; };
 };
 
-// By name; a tenant that holds nothing is left out. Users count only for a removal.
+// By name; a tenant that holds nothing is left out. Users count for a removal and a search.
 using TenantFindings = std::map<std::string, v1::TenantHoldings>;
 [[nodiscard]] Result<TenantFindings> sweep_tenants(const AdminTarget& target,
                                                    const TenantSweep& sweep);
 
-// The next two return a refusal for the caller, or OK. `tenants` are sorted by name.
-[[nodiscard]] grpc::Status check_new_tenants(const AdminTarget& target,
-                                             std::span<const mqtt::TenantRecord> tenants,
-                                             std::vector<std::string>& warnings);
+// Returns a refusal for the caller, or OK. Leftovers do not count.
 [[nodiscard]] grpc::Status check_empty_tenants(const TenantFindings& findings);
 
 // Returns the record that begins the removal of `stored`. Only with `delete_data` is anything

@@ -1,5 +1,6 @@
 #include "broker/admin/tenants/tenant_views.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 
 #include "broker/admin/overview/problems.h"
 #include "cluster/runtime/cluster.h"
+#include "proto/mqtt/dead_letter.h"
 
 namespace quorate::broker {
 namespace {
@@ -22,10 +24,42 @@ const google::protobuf::FieldDescriptor* field_of(const mqtt::TenantQuota& quota
     return v1::TenantQuotas::descriptor()->FindFieldByName(std::string(quota.name));
 }
 
+void add_prefix_problem(const TenantReport& report, v1::OverviewReply& out) {
+    if (report.tenants == nullptr) return;
+    const auto literal = [](const Tenant& each) {
+        return mqtt::has_placeholder(each.record.prefix);
+    };
+    const std::span<const Tenant> all = report.tenants->all();
+    const auto first = std::ranges::find_if(all, literal);
+    if (first == all.end()) return;
+    std::string text =
+        fmt::format("The prefix {} of tenant {} has a placeholder that is not replaced",
+                    first->record.prefix, first->record.name);
+    if (const auto count = std::ranges::count_if(all, literal); count > 1)
+        text += fmt::format("; {} tenants have such a prefix", count);
+    describe_problem(ProblemKind::TenantPrefixLiteral, text + ".", first->record.name,
+                     *out.add_problems());
+}
+
 }  // namespace
 
 std::optional<mqtt::TenantRecord> stored_tenant(const cluster::UserTable& records,
                                                 std::string_view name) {
+    std::optional<mqtt::TenantRecord> record = tenant_or_tombstone(records, name);
+    return record && !record->removed ? record : std::nullopt;
+}
+
+const Tenant* owner_of_message(const TenantTable& tenants, const mqtt::MessageView& message) {
+    if (const Tenant* const owner = tenants.owner_of(message.topic)) return owner;
+    for (const mqtt::Property& each : mqtt::PropertyView(message.forward)) {
+        if (each.id == mqtt::PropertyId::UserProperty && each.text == mqtt::kDeadLetterTopic)
+            return tenants.owner_of(each.value);
+    }
+    return nullptr;
+}
+
+std::optional<mqtt::TenantRecord> tenant_or_tombstone(const cluster::UserTable& records,
+                                                      std::string_view name) {
     const std::string key = mqtt::tenant_key(name);
     const std::string* const text = records.find(key);
     return text != nullptr ? mqtt::parse_tenant(key, *text) : std::nullopt;
@@ -40,6 +74,8 @@ Result<mqtt::TenantRecord> wanted_tenant(const v1::TenantPutRequest& request,
     if (fault == nullptr) fault = mqtt::tenant_prefix_fault(base.prefix);
     if (fault != nullptr)
         return Error{ErrorCode::InvalidArgument, fmt::format("expected {}", fault)};
+    if (request.has_open())
+        base.access = request.open() ? mqtt::TenantAccess::Open : mqtt::TenantAccess::Closed;
     const auto& fields = *v1::TenantQuotas::GetReflection();
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas) {
         if (fields.HasField(request.quotas(), field_of(quota)))
@@ -51,6 +87,7 @@ Result<mqtt::TenantRecord> wanted_tenant(const v1::TenantPutRequest& request,
 std::string audited_tenant(const std::optional<mqtt::TenantRecord>& record) {
     if (!record || !record->active()) return "none";
     std::string text = "prefix " + record->prefix;
+    if (record->access == mqtt::TenantAccess::Open) text += ", open";
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas) {
         if (const uint64_t most = record->quotas.*quota.field; most != 0)
             text += fmt::format(", {} {}", quota.key, most);
@@ -62,6 +99,9 @@ void describe_tenant(const mqtt::TenantRecord& record, const TenantUse& use, v1:
     out.set_name(record.name);
     out.set_prefix(record.prefix);
     out.set_state(record.active() ? "active" : "removing");
+    if (record.removed) return out.set_state("removed");
+    if (record.access != mqtt::TenantAccess::Unmarked)
+        out.set_access(record.access == mqtt::TenantAccess::Open ? "open" : "closed");
     for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas) {
         v1::TenantQuotas::GetReflection()->SetUInt64(out.mutable_quotas(), field_of(quota),
                                                      record.quotas.*quota.field);
@@ -98,10 +138,30 @@ void add_holdings(const v1::TenantHoldings& found, v1::TenantHoldings& sum) {
     sum.set_subscriptions(sum.subscriptions() + found.subscriptions());
     sum.set_shared_queues(sum.shared_queues() + found.shared_queues());
     sum.set_delayed(sum.delayed() + found.delayed());
+    sum.set_dead_letters(sum.dead_letters() + found.dead_letters());
+    sum.set_in_transit(sum.in_transit() + found.in_transit());
+    sum.set_group_messages(sum.group_messages() + found.group_messages());
     sum.set_other_queues(sum.other_queues() + found.other_queues());
+    for (const v1::TenantLeftover& each : found.leftovers()) {
+        // A place may come in several pages, and a group or a connector in several shards.
+        if (v1::TenantLeftover* const listed = find_leftover(sum, each.kind(), each.name())) {
+            listed->set_messages(listed->messages() + each.messages());
+            sum.set_other_queues(sum.other_queues() - 1);
+        } else if (sum.leftovers_size() < kLeftoversListedMax) {
+            *sum.add_leftovers() = each;
+        }
+    }
     for (const std::string& example : found.examples()) {
         if (sum.examples_size() < kHoldingExamplesMax) sum.add_examples(example);
     }
+}
+
+v1::TenantLeftover* find_leftover(v1::TenantHoldings& holdings, std::string_view kind,
+                                  std::string_view name) {
+    for (v1::TenantLeftover& each : *holdings.mutable_leftovers()) {
+        if (each.kind() == kind && each.name() == name) return &each;
+    }
+    return nullptr;
 }
 
 std::string holdings_text(const v1::TenantHoldings& holdings) {
@@ -115,7 +175,8 @@ std::string holdings_text(const v1::TenantHoldings& holdings) {
     add(holdings.subscriptions(), "subscription");
     add(holdings.shared_queues(), "shared group");
     add(holdings.delayed(), "delayed message");
-    add(holdings.other_queues(), "other queue", " with its messages");
+    add(holdings.dead_letters(), "dead letter");
+    add(holdings.in_transit(), "message", " in transit");
     if (!holdings.examples().empty())
         parts.push_back(fmt::format("such as {}", fmt::join(holdings.examples(), ", ")));
     return fmt::to_string(fmt::join(parts, ", "));
@@ -139,6 +200,7 @@ Status use_stored_names(const cluster::UserTable& records, v1::ListRequest& requ
 }
 
 void add_tenant_problem(const TenantReport& report, v1::OverviewReply& out) {
+    add_prefix_problem(report, out);
     std::size_t full = 0;
     std::string text;
     std::string_view first;

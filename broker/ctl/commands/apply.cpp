@@ -26,6 +26,7 @@ struct ApplyFlags {
     bool delete_data = false;
     bool sessions = false;
     bool force = false;
+    bool reuse = false;
     bool exit_code = false;
     std::string owner;
     std::vector<std::string> ignored;
@@ -80,8 +81,13 @@ class Reconciler {
     }
 
     [[nodiscard]] Removals removals() const {
-        Removals out{
-            {}, surplus_lists_, pruned_, flags_.delete_data, pruned_tenants_, pruned_queues_};
+        Removals out{{},
+                     surplus_lists_,
+                     pruned_,
+                     flags_.delete_data,
+                     pruned_tenants_,
+                     pruned_queues_,
+                     flags_.reuse};
         for (const ImportedUser& user : users_) {
             if (!user.entry) out.users.push_back(user.name);
         }
@@ -446,6 +452,9 @@ void add_apply_command(CommandTable& table) {
         Flag{"--force", &flags->force, "",
              "Also overwrite records of another owner, and those that another command has changed "
              "since the last apply"},
+        Flag{"--reuse", &flags->reuse, "",
+             "Give the names and prefixes of removed tenants to new ones, if nothing of them is "
+             "left"},
         Flag{"--ignore", &flags->ignored, "PATTERN",
              "Skip the files that match, like a line of .quorateignore"},
         Flag{"--exit-code", &flags->exit_code, "",

@@ -9,6 +9,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/tenant_file.h"
 #include "broker/ctl/tenant_plan.h"
+#include "broker/ctl/text.h"
 #include "proto/base/ascii.h"
 
 namespace quorate::ctl {
@@ -20,6 +21,10 @@ constexpr std::size_t kQuotaCount = mqtt::kTenantQuotas.size();
 struct TenantFlags {
     std::string prefix;
     std::array<std::string, kQuotaCount> quotas;
+    bool open = false;
+    bool closed = false;
+    bool reuse = false;
+    bool removed = false;
     bool delete_data = false;
 };
 
@@ -39,6 +44,7 @@ Rows tenant_rows(const google::protobuf::RepeatedPtrField<v1::Tenant>& tenants,
     out.titles.insert(out.titles.end(), kQuotaTitles.begin(), kQuotaTitles.end());
     for (std::size_t at = 0; at < kQuotaCount && !form.for_people(); ++at)
         out.titles.push_back(fmt::format("MAX {}", kQuotaTitles.at(at)));
+    out.titles.emplace_back("ACCESS");
     for (const v1::Tenant& tenant : tenants) {
         std::vector<std::string> row{tenant.name(), tenant.prefix(), tenant.state()};
         row.resize(out.titles.size());
@@ -53,8 +59,18 @@ Rows tenant_rows(const google::protobuf::RepeatedPtrField<v1::Tenant>& tenants,
             if (!form.for_people()) row[3 + kQuotaCount + at] = text(most);
             if (form.for_people() && most != 0) row[3 + at] += " of " + text(most);
         }
+        row.back() = tenant.access().empty() ? "-" : tenant.access();
         out.names.push_back(tenant.name());
         out.rows.push_back(std::move(row));
+    }
+    return out;
+}
+
+Rows tombstone_rows(const google::protobuf::RepeatedPtrField<v1::Tenant>& tenants) {
+    Rows out{{"NAME", "PREFIX", "STATE"}, {}, {}};
+    for (const v1::Tenant& tenant : tenants) {
+        out.rows.push_back({tenant.name(), tenant.prefix(), tenant.state()});
+        out.names.push_back(tenant.name());
     }
     return out;
 }
@@ -70,8 +86,21 @@ std::string held_text(const v1::TenantHoldings& held) {
     add(held.retained(), "retained message");
     add(held.shared_queues(), "shared group");
     add(held.delayed(), "delayed message");
-    add(held.other_queues(), "queue", " of others with its messages");
+    add(held.dead_letters(), "dead letter");
+    add(held.in_transit(), "message", " in transit");
     return fmt::to_string(fmt::join(parts, ", "));
+}
+
+// A line for each place outside the tenant that has its messages.
+std::vector<std::string> leftover_lines(const v1::TenantHoldings& held) {
+    std::vector<std::string> lines;
+    for (const v1::TenantLeftover& each : held.leftovers()) {
+        lines.push_back(fmt::format(
+            "{} {}{}: {}", each.kind(), each.name(),
+            each.messages() == 0 ? "" : ", " + counted(each.messages(), "message"), each.remedy()));
+    }
+    if (held.other_queues() > lines.size()) lines.emplace_back("queues that are not listed");
+    return lines;
 }
 
 void tell_tenant_warnings(const v1::TenantReply& reply) {
@@ -79,36 +108,45 @@ void tell_tenant_warnings(const v1::TenantReply& reply) {
         remark("warning: " + warning);
 }
 
-Answer<ExitCode> list_all_tenants(AdminClient& client, const Request& request) {
+Answer<ExitCode> list_all_tenants(const TenantFlags& flags, AdminClient& client,
+                                  const Request& request) {
     v1::TenantListRequest asked;
     asked.set_text(request.value);
+    asked.set_removed(flags.removed);
     asked.set_limit(request.clients.limit);
     asked.set_after(request.clients.after);
     v1::TenantListReply reply;
     if (auto refusal = list_tenants(client, asked, reply)) return *refusal;
     if (!reply.next().empty() && !request.output.whole())
         remark("there are more entries; continue with --after " + reply.next());
-    return tell(request, reply, tenant_rows(reply.tenants(), request.output));
+    return tell(request, reply,
+                flags.removed ? tombstone_rows(reply.tenants())
+                              : tenant_rows(reply.tenants(), request.output));
 }
 
-Answer<ExitCode> show_tenant(AdminClient& client, const Request& request) {
+Answer<ExitCode> show_tenant(const TenantFlags& flags, AdminClient& client,
+                             const Request& request) {
     v1::TenantShowRequest asked;
     asked.set_name(request.name);
+    asked.set_removed(flags.removed);
     v1::TenantReply reply;
     if (auto refusal = client.call({"Tenants.TenantShow"}, asked, reply)) return *refusal;
     tell_tenant_warnings(reply);
     google::protobuf::RepeatedPtrField<v1::Tenant> one;
     *one.Add() = reply.tenant();
-    const Rows table = tenant_rows(one, request.output);
+    const Rows table = flags.removed ? tombstone_rows(one) : tenant_rows(one, request.output);
     Rows out{{}, {}, table.names};
     for (std::size_t at = 0; at < table.titles.size(); ++at)
         out.rows.push_back({lower_case(table.titles[at]), table.rows.front()[at]});
-    out.rows.push_back({"refused", std::to_string(reply.tenant().usage().refused())});
-    if (reply.has_holdings()) {
-        out.rows.push_back({"removal waits for", held_text(reply.holdings())});
+    if (!flags.removed)
+        out.rows.push_back({"refused", std::to_string(reply.tenant().usage().refused())});
+    if (const std::string held = held_text(reply.holdings()); !held.empty())
+        out.rows.push_back({flags.removed ? "still holds" : "removal waits for", held});
+    if (!reply.holdings().examples().empty())
         out.rows.push_back(
             {"such as", fmt::to_string(fmt::join(reply.holdings().examples(), ", "))});
-    }
+    for (const std::string& line : leftover_lines(reply.holdings()))
+        out.rows.push_back({"left in", line});
     return tell(request, reply, std::move(out));
 }
 
@@ -123,8 +161,14 @@ Answer<ExitCode> put_tenant(const TenantFlags& flags, AdminClient& client, const
         if (const std::optional<uint64_t> most = parse_quota(quota, flags.quotas.at(at)))
             set_quota(*asked.mutable_quotas(), quota, *most);
     }
-    if (!creates && !asked.has_quotas())
-        return Refusal{ExitCode::Usage, "expected a quota to set, such as --max-connections 100"};
+    asked.set_reuse(flags.reuse);
+    if (flags.open && flags.closed)
+        return Refusal{ExitCode::Usage, "expected --open or --closed, but not both"};
+    if (flags.open || flags.closed) asked.set_open(flags.open);
+    if (!creates && !asked.has_quotas() && !asked.has_open())
+        return Refusal{
+            ExitCode::Usage,
+            "expected --open, --closed or a quota to set, such as --max-connections 100"};
     v1::TenantReply reply;
     if (auto refusal =
             client.call({creates ? "Tenants.TenantCreate" : "Tenants.TenantUpdate"}, asked, reply))
@@ -150,9 +194,9 @@ Answer<ExitCode> remove_tenant(const TenantFlags& flags, AdminClient& client,
             client.call({.method = "Tenants.TenantRemove", .progress = &progress}, asked, reply))
         return *refusal;
     tell_tenant_warnings(reply);
-    v1::TenantHoldings deleted = reply.holdings();
-    deleted.clear_other_queues();
-    const std::string held = held_text(deleted);
+    for (const std::string& line : leftover_lines(reply.holdings()))
+        remark("its messages stay, guarded, in " + escaped(line));
+    const std::string held = held_text(reply.holdings());
     const char* done = reply.has_tenant() ? "is being removed" : "was removed";
     if (request.dry_run) done = "would be removed";
     if (!request.dry_run && reply.has_tenant())
@@ -163,6 +207,30 @@ Answer<ExitCode> remove_tenant(const TenantFlags& flags, AdminClient& client,
     return tell_line(
         request, reply,
         fmt::format("tenant {} {}{}{}", request.name, done, held.empty() ? "" : " with ", held),
+        request.name);
+}
+
+Answer<ExitCode> change_tombstone(AdminClient& client, const Request& request) {
+    const bool forgets = request.command == "tenant forget";
+    v1::TenantTombstoneRequest asked;
+    asked.set_name(request.name);
+    asked.set_dry_run(request.dry_run);
+    v1::TenantReply reply;
+    Progress progress(request, "searching for the tenant's messages");
+    if (auto refusal =
+            client.call({.method = forgets ? "Tenants.TenantForget" : "Tenants.TenantPurge",
+                         .progress = &progress},
+                        asked, reply))
+        return *refusal;
+    const std::string held = held_text(reply.holdings());
+    const std::string done =
+        forgets ? "forgotten"
+                : fmt::format("purged of {} in groups and queues{}{}",
+                              counted(reply.holdings().group_messages(), "message"),
+                              held.empty() ? "" : ", ", held);
+    return tell_line(
+        request, reply,
+        fmt::format("tenant {} {} {}", request.name, request.dry_run ? "would be" : "was", done),
         request.name);
 }
 
@@ -187,48 +255,83 @@ std::vector<Flag> with_quota_flags(TenantFlags& flags, const Flag& name, const F
             dry_run};
 }
 
+using TenantHandler = Answer<ExitCode> (*)(const TenantFlags&, AdminClient&, const Request&);
+
+Handler with_tenant_flags(const std::shared_ptr<TenantFlags>& flags, TenantHandler run) {
+    return [flags, run](AdminClient& client, const Request& request) {
+        return run(*flags, client, request);
+    };
+}
+
+void add_tenant_removals(CommandTable& table, const std::shared_ptr<TenantFlags>& flags,
+                         const Flag& name) {
+    table
+        .add("tenant remove", with_tenant_flags(flags, remove_tenant),
+             "Remove a tenant. It is refused while the tenant holds anything. Its name and prefix "
+             "stay reserved and guarded. --timeout defaults to 1m.",
+             "acme --yes\nacme --delete-data --dry-run", name,
+             Flag{"--delete-data", &flags->delete_data, "",
+                  "Also delete its users, sessions, wills, queues, dead letters, and retained and "
+                  "delayed messages"},
+             table.yes, table.dry_run)
+        .timeout = std::chrono::minutes(1);
+    table
+        .add("tenant purge", change_tombstone,
+             "Delete a removed tenant's messages from shared groups and declared queues. Other "
+             "messages stay. --timeout defaults to 10m.",
+             "acme --dry-run\nacme --yes", name, table.yes, table.dry_run)
+        .timeout = std::chrono::minutes(10);
+    table
+        .add("tenant forget", change_tombstone,
+             "Free the name and the prefix of a removed tenant. It is refused while anything of "
+             "the tenant is left. --timeout defaults to 10m.",
+             "acme --dry-run\nacme --yes", name, table.yes, table.dry_run)
+        .timeout = std::chrono::minutes(10);
+}
+
 }  // namespace
 
 void add_tenant_commands(CommandTable& table) {
     const auto flags = std::make_shared<TenantFlags>();
     const Flag name{"NAME", &table.to.name, "", "Name of the tenant", check_not_empty};
-    const Handler put = [flags](AdminClient& client, const Request& request) {
-        return put_tenant(*flags, client, request);
-    };
+    const Flag open{"--open", &flags->open, "", "Allow its clients what no ACL rule denies"};
     table.add_group("tenant",
                     "Manage tenants, which have their own topics, client IDs and quotas.");
-    table.add("tenant list", list_all_tenants, "List the tenants with their use and their quotas.",
-              "--search acme",
+    table.add("tenant list", with_tenant_flags(flags, list_all_tenants),
+              "List the tenants with their use and their quotas.", "--search acme\n--removed",
               Flag{"--search", &table.to.value, "TEXT", "Only tenants with this in their name"},
+              Flag{"--removed", &flags->removed, "", "List the removed tenants instead"},
               table.limit, table.after, table.watch);
-    table.add("tenant show", show_tenant,
-              "Show a tenant's use and quotas, and what its removal waits for.", "acme", name,
+    table.add("tenant show", with_tenant_flags(flags, show_tenant),
+              "Show a tenant's use and quotas, and what its removal waits for.",
+              "acme\nacme --removed", name,
+              Flag{"--removed", &flags->removed, "", "Show what is left of a removed tenant"},
               table.watch);
     std::vector<Flag> of_create = with_quota_flags(*flags, name, table.dry_run);
     of_create.insert(
         of_create.begin() + 1,
-        Flag{"--prefix", &flags->prefix, "TOPIC",
-             "Where its topics are stored, for good (default: tenants/NAME/)", check_not_empty});
-    table.add("tenant create", put,
-              "Create a tenant. It is refused if data or subscriptions lie under its prefix.",
-              "acme\nbolt --prefix customers/bolt --max-connections 500 --publish-rate 1000",
-              std::move(of_create));
-    table.add("tenant set", put, "Change the quotas of a tenant. The others stay as they are.",
-              "acme --max-retained 10000 --max-queued-bytes 1GiB\nacme --publish-rate off",
-              with_quota_flags(*flags, name, table.dry_run));
+        {Flag{"--prefix", &flags->prefix, "TOPIC",
+              "Where its topics are stored, for good (default: tenants/NAME/)", check_not_empty},
+         open,
+         Flag{"--reuse", &flags->reuse, "",
+              "Take the name or prefix of a removed tenant, if nothing of that one is left"}});
     table
-        .add(
-            "tenant remove",
-            [flags](AdminClient& client, const Request& request) {
-                return remove_tenant(*flags, client, request);
-            },
-            "Remove a tenant. It is refused while the tenant holds anything. --timeout defaults "
-            "to 1m.",
-            "acme --yes\nacme --delete-data --dry-run", name,
-            Flag{"--delete-data", &flags->delete_data, "",
-                 "Also delete its users, sessions, wills, queues and retained messages"},
-            table.yes, table.dry_run)
+        .add("tenant create", with_tenant_flags(flags, put_tenant),
+             "Create a tenant. It is refused if data or subscriptions lie under its prefix. "
+             "--timeout defaults to 1m.",
+             "acme\nbolt --prefix customers/bolt --max-connections 500 --publish-rate 1000",
+             std::move(of_create))
         .timeout = std::chrono::minutes(1);
+    std::vector<Flag> of_set = with_quota_flags(*flags, name, table.dry_run);
+    of_set.insert(of_set.begin() + 1,
+                  {open, Flag{"--closed", &flags->closed, "",
+                              "Where an ACL applies, allow its clients only what a rule allows"}});
+    table.add("tenant set", with_tenant_flags(flags, put_tenant),
+              "Open or close a tenant, or change its quotas. The rest stays as it is.",
+              "acme --max-retained 10000 --max-queued-bytes 1GiB\nacme --publish-rate off\nacme "
+              "--open",
+              std::move(of_set));
+    add_tenant_removals(table, flags, name);
 }
 
 }  // namespace quorate::ctl

@@ -41,6 +41,13 @@ class KeptQos0 {
     [[nodiscard]] bool holds(SessionId session) const { return queues_.contains(session); }
     // Everything of the session, oldest first; it has nothing here afterwards.
     [[nodiscard]] std::deque<Message> take(SessionId session);
+    // Calls `visit` with each flat message of the session.
+    template <typename Visit>
+    void for_each(SessionId session, const Visit& visit) const {
+        if (!holds(session)) return;
+        for (const Message& each : queues_.at(session))
+            visit(each.flat.text());
+    }
     void ended(SessionId session) { (void)take(session); }
     void drop(SessionId session) { dropped_ += take(session).size(); }
     void clear();

@@ -1,0 +1,237 @@
+#include "broker/admin/tenants/tenant_leftovers.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+
+#include <grpcpp/support/status.h>
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "broker/admin/admin_answers.h"
+#include "broker/admin/histories/history_source.h"
+#include "broker/admin/overview/problems.h"
+#include "broker/admin/services/shard_leaders.h"
+#include "broker/admin/tenants/tenant_views.h"
+#include "broker/history/history_position.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::chrono::seconds kTenantSurveyWithin{5};
+constexpr std::chrono::seconds kSearchedPageWithin{5};
+// For more tenants, one scan of a history is cheaper than two look-ups each in its index.
+constexpr std::size_t kIndexedTenantsMax = 16;
+constexpr std::string_view kUsualLetters = "$dead-letter/";
+
+class HistorySearch {
+  public:
+    HistorySearch(const AdminTarget& target, std::span<const mqtt::TenantRecord> tenants,
+                  const std::function<bool()>& go_on)
+        : target_(target), tenants_({tenants.begin(), tenants.end()}), go_on_(go_on) {}
+
+    Status run(TenantFindings& found) {
+        const std::vector<ConnectorEntry> connectors = target_.connectors->all();
+        for (const ConnectorEntry& each : connectors) {
+            if (!each.history) continue;
+            newest_ms_.clear();
+            if (Status read = search(each.name, connectors); !read.ok()) return read;
+            for (const auto& [tenant, time_ms] : newest_ms_)
+                add_holdings(in_history(each.name, time_ms), found[tenant]);
+        }
+        return {};
+    }
+
+    // A longer age would bring back what the present one hides, and the search has not seen that.
+    [[nodiscard]] Status purge_hidden() const {
+        for (const auto& [client_id, cut] : hidden_) {
+            v1::NodeQuestion question = session_question(target_, client_id);
+            *question.mutable_shard()->mutable_purge_history() = cut;
+            const Result<std::string> done = Leaders(target_).ask(question, true);
+            if (!done.ok() && done.error().code != ErrorCode::NotFound) return done.error();
+        }
+        return {};
+    }
+
+  private:
+    static v1::TenantHoldings in_history(const std::string& name, uint64_t newest_ms) {
+        v1::TenantHoldings one;
+        one.set_other_queues(1);
+        v1::TenantLeftover& left = *one.add_leftovers();
+        left.set_kind("history");
+        left.set_name(name);
+        left.set_remedy(
+            fmt::format("wait until they age out, or delete all that is as old with `quoratectl "
+                        "history purge {} --before {}`",
+                        name, format_history_time(newest_ms + 1)));
+        return one;
+    }
+
+    Status search(const std::string& name, const std::vector<ConnectorEntry>& connectors) {
+        constexpr uint32_t kWholePage = cluster::HistoryQuery::kMessagesMax;
+        if (tenants_.all().size() > kIndexedTenantsMax) return read(name, "", kWholePage);
+        std::map<std::string, uint32_t> filters{{std::string(kUsualLetters) + "#", kWholePage}};
+        for (const ConnectorEntry& each : connectors) {
+            const std::string& topic = each.dead_letter_topic;
+            if (!topic.empty() && !topic.starts_with(kUsualLetters)) filters[topic] = kWholePage;
+        }
+        for (const Tenant& each : tenants_.all()) {
+            filters[each.record.prefix + "#"] = 1;
+            filters[mqtt::tenant_root(each.record.name) + "#"] = 1;
+        }
+        for (const auto& [filter, messages] : filters) {
+            if (Status done = read(name, filter, messages); !done.ok()) return done;
+        }
+        return {};
+    }
+
+    // With pages of one message, it stops at the newest.
+    Status read(const std::string& name, const std::string& filter, uint32_t messages) {
+        cluster::HistoryQuery query{target_.connectors->queue_of(name, 0)};
+        query.filter = filter;
+        query.messages = messages;
+        query.newest_first = true;
+        while (go_on_()) {
+            const cluster::HistoryPage page = target_.read_history(query, kSearchedPageWithin);
+            if (page.code == cluster::HistoryCode::NotFound) return {};
+            if (page.code != cluster::HistoryCode::Ok)
+                return Error{ErrorCode::Unavailable, "cannot read history " + name};
+            for (const cluster::HistoryMessage& each : page.messages)
+                note(each);
+            if (page.complete && page.next > 0) {
+                v1::HistoryPurgeQuestion& cut = hidden_[query.client_id];
+                cut.set_client_id(query.client_id);
+                cut.set_session(page.session.value());
+                cut.set_before(page.next + 1);
+            }
+            if (page.complete || (messages == 1 && !page.messages.empty())) return {};
+            query.session = page.session;
+            query.through = page.next;
+        }
+        return Error{ErrorCode::Unavailable, "the search of history " + name + " was not finished"};
+    }
+
+    void note(const cluster::HistoryMessage& recorded) {
+        const auto message = mqtt::decode_message(recorded.flat);
+        const Tenant* const tenant = message ? owner_of_message(tenants_, *message) : nullptr;
+        if (tenant == nullptr) return;
+        uint64_t& newest = newest_ms_[tenant->record.name];
+        newest = std::max(newest, recorded.time_ms);
+    }
+
+    const AdminTarget& target_;
+    const TenantTable tenants_;
+    const std::function<bool()>& go_on_;
+    std::map<std::string, uint64_t> newest_ms_;  // by tenant, in the history that is being read
+    std::map<std::string, v1::HistoryPurgeQuestion> hidden_;  // by client ID
+};
+
+// A client chooses its ID, and an operator may paste the command into a shell.
+std::string shell_word(std::string_view text) {
+    std::string out = "'";
+    for (const char c : text)
+        out += c == '\'' ? std::string("'\\''") : std::string(1, c);
+    return out + "'";
+}
+
+std::string remedy_of(const v1::TenantLeftover& left, const std::string& tenant) {
+    const std::string name = shell_word(left.name());
+    if (left.kind() == "group")
+        return fmt::format("`quoratectl tenant purge {}` deletes them, and no others", tenant);
+    if (left.kind() == "connector")
+        return fmt::format("let it deliver them; see `quoratectl connector show {}`", left.name());
+    if (left.kind() == "will")
+        return fmt::format("let the client connect without it, or `quoratectl session delete {}`",
+                           name);
+    if (left.kind() == "delivery") return "they go when their clients acknowledge or disconnect";
+    return fmt::format(
+        "let the client read its queue, or empty it with `quoratectl queue purge {}`", name);
+}
+
+Result<TenantFindings> search_everywhere(const AdminTarget& target, const TenantSweep& sweep,
+                                         HistorySearch& histories) {
+    Result<TenantFindings> found = sweep_tenants(target, sweep);
+    if (!found.ok()) return found;
+    // Messages flow into histories and never out of them, so these come last.
+    if (const Status read = histories.run(*found); !read.ok()) return read.error();
+    for (auto& [tenant, holdings] : *found) {
+        for (v1::TenantLeftover& each : *holdings.mutable_leftovers()) {
+            if (each.remedy().empty()) each.set_remedy(remedy_of(each, tenant));
+        }
+    }
+    return found;
+}
+
+grpc::Status still_left(const TenantFindings& found) {
+    const auto& [name, holdings] = *found.begin();
+    std::vector<std::string> parts;
+    if (const std::string held = holdings_text(holdings); !held.empty())
+        parts.push_back(fmt::format("{} (`quoratectl tenant purge {}` deletes that)", held, name));
+    if (const std::string left = leftovers_text(holdings); !left.empty()) parts.push_back(left);
+    if (found.size() > 1)
+        parts.push_back(fmt::format("and the same for {}", count_text(found.size() - 1, "other")));
+    return {grpc::StatusCode::FAILED_PRECONDITION,
+            fmt::format("something is left of the removed tenant {}: {}", name,
+                        fmt::join(parts, "; "))};
+}
+
+}  // namespace
+
+Result<TenantFindings> find_leftovers(const AdminTarget& target,
+                                      std::span<const mqtt::TenantRecord> tenants,
+                                      const std::function<bool()>& go_on) {
+    if (tenants.empty()) return TenantFindings();
+    HistorySearch histories(target, tenants, go_on);
+    return search_everywhere(target, {TenantSweep::Purpose::Search, tenants, go_on}, histories);
+}
+
+Result<TenantFindings> survey_tenants(const AdminTarget& target,
+                                      std::span<const mqtt::TenantRecord> tenants,
+                                      std::vector<std::string>& warnings) {
+    const auto until = std::chrono::steady_clock::now() + kTenantSurveyWithin;
+    Result<TenantFindings> found = find_leftovers(
+        target, tenants, [until] { return std::chrono::steady_clock::now() < until; });
+    if (found.ok()) return found;
+    found = sweep_tenants(target, {TenantSweep::Purpose::Removal, tenants});
+    if (found.ok())
+        warnings.emplace_back(
+            "the search of other queues and of histories was not finished, so more may stay than "
+            "is listed; after the removal, `quoratectl tenant forget NAME --dry-run` reads all");
+    return found;
+}
+
+// A message can pass from a shard that is not yet searched to one that is, so it looks twice.
+grpc::Status check_nothing_left(const AdminTarget& target,
+                                std::span<const mqtt::TenantRecord> tombstones,
+                                const TenantCaller& caller) {
+    if (tombstones.empty()) return grpc::Status::OK;
+    HistorySearch histories(target, tombstones, caller.go_on);
+    for (int pass = 0; pass < 2; ++pass) {
+        const Result<TenantFindings> found = search_everywhere(
+            target, {TenantSweep::Purpose::Search, tombstones, caller.go_on}, histories);
+        if (!found.ok()) return status_of(found.error());
+        if (!found->empty()) return still_left(*found);
+    }
+    const Status purged = caller.dry_run ? Status() : histories.purge_hidden();
+    return purged.ok() ? grpc::Status::OK : status_of(purged.error());
+}
+
+// An error travels in a header of gRPC, so the text has to be short.
+std::string leftovers_text(const v1::TenantHoldings& holdings) {
+    constexpr std::size_t kTextBytesMax = 2000;
+    std::string text;
+    uint64_t listed = 0;
+    for (const v1::TenantLeftover& each : holdings.leftovers()) {
+        if (text.size() >= kTextBytesMax) break;
+        text +=
+            fmt::format("{}{} {}{} ({})", listed++ == 0 ? "" : "; ", each.kind(), each.name(),
+                        each.messages() == 0 ? "" : ", " + count_text(each.messages(), "message"),
+                        each.remedy());
+    }
+    if (holdings.other_queues() > listed) text += listed == 0 ? "other queues" : "; and more";
+    return text;
+}
+
+}  // namespace quorate::broker
