@@ -24,6 +24,8 @@ constexpr auto kAll = std::to_array<AdminMethod>({
     {"Admin/UserSetPassword", Admin, "user set-password", Console},
     {"Admin/UserRemove", Admin, "user remove", Console},
     {"Admin/UserImport", Admin, "user", Console},
+    {"Admin/RemovedUserList", Read, "", Console},
+    {"Admin/UserForget", Admin, "user forget", Console},
     {"Admin/AclList", Read, "", Console},
     {"Admin/AclGet", Read, "", Console},
     {"Admin/AclPut", Admin, "acl put", Console},

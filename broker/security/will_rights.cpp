@@ -66,10 +66,10 @@ const Tenant* tenant_of(const WillRights::Known& known, const WillAuthor& author
 const char* tenant_fault(const WillRights::Known& known, const WillAuthor& author,
                          std::string_view topic) {
     const Tenant* const own = tenant_of(known, author);
-    if (author.of_tenant && (own == nullptr || own->record.removing))
+    if (author.of_tenant && (own == nullptr || own->record.gone()))
         return "the client's tenant was removed";
     const Tenant* const owner = known.tenants != nullptr ? known.tenants->owner_of(topic) : nullptr;
-    return owner != nullptr && owner->record.removing ? "the topic's tenant was removed" : nullptr;
+    return owner != nullptr && owner->record.gone() ? "the topic's tenant was removed" : nullptr;
 }
 
 // Whether the stored user of the author is now in another tenant than the author was, or in none.
