@@ -36,11 +36,27 @@ bool names_tenant(const std::vector<std::string>& list, std::string_view tenant)
         list, [tenant](const std::string& each) { return each == kEveryTenant || each == tenant; });
 }
 
-// `crossed`: see crossed_tenant().
-bool on_its_side(const AccessRule& rule, const Principal& who, std::string_view crossed) {
-    if (who.tenant != nullptr) return names_tenant(rule.tenants, who.tenant->tenant());
-    return rule.tenants.empty() &&
-           (crossed.empty() || !rule.allow || names_tenant(rule.cross_tenants, crossed));
+const Tenant* owner_beyond(const Principal& who, std::string_view topic) {
+    return who.tenant == nullptr && who.tenants != nullptr ? who.tenants->owner_of(topic) : nullptr;
+}
+
+// A tenant that is not found is closed.
+mqtt::TenantAccess own_tenant_mark(const Principal& who) {
+    const Tenant* const tenant = who.tenant != nullptr && who.tenants != nullptr
+                                     ? who.tenants->find(who.tenant->tenant())
+                                     : nullptr;
+    return tenant != nullptr ? tenant->record.access : mqtt::TenantAccess::Closed;
+}
+
+// `crossed`: see owner_beyond(). `marked`: the client's tenant follows the rules of level 18.
+bool on_its_side(const AccessRule& rule, const Principal& who, const Tenant* crossed, bool marked) {
+    if (who.tenant != nullptr)
+        return names_tenant(rule.tenants, who.tenant->tenant()) ||
+               (marked && rule.binds_in_every_tenant());
+    if (!rule.tenants.empty()) return false;
+    // What is left of a removed tenant was to be deleted, so not even "*" reaches it.
+    return crossed == nullptr || !rule.allow ||
+           (!crossed->record.removed && names_tenant(rule.cross_tenants, crossed->record.name));
 }
 
 bool is_exclusive(const Principal& who) {
@@ -86,9 +102,15 @@ int listener_likeness(std::string_view one, std::string_view other) {
 }  // namespace
 
 std::string_view crossed_tenant(const Principal& who, std::string_view topic) {
-    if (who.tenant != nullptr || who.tenants == nullptr) return {};
-    const Tenant* const owner = who.tenants->owner_of(topic);
+    const Tenant* const owner = owner_beyond(who, topic);
     return owner != nullptr ? std::string_view(owner->record.name) : std::string_view();
+}
+
+const char* crossing_fault(const Principal& who, std::string_view topic) {
+    const Tenant* const owner = owner_beyond(who, topic);
+    return owner != nullptr && owner->record.removed
+               ? "the topic belongs to a tenant that was removed"
+               : "the topic belongs to a tenant, and no rule with cross_tenant allows it";
 }
 
 AccessRules::AccessRules(std::vector<AccessRule> rules, Subscribing subscribing,
@@ -125,20 +147,12 @@ bool AccessRules::names_addresses() const {
                                [](const AccessRule& rule) { return !rule.addresses.empty(); });
 }
 
-uint32_t AccessRules::line_trusting_client_id() const {
-    const auto trusts = [](const TopicPattern& topic) {
-        using enum OwnNames::Name;
-        return topic.uses(ClientId) && !topic.uses(Username) && !topic.uses(CommonName);
-    };
-    const auto found = std::ranges::find_if(rules_, [&](const AccessRule& rule) {
-        return rule.allow && rule.tenants.empty() && std::ranges::any_of(rule.topics, trusts);
-    });
-    return found != rules_.end() ? static_cast<uint32_t>(found->line) : 0;
-}
-
-bool AccessRules::leaves_free(const Principal& who) const {
-    return who.tenant != nullptr && is_list_ && who.access == nullptr &&
-           !selects(who.tenant->tenant());
+// A login with rights of its own has only those, as it has without any ACL.
+bool AccessRules::leaves_open(const Principal& who) const {
+    if (who.tenant == nullptr || !is_list_ || who.access != nullptr) return false;
+    const mqtt::TenantAccess mark = own_tenant_mark(who);
+    return mark == mqtt::TenantAccess::Open ||
+           (mark == mqtt::TenantAccess::Unmarked && !selects(who.tenant->tenant()));
 }
 
 AccessRules AccessRules::joined(std::span<const AccessRules* const> lists) {
@@ -166,7 +180,8 @@ void AccessRules::each(const Principal& who, std::string_view topic, AccessKinds
                        Visit visit) const {
     const std::string_view level = topic.substr(0, topic.find('/'));
     const uint64_t first = level == "+" || level == "#" ? 0 : hash64(level);
-    const std::string_view crossed = crossed_tenant(who, topic);
+    const Tenant* const crossed = owner_beyond(who, topic);
+    const bool marked = own_tenant_mark(who) != mqtt::TenantAccess::Unmarked;
     using Positions = std::span<const uint32_t>;
     const auto listed = [](const auto& index, std::string_view name) {
         const auto found = name.empty() ? index.end() : index.find(name);
@@ -186,13 +201,23 @@ void AccessRules::each(const Principal& who, std::string_view topic, AccessKinds
         const Gate& gate = gates_[at];
         const bool apart = gate.first_level != 0 && first != 0 && gate.first_level != first;
         if (apart || (gate.kinds & kinds) == 0) continue;
-        if (on_its_side(rules_[at], who, crossed) && !visit(rules_[at])) return;
+        if (on_its_side(rules_[at], who, crossed, marked) && !visit(rules_[at])) return;
     }
     if (who.access == nullptr) return;
     for (const AccessRule& rule : who.access->rules) {
-        const bool applies = who.tenant != nullptr || on_its_side(rule, who, crossed);
+        const bool applies = who.tenant != nullptr || on_its_side(rule, who, crossed, marked);
         if ((rule.kinds & kinds) != 0 && applies && !visit(rule)) return;
     }
+}
+
+std::vector<const AccessRule*> AccessRules::rules_for(const Principal& who) const {
+    const OwnNames names(who);
+    std::vector<const AccessRule*> found;
+    each(who, "#", kAllPublish | kAllSubscribe | kCommand, [&](const AccessRule& rule) {
+        if (fits(rule, who, names)) found.push_back(&rule);
+        return true;
+    });
+    return found;
 }
 
 // The author of a will may have used another node, or a listener that has changed since.
@@ -226,8 +251,7 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
     }
     if (who.tenant == nullptr) return judge(who, topic, kinds);
     const std::string_view own = who.tenant->own_topic(topic);
-    if (own.empty()) return {};
-    return leaves_free(who) ? AccessVerdict{true, false, nullptr} : judge(who, own, kinds);
+    return own.empty() ? AccessVerdict() : judge(who, own, kinds);
 }
 
 AccessVerdict AccessRules::decide_command(const Principal& who, std::string_view topic,
@@ -283,7 +307,8 @@ AccessVerdict AccessRules::judge(const Principal& who, std::string_view topic,
         return !rule.allow && open != 0;
     });
     if (verdict.allowed || open == 0) return verdict;
-    return allows_undecided(who, topic) ? AccessVerdict{true, false, nullptr} : verdict;
+    const bool undecided_allowed = allows_undecided(who, topic) || (!yielded && leaves_open(who));
+    return undecided_allowed ? AccessVerdict{true, false, nullptr} : verdict;
 }
 
 AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string_view filter,
@@ -297,7 +322,7 @@ AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string
     if (who.tenant != nullptr) {
         filter = who.tenant->own_topic(filter);
         share_name = who.tenant->own_share_name(share_name);
-        if (filter.empty() || leaves_free(who)) return {!filter.empty(), false, nullptr};
+        if (filter.empty()) return {};
     }
     const AccessVerdict verdict = judge_subscription(who, filter, kind, share_name);
     // Of a shared subscription a message that its member may not read would reach nobody.
@@ -313,7 +338,7 @@ AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string
 bool AccessRules::reads_any(const Principal& who, std::string_view filter) const {
     if (who.tenant != nullptr) {
         filter = who.tenant->own_topic(filter);
-        if (filter.empty() || leaves_free(who)) return !filter.empty();
+        if (filter.empty()) return false;
     }
     const OwnNames names(who);
     std::optional<bool> found;
@@ -328,7 +353,7 @@ bool AccessRules::reads_any(const Principal& who, std::string_view filter) const
         }
         return !found;
     });
-    return found ? *found : allows_undecided(who, filter);
+    return found ? *found : allows_undecided(who, filter) || leaves_open(who);
 }
 
 mqtt::TenantGrant AccessRules::grant_of(const Principal& who) const {
@@ -403,7 +428,9 @@ AccessVerdict AccessRules::judge_subscription(const Principal& who, std::string_
         return true;
     });
     if (verdict) return *verdict;
-    if (allows_undecided(who, filter) || covered(filter, allowed)) return {true, partly, last};
+    if (allows_undecided(who, filter) || (yielded == nullptr && leaves_open(who)) ||
+        covered(filter, allowed))
+        return {true, partly, last};
     return {false, false, yielded};
 }
 

@@ -6,10 +6,10 @@
 // Where listeners have ACLs of their own, one `AccessRules` holds them all, and a request is
 // decided by the ACL of the client's listener.
 //
-// Questions name stored topics. A rule with `tenants` is for the clients of those tenants alone,
-// and is compared with their own names; other rules of the list are never for them. A client
-// without a tenant is allowed a tenant's topic only by a rule whose `cross_tenants` names that
-// tenant.
+// Questions name stored topics. A tenant's client is judged in its own names, by the rules whose
+// `tenants` name its tenant and by those that deny something to its user or group. In an open
+// tenant, what none of them denies is allowed. A client without a tenant is allowed a tenant's
+// topic only by a rule whose `cross_tenants` names that tenant, and a removed tenant's by none.
 //
 // Thread: any; immutable. Owner: whoever shares it, as a whole. Spec: G9.
 #pragma once
@@ -88,14 +88,21 @@ struct AccessRule {
     std::vector<std::string> tenants{};       // these two may hold kEveryTenant
     std::vector<std::string> cross_tenants{};
     std::vector<std::string> targets{};  // of commands: client IDs, or their beginnings and `*`
+    bool trusts_client_id = false;       // It allows topics by ${clientid} alone.
+
+    [[nodiscard]] bool binds_in_every_tenant() const {
+        return !allow && tenants.empty() && (!users.empty() || !groups.empty());
+    }
 };
 
 inline constexpr std::string_view kEveryTenant = "*";
-inline constexpr const char* kNeedsCrossTenant =
-    "the topic belongs to a tenant, and no rule with cross_tenant allows it";
+inline constexpr const char* kTenantIsClosed = "no rule allows it, and the tenant is not open";
 
 // The tenant that owns this stored topic or filter, if the client has no tenant; otherwise empty.
 [[nodiscard]] std::string_view crossed_tenant(const Principal& who, std::string_view topic);
+
+// Why no rule has allowed it. Requires: it has such a tenant.
+[[nodiscard]] const char* crossing_fault(const Principal& who, std::string_view topic);
 
 // The rights that came with a login.
 struct ClientRules {
@@ -166,12 +173,15 @@ class AccessRules {
     [[nodiscard]] AccessVerdict decide_command(const Principal& who, std::string_view topic,
                                                AccessKinds publish, std::string_view target) const;
 
-    // A tenant that no rule selects is treated as if there were no ACL. Without listeners().
+    // Whether the client may do what no rule decides, since its tenant is open. These four are
+    // without listeners().
+    [[nodiscard]] bool leaves_open(const Principal& who) const;
+    // The rules that fit the client on some topic, in order, with those of its login.
+    [[nodiscard]] std::vector<const AccessRule*> rules_for(const Principal& who) const;
     [[nodiscard]] bool selects(std::string_view tenant) const {
         return selected_.contains(kEveryTenant) || selected_.contains(tenant);
     }
-    // See StorableRules::trusts_client_id_at.
-    [[nodiscard]] uint32_t line_trusting_client_id() const;
+    [[nodiscard]] const std::set<std::string, std::less<>>& selected() const { return selected_; }
 
     // Empty: these rules are the same for all listeners.
     [[nodiscard]] const std::vector<Listener>& listeners() const { return listeners_; }
@@ -202,7 +212,6 @@ class AccessRules {
         AccessKinds kinds = 0;
     };
     [[nodiscard]] static Gate gate_of(const AccessRule& rule);
-    [[nodiscard]] bool leaves_free(const Principal& who) const;
     // These two take a tenant's own names.
     [[nodiscard]] AccessVerdict judge(const Principal& who, std::string_view topic,
                                       AccessKinds kinds) const;

@@ -7,7 +7,7 @@ namespace quorate::broker {
 Result<ClientIdRule> ClientIdRule::parse(std::string_view text) {
     constexpr std::string_view kUser = "${username}";
     ClientIdRule rule;
-    if (text.empty()) return rule;
+    if (text.empty() || text == "any") return rule;
     const std::size_t at = text.find(kUser);
     const std::string_view before = text.substr(0, at);
     std::string_view behind = at == std::string_view::npos ? "" : text.substr(at + kUser.size());
@@ -23,7 +23,7 @@ Result<ClientIdRule> ClientIdRule::parse(std::string_view text) {
     if (at == std::string_view::npos || !plain(before) || !plain(behind) || !apart) {
         return Error{ErrorCode::InvalidArgument,
                      "expected ${username}, or a separator between it and *, as in ${username}:* "
-                     "or ${username}[:*]"};
+                     "or ${username}[:*]; or any"};
     }
     rule.before_ = before;
     rule.behind_ = behind;

@@ -4,6 +4,7 @@
 //   ${username}         one client a user, which is called as he is
 //   ${username}:*       as many as he likes, each with his name before the first ":"
 //   ${username}[:*]     both of these
+//   any                 they are not bound, and ACL rules may trust them all the same
 //
 // Anonymous clients own no name: they may only leave the choice to the broker.
 //

@@ -56,7 +56,15 @@ bool includes_clients(const AccessRule& wide, const AccessRule& narrow) {
         return outer.bits <= inner.bits && outer.holds(inner.first);
     };
     const bool named = !narrow.users.empty() || !narrow.groups.empty();
-    return (!wide.anonymous || wide.anonymous == narrow.anonymous || (!*wide.anonymous && named)) &&
+    // A rule without `tenant` is compared only by what it does outside of tenants.
+    const auto same_or_every = [](const std::string& outer, const std::string& inner) {
+        return outer == inner || outer == kEveryTenant;
+    };
+    const bool same_side = wide.tenants.empty()
+                               ? narrow.tenants.empty() || wide.binds_in_every_tenant()
+                               : includes_all(wide.tenants, narrow.tenants, same_or_every);
+    return same_side &&
+           (!wide.anonymous || wide.anonymous == narrow.anonymous || (!*wide.anonymous && named)) &&
            includes_all(wide.users, narrow.users, std::equal_to()) &&
            includes_all(wide.groups, narrow.groups, std::equal_to()) &&
            includes_all(wide.client_ids, narrow.client_ids, std::equal_to()) &&

@@ -2,7 +2,7 @@
 //
 //   rules:
 //     - {deny: subscribe, topic: "#", anonymous: true}
-//     - {allow: all, topic: "devices/${clientid}/#"}
+//     - {allow: all, topic: "devices/${username}/#"}
 //
 // A file of mosquitto is known by its first word, which is no YAML key, and keeps its meaning:
 // what is denied to a user comes before what is allowed, `topic` lines before `pattern` lines, and
@@ -44,10 +44,8 @@ inline constexpr std::size_t kAccessRulesMax = 100'000;
 [[nodiscard]] Result<AccessRules> parse_mosquitto_rules(const AccessText& from);
 
 struct StorableRules {
-    std::string text;  // in the form of AccessText::stored; the given text, if that is such
-    std::vector<std::string> warnings;
-    // The first rule that gives clients without a tenant topics by their ID alone. 0: none does.
-    uint32_t trusts_client_id_at = 0;
+    std::string text;   // in the form of AccessText::stored; the given text, if that is such
+    AccessRules rules;  // with their warnings
     uint32_t cross_tenant_true_at = 0;  // a rule with `cross_tenant: true`; 0: none
 };
 // Checks a list that the cluster is to store.

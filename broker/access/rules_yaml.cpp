@@ -30,6 +30,12 @@ struct Conditions {
     std::optional<bool> shared;
 };
 
+// Beside a name that was proved, the ID only divides what is the client's anyway.
+bool rests_on_client_id(const TopicPattern& pattern) {
+    using enum OwnNames::Name;
+    return pattern.uses(ClientId) && !pattern.uses(Username) && !pattern.uses(CommonName);
+}
+
 class AccessReader final : public RuleReader {
   public:
     explicit AccessReader(const AccessText& from) : warnings(from.file), from_(from) {}
@@ -283,11 +289,15 @@ class AccessReader final : public RuleReader {
         rule_.text = fmt::format("{} {} {}", rule_.allow ? "allow" : "deny", finish_actions(node),
                                  topics_.empty() ? "every topic" : topics_) +
                      shares_;
+        rule_.trusts_client_id = rule_.allow && !converted_ &&
+                                 (std::ranges::any_of(rule_.topics, rests_on_client_id) ||
+                                  std::ranges::any_of(rule_.share_names, rests_on_client_id));
         warnings.check_conditions(rule_, from_.used_by);
         rules.push_back(std::move(rule_));
     }
 
     const AccessText& from_;
+    const bool converted_ = from_.text.starts_with(kConvertedRulesHead);
     AccessRule rule_;
     Conditions conditions_;
     std::string topics_;
@@ -317,7 +327,7 @@ Result<StorableRules> storable_rules(const AccessText& from) {
     }
     const AccessText decoded{*text, from.file, from.listeners};
     AccessReader reader(decoded);
-    const Result<AccessRules> rules = read_access_rules(decoded, reader);
+    Result<AccessRules> rules = read_access_rules(decoded, reader);
     if (!rules) return rules.error();
     const auto read_as_stored = [&from](const std::string& list) {
         return parse_yaml_rules({list, from.file, {}, true});
@@ -328,8 +338,7 @@ Result<StorableRules> storable_rules(const AccessText& from) {
     // A stored list that cannot be read would stop every node's start.
     if (const Result<AccessRules> again = read_as_stored(*plain); !again) return again.error();
     return StorableRules{.text = std::move(plain).value(),
-                         .warnings = rules->warnings(),
-                         .trusts_client_id_at = rules->line_trusting_client_id(),
+                         .rules = std::move(rules).value(),
                          .cross_tenant_true_at = reader.cross_tenant_true_at};
 }
 

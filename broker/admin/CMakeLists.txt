@@ -13,7 +13,7 @@ target_sources(broker_admin PRIVATE
     overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
     overview/node_problems.cpp overview/outcome_watch.cpp overview/usage.cpp
     overview/problems.cpp overview/top_lists.cpp rebalance/rebalance_plan.cpp
-    rebalance/rebalancer.cpp rules_impact.cpp
+    rebalance/rebalancer.cpp rules_impact.cpp rules_write.cpp tenant_marks.cpp
     services/acl_calls.cpp services/user_calls.cpp services/browse_calls.cpp services/call_meter.cpp
     services/call_queue.cpp services/change_wait.cpp apply/ownership.cpp apply/stage_builder.cpp
     apply/switch_call.cpp services/apply_service.cpp services/connector_wait.cpp

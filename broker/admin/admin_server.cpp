@@ -161,7 +161,9 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status UserPut(grpc::ServerContext* context, const v1::UserPutRequest* request,
                          v1::UserReply* reply) override {
         AdminChange told;
+        const auto before = target_.users();
         grpc::Status status = users_.put(*context, *request, told);
+        if (status.ok()) users_.name_opened(*request, before, *reply);
         reply->set_created(told.before == "none" && !request->dry_run());
         return status;
     }

@@ -26,6 +26,7 @@
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/health_service.h"
+#include "broker/admin_types/acl_target.h"
 #include "broker/admin_types/security.h"
 #include "broker/admin_types/test_message.h"
 #include "broker/tenants/tenant_report.h"
@@ -106,6 +107,7 @@ struct AdminTarget {
     std::function<std::vector<std::string>(const RulesChanges&)> joined_warnings;
     // publish TOPIC or subscribe FILTER, then NAME=VALUE.
     std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;
+    AclTarget acl{};
     std::function<Status(const Sink&)> backup;
     PublishTestMessage publish;
     IssuedTokens tokens;

@@ -7,6 +7,8 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include "proto/mqtt/cut_text.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -37,6 +39,10 @@ void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
         out.set_clients_affected(out.clients_affected() + part.counts().clients_affected());
         for (const v1::EndedSubscription& each : part.counts().subscriptions())
             list_ended_subscription(each.client_id(), each.user(), each.filter(), out);
+        out.set_clients_gaining(out.clients_gaining() + part.counts().clients_gaining());
+        out.set_clients_losing(out.clients_losing() + part.counts().clients_losing());
+        for (const v1::ChangedRights& each : part.counts().rights())
+            list_changed_rights(each, out);
         durable.mutable_client_ids()->MergeFrom(part.durable_clients());
     }
 }
@@ -61,14 +67,43 @@ void list_ended_subscription(std::string_view client_id, std::string_view user,
     std::rotate(list.pointer_begin() + at, list.pointer_end() - 1, list.pointer_end());
 }
 
+void list_changed_rights(v1::ChangedRights entry, v1::AclReply& out) {
+    // With 16 texts in each entry, the whole list stays below 3 MB.
+    constexpr std::size_t kRightBytesMax = 100;
+    entry.set_client_id(std::string(cut_for_listing(entry.client_id())));
+    entry.set_user(std::string(cut_for_listing(entry.user())));
+    for (auto* const texts : {entry.mutable_gains(), entry.mutable_loses()}) {
+        for (std::string& text : *texts)
+            text = mqtt::cut_text(text, kRightBytesMax);
+    }
+    auto& list = *out.mutable_rights();
+    const auto before = [](const std::string& added, const v1::ChangedRights& each) {
+        return added < each.client_id();
+    };
+    const auto at =
+        std::upper_bound(list.begin(), list.end(), entry.client_id(), before) - list.begin();
+    if (at >= kEndedListedMax) return;
+    if (list.size() == kEndedListedMax) list.RemoveLast();
+    list.Add(std::move(entry));
+    std::rotate(list.pointer_begin() + at, list.pointer_end() - 1, list.pointer_end());
+}
+
 void count_ended_subscriptions(const NodeAsker& nodes, const RulesChanges& changes,
                                v1::AclReply& out) {
+    try_rules_on_nodes(nodes, changes, {}, out);
+}
+
+void try_rules_on_nodes(const NodeAsker& nodes, const RulesChanges& changes,
+                        const v1::RulesTrialQuestion& asked, v1::AclReply& out) {
     const auto deadline = std::chrono::steady_clock::now() + kImpactWithin;
     const auto late = [deadline] { return std::chrono::steady_clock::now() >= deadline; };
     v1::NodeQuestion trial;
-    trial.mutable_rules_trial()->set_name(changes.begin()->first);
-    trial.mutable_rules_trial()->set_text(changes.begin()->second);
-    trial.mutable_rules_trial()->mutable_more()->insert(std::next(changes.begin()), changes.end());
+    v1::RulesTrialQuestion& question = *trial.mutable_rules_trial() = asked;
+    if (!changes.empty()) {
+        question.set_name(changes.begin()->first);
+        question.set_text(changes.begin()->second);
+        question.mutable_more()->insert(std::next(changes.begin()), changes.end());
+    }
     v1::NodeQuestion lookup;
     v1::SessionQuestion& durable = *lookup.mutable_sessions();
     durable.set_subscriptions(true);
@@ -77,7 +112,7 @@ void count_ended_subscriptions(const NodeAsker& nodes, const RulesChanges& chang
     if (durable.client_ids().empty()) return;
     if (late()) return out.set_counted_all(false);
 
-    auto& sessions = *trial.mutable_rules_trial()->mutable_sessions();
+    auto& sessions = *question.mutable_sessions();
     for (const NodeAnswer& answer : nodes.ask_all(lookup)) {
         v1::ClientPage page;
         if (answer.read(page)) sessions.MergeFrom(page.clients());

@@ -52,6 +52,8 @@ using RulesChanges = std::map<std::string, std::string>;
 struct CheckedRules {
     std::string text;  // as it is to be stored
     std::vector<std::string> warnings;
+    std::map<std::string, uint32_t> tenants{};  // that it names, each with its first line
+    std::string refusal{};  // why it may stay as it is stored, but not be written; empty: it may
 };
 struct RulesVerdict {
     bool allowed = false;

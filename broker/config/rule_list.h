@@ -25,6 +25,10 @@ class Node;
 
 namespace quorate::broker {
 
+// Begins an ACL list that was made of a file of mosquitto, and so keeps its trust in client IDs. It
+// is a comment, so that every release reads the list.
+inline constexpr std::string_view kConvertedRulesHead = "rules:  # converted from mosquitto\n";
+
 struct RuleText {
     std::string_view text;
     std::string_view file;  // for messages

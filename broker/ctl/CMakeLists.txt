@@ -16,6 +16,6 @@ target_sources(quorate_ctl PRIVATE
     files.cpp history_output.cpp history_pages.cpp json_path.cpp manual.cpp output.cpp programs.cpp
     progress.cpp replies.cpp salvage_report.cpp shards.cpp text.cpp traffic_rows.cpp waiting.cpp
     commands/apply.cpp commands/rebalance.cpp desired_state.cpp
-    local_nodes.cpp staged_apply.cpp user_import.cpp
+    local_nodes.cpp acl_context.cpp rights_output.cpp staged_apply.cpp user_import.cpp
     apply_directory.cpp user_removal.cpp commands/tenant.cpp tenant_file.cpp tenant_plan.cpp
     tenant_scope.cpp commands/waiting.cpp queue_file.cpp commands/upgrade.cpp upgrade_checks.cpp)

@@ -141,6 +141,7 @@ std::optional<Refusal> StagedApply::call(const char* method,
     v1::ApplyReply reply;
     if (auto refusal = client_.call({method}, asked, reply)) return refusal;
     stage_ = reply.stage();
+    opens_.insert(opens_.end(), reply.opens().begin(), reply.opens().end());
     for (const v1::ApplyReply::Conflict& each : reply.conflicts())
         conflict_lines_.push_back(fmt::format("{} {}: {}", each.kind(), each.name(), each.why()));
     for (const std::string& warning : reply.warnings())

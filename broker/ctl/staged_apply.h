@@ -41,6 +41,8 @@ class StagedApply {
     [[nodiscard]] uint32_t conflicts() const { return stage_.conflicts(); }
     // A line for each of the first ones.
     [[nodiscard]] const std::vector<std::string>& conflict_lines() const { return conflict_lines_; }
+    // What the change opens by taking a deny away.
+    [[nodiscard]] const std::vector<std::string>& opens() const { return opens_; }
 
   private:
     [[nodiscard]] std::optional<Refusal> stage_queues(const DesiredState& wanted,
@@ -61,6 +63,7 @@ class StagedApply {
     v1::Stage stage_;
     v1::ApplyStageRequest next_;
     std::vector<std::string> conflict_lines_;
+    std::vector<std::string> opens_;
 };
 
 }  // namespace quorate::ctl

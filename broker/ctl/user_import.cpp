@@ -12,6 +12,7 @@
 
 #include "broker/ctl/progress.h"
 #include "broker/ctl/replies.h"
+#include "broker/ctl/rights_output.h"
 #include "broker/ctl/text.h"
 #include "proto/base/assert.h"
 #include "proto/base/base64.h"
@@ -39,7 +40,7 @@ std::span<ImportedUser> first_batch(std::span<ImportedUser> users) {
 }
 
 std::optional<Refusal> send_batch(AdminClient& client, std::span<ImportedUser> batch,
-                                  ImportStep step, uint32_t& created) {
+                                  ImportStep step, bool tells, uint32_t& created) {
     const bool dry_run = step == ImportStep::Check || step == ImportStep::CheckForApply;
     v1::UserImportRequest asked;
     asked.set_file(escaped(batch.front().file));
@@ -59,6 +60,7 @@ std::optional<Refusal> send_batch(AdminClient& client, std::span<ImportedUser> b
     if (auto refusal = client.call({"Admin.UserImport"}, asked, reply)) return refusal;
     if (reply.users_size() != std::ssize(batch))
         return Refusal{ExitCode::Failure, "the server sent an invalid response"};
+    if (tells) tell_opens(reply.opens());
     auto answer = reply.users().begin();
     for (ImportedUser& user : batch) {
         user.change = answer->change();
@@ -93,11 +95,13 @@ std::optional<Refusal> import_users(AdminClient& client, const Request& request,
         if (auto refusal = import_users(client, request, users, ImportStep::Check)) return refusal;
     }
     const bool dry_run = step == ImportStep::Check || step == ImportStep::CheckForApply;
+    // A check before a change leaves it to the change to tell what it opens.
+    const bool tells = !dry_run || (request.dry_run && step == ImportStep::Check);
     Progress progress(request, "");
     uint32_t created = 0;
     for (std::size_t done = 0; done < users.size();) {
         const std::span<ImportedUser> batch = first_batch(std::span(users).subspan(done));
-        if (auto refusal = send_batch(client, batch, step, created)) {
+        if (auto refusal = send_batch(client, batch, step, tells, created)) {
             if (!dry_run && done > 0)
                 refusal->text +=
                     fmt::format(". At least {} of {} users are stored", done, users.size());

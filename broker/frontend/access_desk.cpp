@@ -36,14 +36,15 @@ std::string quarantine_of(const TenantTable* tenants, const ContentRule& rule,
 const AccessRules AccessDesk::kNone{};
 
 const AccessRules* AccessDesk::narrowed_acl(const Client& client, const AccessRules* acl) {
-    if (!acl->listeners().empty()) {
-        // Without a connection it can neither send nor receive, and a denial would harm its
-        // session.
-        const ClientTransport* const transport = client.transport();
-        acl = transport != nullptr ? acl->of_listener(transport->listener()) : nullptr;
-    }
-    const mqtt::Mount* const tenant = acl != nullptr ? client.tenant() : nullptr;
-    return tenant == nullptr || acl->selects(tenant->tenant()) ? acl : nullptr;
+    // Without a connection it can neither send nor receive, and a denial would harm its session.
+    const ClientTransport* const transport = client.transport();
+    return transport != nullptr ? acl->of_listener(transport->listener()) : nullptr;
+}
+
+ClientUnderRules AccessDesk::under(const Client& client, const AccessRules* rules) const {
+    ClientUnderRules side{acl_of(client, rules), client.principal()};
+    side.who.allow_undecided = asks_hook(client);
+    return side;
 }
 
 const AccessRules& AccessDesk::rules(const Client& client) const {
@@ -65,6 +66,7 @@ const char* AccessDesk::reserved(const Client& client, const mqtt::MessageView& 
     std::string_view topic = message.topic;
     if (const Tenant* const owner =
             loop_.options.tenants != nullptr ? loop_.options.tenants->owner_of(topic) : nullptr) {
+        if (owner->record.removed) return "the topic's tenant was removed";
         if (!owner->record.active()) return "the topic's tenant is being removed";
         topic = owner->mount->own_topic(topic);
         if (topic.empty()) return "the topic lies under a tenant's prefix, but is no topic of it";
@@ -154,16 +156,11 @@ bool AccessDesk::may_leave_will(const Client& client, std::string_view topic, Ac
     return count(AclResult::WillAllowed, AclResult::WillDenied, allowed);
 }
 
-AccessVerdict AccessDesk::judge(const Client& client, const SubscribeEntry& entry,
-                                const AccessRules* in_force) {
-    const AccessRules* const own = acl_of(client, in_force);
-    const Principal who = client.principal();
-    if (own == nullptr && who.access == nullptr && !asks_hook(client) &&
-        !crosses(client, entry.filter))
-        return {true, false, nullptr};
-    const AccessRules& acl = own != nullptr ? *own : kNone;
+AccessVerdict AccessDesk::judge(const Client& client, const SubscribeEntry& entry) {
+    const AccessRules& acl = rules(client);
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-    AccessVerdict verdict = acl.decide_subscription(who, entry.filter, kind, entry.share_name);
+    AccessVerdict verdict =
+        acl.decide_subscription(client.principal(), entry.filter, kind, entry.share_name);
     if (!verdict.allowed && asks_hook(client)) add_hook(client, entry, acl, verdict);
     return verdict;
 }
@@ -174,7 +171,7 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
         loop_.options.tenants->of_share_name(entry.share_name) != nullptr)
         return {};
     if (free(client, entry.filter)) return {true, false, nullptr};
-    AccessVerdict verdict = judge(client, entry, rules_.get());
+    AccessVerdict verdict = judge(client, entry);
     // Each certificate is checked by the topic of its birth as well.
     if (verdict.allowed && loop_.own_topic(entry.filter).starts_with(kSparkplugRoot))
         verdict.partly = true;
@@ -314,10 +311,13 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
 std::string AccessDesk::denial(const Client& client, const AccessVerdict& verdict,
                                std::string_view topic) const {
     const AccessRule* const rule = verdict.allowed ? nullptr : verdict.rule;
-    if (rule == nullptr && crosses(client, topic)) return kNeedsCrossTenant;
+    if (rule == nullptr && crosses(client, topic)) return crossing_fault(client.principal(), topic);
     const bool by_hook = asks_hook(client) && (rule == nullptr || rule->yields);
     if (by_hook) return "the auth hook does not allow it";
-    if (rule == nullptr) return "no rule allows it";
+    if (rule == nullptr)
+        return client.tenant() != nullptr && client.principal().access == nullptr
+                   ? kTenantIsClosed
+                   : "no rule allows it";
     return fmt::format("{}:{}: {}", rule->file, rule->line, rule->text);
 }
 

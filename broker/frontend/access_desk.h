@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "broker/access/access_rules.h"
+#include "broker/access/rights_change.h"
 #include "broker/access/verdict_cache.h"
 #include "broker/content/content_rules.h"
 #include "broker/frontend/hook_acl.h"
@@ -62,6 +63,8 @@ class AccessDesk {
 
     // Of all listeners. Null: there are none.
     [[nodiscard]] const AccessRules* rules_in_force() const { return rules_.get(); }
+    // The client under other rules, which may be null, for a dry run.
+    [[nodiscard]] ClientUnderRules under(const Client& client, const AccessRules* rules) const;
     // Null: its listener has no ACL.
     [[nodiscard]] const AccessRules* acl_of(const Client& client) const {
         return acl_of(client, rules_.get());
@@ -96,9 +99,6 @@ class AccessDesk {
     static void revoke_will(Client& client) { client.acl.will_denied = true; }
     // A new subscription, or one that is looked at again.
     [[nodiscard]] AccessVerdict may_subscribe(const Client& client, const SubscribeEntry& entry);
-    // The same by other rules, which may be null, and without counting or auditing it.
-    [[nodiscard]] AccessVerdict judge(const Client& client, const SubscribeEntry& entry,
-                                      const AccessRules* in_force);
     // For HookedFilters. `judged`: what was just asked about; null for a resumed subscription.
     void on_subscribed(Client& client, const SubscribeEntry& entry, const SubscribeEntry* judged);
     static void on_unsubscribed(Client& client, const SubscribeEntry& entry);
@@ -166,15 +166,15 @@ class AccessDesk {
     void free_identifier(Client& client, const InboundPublish& publish);
 
   private:
+    [[nodiscard]] AccessVerdict judge(const Client& client, const SubscribeEntry& entry);
     [[nodiscard]] bool may_leave_will(const Client& client, std::string_view topic,
                                       AccessKinds kind);
     [[nodiscard]] static const AccessRules* acl_of(const Client& client,
                                                    const AccessRules* in_force) {
         if (in_force == nullptr || client.policy().trusted) return nullptr;
-        const bool common = in_force->listeners().empty() && !client.rate.of_tenant;
-        return common ? in_force : narrowed_acl(client, in_force);
+        return in_force->listeners().empty() ? in_force : narrowed_acl(client, in_force);
     }
-    // The part that applies to the client's listener and tenant.
+    // The part that applies to the client's listener.
     [[nodiscard]] static const AccessRules* narrowed_acl(const Client& client,
                                                          const AccessRules* acl);
     [[nodiscard]] static std::string_view find_original_topic(const mqtt::MessageView& message);

@@ -36,11 +36,16 @@ Principal Client::principal() const {
         const TlsPeer* tls = transport_->tls();
         if (tls != nullptr && tls->verified) who.common_name = tls->common_name;
     }
+    // An open tenant must not answer in the auth hook's place, and rights of a login prevent that.
+    if (who.tenant != nullptr && front_end_.access().asks_hook(*this)) {
+        static const ClientRules kLeftToHook;
+        who.access = &kLeftToHook;
+    }
     if (auth.proof == nullptr) return who;
     who.username = auth.proof->username;
     who.groups = auth.proof->groups;
     who.stored = auth.proof->stored;
-    who.access = auth.proof->access.get();
+    if (auth.proof->access != nullptr) who.access = auth.proof->access.get();
     return who;
 }
 

@@ -60,7 +60,9 @@ void keep_relevant_filters(const std::string& topic, DeliveryFilters& filters) {
 
 std::string deciding_rule(const AccessVerdict& verdict, const Principal& who) {
     constexpr std::size_t kRuleBytesMax = 512;
-    if (verdict.rule == nullptr && !verdict.allowed) return "no rule allows it";
+    if (verdict.rule == nullptr && !verdict.allowed)
+        return who.tenant != nullptr && who.access == nullptr ? kTenantIsClosed
+                                                              : "no rule allows it";
     if (verdict.rule == nullptr && who.allow_undecided)
         return "no rule denies it; the auth hook decides";
     if (verdict.rule == nullptr) return "no rule limits it";
@@ -161,6 +163,10 @@ void judge_absent_client(FrontEnd& loop, const v1::DeliveryExplainRequest& reque
     Principal who;
     who.client_id = request.client_id();
     who.username = part.session().client().user();
+    who.tenants = loop.context().options.tenants.get();
+    if (const Tenant* own =
+            who.tenants != nullptr ? who.tenants->of_client(who.client_id) : nullptr)
+        who.tenant = own->mount.get();
     Identity identity;
     if (const auto& users = loop.context().options.auth; users != nullptr && !who.anonymous())
         identity = users->preview(who.username, std::nullopt, {}, {});

@@ -7,6 +7,10 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/top_lists.h"
 #include "broker/inspect/node_report.h"
 #include "broker/inspect/node_usage.h"
@@ -48,6 +52,22 @@ void add_certificates(const OwnFacts& facts, NodeCondition& out) {
             .push_back({each.use, each.period.not_after - now, readable(each.problem),
                         each.period.lifetime()});
     }
+}
+
+// They name no node, so that the overview can merge those that all nodes report.
+void add_rule_problems(const RuleFindings& found, v1::OverviewPart& out) {
+    if (!found.unknown_tenants.empty())
+        describe_problem(ProblemKind::RuleTenantUnknown,
+                         readable(fmt::format("Rules name tenants that do not exist: {}.",
+                                              fmt::join(found.unknown_tenants, ", "))),
+                         "", *out.add_problems());
+    if (!found.trusting.empty())
+        describe_problem(ProblemKind::AclTrustsClientIds,
+                         readable(fmt::format(
+                             "The ACL rule {} allows topics by client ID, and a client can choose "
+                             "another's ID.",
+                             fmt::join(found.trusting, ", "))),
+                         "", *out.add_problems());
 }
 
 void add_most_denied(const DeniedClients& denied, v1::OverviewPart& out) {
@@ -236,6 +256,7 @@ std::string NodeMonitor::overview(const OwnFacts& facts) const {
     const NodeCondition found = condition(facts, backlogs);
     add_backlog_problems(backlogs.backlogs, part);
     add_node_problems(found, part);
+    add_rule_problems(facts.rule_findings(), part);
     v1::NodeOverview& node = *part.mutable_node();
     node.set_version(facts.version);
     node.set_not_ready(readable(facts.not_ready()));

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include <quorate/v1/inspect.pb.h>
@@ -12,6 +13,9 @@
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/loop_visit.h"
 #include "broker/security/access_file.h"
+#include "broker/security/rule_findings.h"
+#include "proto/base/text_file.h"
+#include "proto/base/user_line.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -21,12 +25,75 @@ constexpr std::chrono::milliseconds kTrialWithin{1000};
 constexpr int kTrialSubscriptionsATurn = 128;
 constexpr int kTrialDurableMax = 5000;
 
+// The tenants as the change would leave them, if it gives one another mark or removes it.
+// style-exempt(shared_ptr): see OwnFacts.
+std::shared_ptr<const TenantTable> tenants_after(const TenantTable* now,
+                                                 const v1::AclContext& context) {
+    if (now == nullptr || (context.tenants().empty() && context.removed_tenants().empty()))
+        return nullptr;
+    const std::set<std::string_view> removed(context.removed_tenants().begin(),
+                                             context.removed_tenants().end());
+    std::vector<mqtt::TenantRecord> records;
+    for (const Tenant& tenant : now->all()) {
+        mqtt::TenantRecord& record = records.emplace_back(tenant.record);
+        record.removed = record.removed || removed.contains(record.name);
+        const auto found = context.tenants().find(record.name);
+        if (found == context.tenants().end() || found->second.empty()) continue;
+        record.access =
+            found->second == "open" ? mqtt::TenantAccess::Open : mqtt::TenantAccess::Closed;
+    }
+    for (const Tenant& tombstone : now->tombstones())
+        records.push_back(tombstone.record);
+    std::ranges::sort(records, {}, &mqtt::TenantRecord::name);
+    // style-exempt(shared_ptr): see OwnFacts.
+    return std::make_shared<const TenantTable>(std::move(records), now);
+}
+
+// Gives the client the stored groups of `text`, which `groups` then holds.
+void regroup(const Proof& proof, std::string_view text, Principal& who,
+             std::vector<std::string>& groups) {
+    const Login login = login_of(proof);
+    const bool only_stored = login == Login::ClusterUsers;
+    const auto own = who.stored.own(who.groups);
+    if (!only_stored) groups.assign(own.begin(), own.end());
+    const std::size_t own_count = groups.size();
+    for (const std::string_view group : split_fields(text, ',')) {
+        if (!group.empty()) groups.emplace_back(group);
+    }
+    const std::string mark = std::string(kLoginGroup).append(login_name(login));
+    if (!only_stored) {
+        // An option may let them allow as well, which shows in what the client has now.
+        const bool by_option = who.stored.allow && !std::ranges::contains(who.groups, mark);
+        who.stored = {static_cast<uint16_t>(groups.size() - own_count),
+                      by_option || std::ranges::contains(groups, mark)};
+    }
+    who.groups = groups;
+}
+
+bool allows_subscription(const ClientUnderRules& side, const mqtt::ParsedFilter& filter,
+                         uint32_t qos) {
+    static const AccessRules kWithoutRules;
+    const Principal& who = side.who;
+    if (side.rules == nullptr && who.access == nullptr &&
+        crossed_tenant(who, filter.filter).empty())
+        return true;
+    const AccessKinds kind =
+        subscribe_kind(static_cast<mqtt::QoS>(std::min(qos, 2U)), !filter.share_name.empty());
+    return (side.rules != nullptr ? *side.rules : kWithoutRules)
+        .decide_subscription(who, filter.filter, kind, filter.share_name)
+        .allowed;
+}
+
 // Moves from loop to loop, so that a caller who gives up waiting leaves nothing behind.
 class RulesTrial {
   public:
     // style-exempt(shared_ptr): see OwnFacts.
     RulesTrial(std::shared_ptr<const AccessRules> rules, const v1::RulesTrialQuestion& question)
-        : rules_(std::move(rules)) {
+        : rules_(std::move(rules)),
+          context_(question.context()),
+          removed_users_(context_.removed_users().begin(), context_.removed_users().end()),
+          removed_tenants_(context_.removed_tenants().begin(), context_.removed_tenants().end()),
+          compares_rights_(question.rights() && question.sessions().empty()) {
         for (const v1::Client& session : question.sessions())
             sessions_.emplace(session.client_id(), session);
         part_.mutable_counts()->set_counted_all(true);
@@ -35,6 +102,8 @@ class RulesTrial {
     // True: the loop has more clients.
     bool turn(FrontEnd& loop) {
         const std::vector<std::string> no_listeners;
+        if (std::exchange(first_turn_, false))
+            tenants_ = tenants_after(loop.context().options.tenants.get(), context_);
         int looked = 0;
         slot_ = ClientReader(loop, no_listeners)
                     .principals(slot_, [&](const Client& who, const v1::Client& client) {
@@ -46,11 +115,50 @@ class RulesTrial {
     [[nodiscard]] v1::RulesTrialPart& part() { return part_; }
 
   private:
-    // How many subscriptions were judged.
-    int visit(AccessDesk& access, const Client& who, const v1::Client& client) {
-        if (!client.durable()) return sessions_.empty() ? judge(access, who, client) : 0;
+    // Returns how many verdicts it has taken.
+    int visit(const AccessDesk& access, const Client& who, const v1::Client& client) {
+        if (who.policy().trusted) return 0;
+        ClientUnderRules after = access.under(who, rules_.get());
+        std::vector<std::string> groups;
+        if (tenants_ != nullptr) after.who.tenants = tenants_.get();
+        const std::string user(after.who.username);
+        const std::string_view tenant = who.tenant() != nullptr ? who.tenant()->tenant() : "";
+        if (const auto found = context_.groups().find(user);
+            found != context_.groups().end() && who.auth.proof != nullptr)
+            regroup(*who.auth.proof, found->second, after.who, groups);
+        int verdicts = 0;
+        if (compares_rights_) {
+            RightsChange change;
+            if (removed_users_.contains(user) || removed_tenants_.contains(tenant)) {
+                change.loses = {"its login"};
+            } else {
+                change = compare_rights(access.under(who, access.rules_in_force()), after);
+            }
+            verdicts = 1 + change.verdicts;
+            note_rights(after.who, change);
+        }
+        return verdicts + visit_subscriptions(after, who, client);
+    }
+    void note_rights(const Principal& who, const RightsChange& change) {
+        v1::AclReply& counts = *part_.mutable_counts();
+        if (!change.complete) counts.set_counted_all(false);
+        if (change.gains.empty() && change.loses.empty()) return;
+        if (!change.gains.empty()) counts.set_clients_gaining(counts.clients_gaining() + 1);
+        if (!change.loses.empty()) counts.set_clients_losing(counts.clients_losing() + 1);
+        v1::ChangedRights entry;
+        entry.set_client_id(readable(std::string(who.client_id)));
+        entry.set_user(readable(std::string(who.username)));
+        for (const std::string& each : change.gains)
+            entry.add_gains(readable(each));
+        for (const std::string& each : change.loses)
+            entry.add_loses(readable(each));
+        list_changed_rights(std::move(entry), counts);
+    }
+    int visit_subscriptions(const ClientUnderRules& after, const Client& who,
+                            const v1::Client& client) {
+        if (!client.durable()) return sessions_.empty() ? judge(after, who, client) : 0;
         if (const auto found = sessions_.find(who.client_id()); found != sessions_.end())
-            return judge(access, who, found->second);
+            return judge(after, who, found->second);
         if (!sessions_.empty()) return 0;
         if (part_.durable_clients_size() < kTrialDurableMax) {
             part_.add_durable_clients(std::string(who.client_id()));
@@ -59,17 +167,12 @@ class RulesTrial {
         }
         return 0;
     }
-    int judge(AccessDesk& access, const Client& who, const v1::Client& client) {
+    int judge(const ClientUnderRules& after, const Client& who, const v1::Client& client) {
         v1::AclReply& counts = *part_.mutable_counts();
         uint64_t denied = 0;
         for (const v1::ClientSubscription& each : client.subscribed()) {
             const auto filter = mqtt::parse_filter(each.filter());
-            if (!filter) continue;
-            SubscribeEntry entry;
-            entry.filter = filter->filter;
-            entry.share_name = filter->share_name;
-            entry.qos = static_cast<mqtt::QoS>(std::min(each.qos(), 2U));
-            if (access.judge(who, entry, rules_.get()).allowed) continue;
+            if (!filter || allows_subscription(after, *filter, each.qos())) continue;
             ++denied;
             // Names may come from a certificate, which need not hold UTF-8.
             list_ended_subscription(readable(std::string(who.client_id())),
@@ -83,6 +186,13 @@ class RulesTrial {
 
     // style-exempt(shared_ptr): see OwnFacts.
     std::shared_ptr<const AccessRules> rules_;
+    const v1::AclContext context_;
+    const std::set<std::string_view> removed_users_;  // These two point into context_.
+    const std::set<std::string_view> removed_tenants_;
+    const bool compares_rights_;
+    bool first_turn_ = true;
+    // Null: they stay as they are. style-exempt(shared_ptr): see OwnFacts.
+    std::shared_ptr<const TenantTable> tenants_;
     std::map<std::string, v1::Client, std::less<>> sessions_;
     v1::RulesTrialPart part_;
     uint32_t slot_ = 0;
@@ -93,11 +203,18 @@ class RulesTrial {
 Result<std::string> try_rules(const std::vector<FrontEnd*>& loops, const OwnFacts& facts,
                               const v1::RulesTrialQuestion& question) {
     RulesChanges changes(question.more().begin(), question.more().end());
-    changes[question.name()] = question.text();
-    const auto rules = facts.rules_with(changes);
+    if (!question.name().empty()) changes[question.name()] = question.text();
+    const auto rules = facts.rules_with(changes, question.open());
     if (!rules.ok()) return rules.error();
+    if (question.selected_tenants()) {
+        v1::RulesTrialPart part;
+        for (const AccessRules* own : rules_of_listeners(rules->get()))
+            part.mutable_selected_tenants()->Add(own->selected().begin(), own->selected().end());
+        return part.SerializeAsString();
+    }
     auto trial = std::make_unique<RulesTrial>(*rules, question);
-    trial->part().mutable_counts()->set_opens_all_topics(leaves_open(rules->get()));
+    trial->part().mutable_counts()->set_opens_all_topics(!changes.empty() &&
+                                                         leaves_open(rules->get()));
     const auto deadline = std::chrono::steady_clock::now() + kTrialWithin;
     for (std::size_t at = 0; at < loops.size();) {
         if (std::chrono::steady_clock::now() >= deadline) {

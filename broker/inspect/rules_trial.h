@@ -1,4 +1,5 @@
-// Counts and lists the subscriptions of this node's clients that an ACL change would end.
+// Counts and lists the subscriptions of this node's clients that an ACL change would end, and for a
+// dry run the clients whose rights would change.
 //
 // Thread: the inspector's. Errors: those of OwnFacts::rules_with. Bounded: a loop judges about 128
 // subscriptions a turn; after a second, or 5,000 durable clients, the answer says that it is

@@ -6,11 +6,14 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "broker/access/rule_warnings.h"
 #include "broker/access/rules_go_auth.h"
 #include "broker/access/rules_text.h"
 #include "broker/auth/password_file.h"
 #include "broker/config/mosquitto/dynamic_security.h"
+#include "broker/security/rule_findings.h"
 #include "proto/base/text_file.h"
 #include "proto/base/warnings.h"
 
@@ -63,6 +66,10 @@ Result<SharedRules> load_acl_file(const Config& config, const std::string& file)
     Result<AccessRules> rules =
         as_go_auth ? parse_as_go_auth(config, text) : parse_access_rules(text);
     if (!rules) return rules.error();
+    std::vector<std::string> unsettled = unsettled_listeners(config);
+    std::erase_if(unsettled, [&](const auto& url) { return !std::ranges::contains(used_by, url); });
+    if (const AccessRule* const rule = rule_trusting_client_id(*rules, unsettled))
+        return client_id_error(*rule);
     return std::make_shared<const AccessRules>(std::move(rules).value());
 }
 
@@ -76,6 +83,29 @@ std::vector<std::string> warnings_of(const Config& config, const std::string& fi
                            "own, which replaces it; copy its rules there");
     }
     return warnings;
+}
+
+// What the configuration shows of the tenants that these rules close or bind.
+void warn_of_tenants(const Config& config, const std::string& file, const AccessRules& rules,
+                     std::vector<std::string>& warnings) {
+    for (const ListenerConfig& listener : config.listeners) {
+        if (listener.tenant.empty() || acl_file_of(config, listener) != file ||
+            rules.selects(listener.tenant))
+            continue;
+        warnings.push_back(fmt::format(
+            "{}: no rule selects the tenant {} of {}, so its clients need a rule in a stored list, "
+            "or an open tenant; feature level 18 marks it open if it has existed without rules",
+            file, listener.tenant, listener.url.text()));
+    }
+    // Once the level has risen, this is how such a rule is meant to work.
+    const uint32_t level = config.cluster.feature_level;
+    if (level == 0 || cluster::allows(level, cluster::Feature::ClosedRights)) return;
+    const auto binding = std::ranges::find_if(rules.in_order(), &AccessRule::binds_in_every_tenant);
+    if (binding == rules.in_order().end()) return;
+    warnings.push_back(fmt::format(
+        "{}:{}: from feature level 18, a deny that names a user or group also binds it inside "
+        "tenants; check that this and later ones name none of their clients by mistake",
+        file, binding->line));
 }
 
 SharedRules followed_by(const SharedRules& of_file, const std::vector<AccessRules>& lists) {
@@ -176,7 +206,9 @@ void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems)
             problems.push_back({option, "invalid ACL file: " + rules.error().message});
             return;
         }
-        for (const std::string& warning : warnings_of(config, file, **rules))
+        std::vector<std::string> warnings = warnings_of(config, file, **rules);
+        warn_of_tenants(config, file, **rules, warnings);
+        for (const std::string& warning : warnings)
             problems.push_back({option, warning, "", true});
     };
     check(config.auth.acl, "auth.acl");
@@ -186,8 +218,8 @@ void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems)
 
 Result<std::shared_ptr<const AccessRules>> join_access_rules(
     std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,
-    std::span<const std::string> listeners) {
-    if (of_cluster.empty()) return of_file;
+    std::span<const std::string> listeners, bool closed) {
+    if (of_cluster.empty() && (!closed || !leaves_open(of_file.get()))) return of_file;
     std::vector<AccessRules> lists;
     for (const auto& [name, text] : of_cluster) {
         Result<AccessRules> rules = parse_yaml_rules({text, name, listeners, true});
@@ -204,6 +236,14 @@ Result<std::shared_ptr<const AccessRules>> join_access_rules(
         listener.rules = all;
     }
     return std::make_shared<const AccessRules>(std::move(each), common);
+}
+
+std::vector<std::string> unsettled_listeners(const Config& config) {
+    std::vector<std::string> urls;
+    for (const ListenerConfig& listener : config.listeners) {
+        if (!settles_client_ids(config, listener)) urls.push_back(listener.url.text());
+    }
+    return urls;
 }
 
 std::vector<std::string> listener_urls(const Config& config) {

@@ -23,10 +23,11 @@ namespace quorate::broker {
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config);
 // Adds the errors and warnings of each file, under the first option that names it.
 void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems);
-// `of_file` may be null. Null: there are no rules at all.
+// `of_file` may be null. `closed`: every listener has an ACL, even if there is no list. Null: there
+// is no ACL at all.
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> join_access_rules(
     std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,
-    std::span<const std::string> listeners);
+    std::span<const std::string> listeners, bool closed = false);
 // The warnings about the dead rules of `joined`, which is made of `of_file` and the cluster's
 // lists. Without `changed`: all but those within a file. With it: those between one of these lists
 // and another list or a file, if these replaced their namesakes; a null one is removed.
@@ -37,6 +38,9 @@ using ChangedLists = std::map<std::string_view, const AccessRules*>;
 
 // The file that applies to the listener; empty: none.
 [[nodiscard]] const std::string& acl_file_of(const Config& config, const ListenerConfig& listener);
+
+// The URLs of the listeners on which a client may choose another's ID unintended.
+[[nodiscard]] std::vector<std::string> unsettled_listeners(const Config& config);
 
 // The URLs of the configured listeners, as rules name them.
 [[nodiscard]] std::vector<std::string> listener_urls(const Config& config);

@@ -34,7 +34,7 @@ Result<Principal> principal_of(std::span<const std::string> listeners,
     if (!question.tenant.empty()) {
         const Tenant* const tenant =
             question.tenants != nullptr ? question.tenants->find(question.tenant) : nullptr;
-        if (tenant == nullptr)
+        if (tenant == nullptr || tenant->record.removed)
             return expected("a tenant that exists, got \"" + question.tenant + "\"");
         who.tenant = tenant->mount.get();
     }
@@ -89,8 +89,28 @@ bool take(std::string_view word, AccessQuestion& into) {
     return true;
 }
 
+std::string tenant_of_identity(const Identity& identity) {
+    for (const std::string& group : identity.groups) {
+        if (const std::string_view name = tenant_of_groups(group); !name.empty())
+            return std::string(name);
+    }
+    return {};
+}
+
 ExitNow wrong(std::string_view message) {
     return {2, "", fmt::format("quorate: --check-acl: {}\n", message)};
+}
+
+std::string why_unruled(const AccessRules& rules, const Principal& who) {
+    const auto without_acl = [&who](const AccessRules::Listener& each) {
+        return each.url == who.listener && each.rules == nullptr;
+    };
+    if (who.tenant == nullptr || std::ranges::any_of(rules.listeners(), without_acl))
+        return fmt::format("{} has no ACL", who.listener);
+    const std::string_view name = who.tenant->tenant();
+    return who.tenants->find(name)->record.access == mqtt::TenantAccess::Open
+               ? fmt::format("the tenant {} is open, and no rule denies it", name)
+               : fmt::format("no rule selects the tenant {}", name);
 }
 
 Result<AccessAnswer> judge_question(std::span<const std::string> listeners,
@@ -113,7 +133,7 @@ Result<AccessAnswer> judge_question(std::span<const std::string> listeners,
     const mqtt::Mount names = who->tenant != nullptr ? *who->tenant : mqtt::Mount();
     const std::string stored = names.topic(question.publish ? topic : filter->filter);
     const bool crosses = !crossed_tenant(*who, stored).empty();
-    const AccessAnswer no_grant{false, fmt::format("denied: {}", kNeedsCrossTenant)};
+    const AccessAnswer no_grant{false, fmt::format("denied: {}", crossing_fault(*who, stored))};
     if (rules == nullptr)
         return crosses ? no_grant : AccessAnswer{true, "allowed: no ACL rules are configured"};
     const AccessVerdict verdict =
@@ -123,13 +143,11 @@ Result<AccessAnswer> judge_question(std::span<const std::string> listeners,
                                names.share_name(filter->share_name));
     if (verdict.rule == nullptr && crosses) return no_grant;
     if (verdict.allowed && !verdict.partly && verdict.rule == nullptr) {
-        return AccessAnswer{true, who->tenant != nullptr
-                                      ? "allowed: no rule selects the tenant " + question.tenant
-                                      : fmt::format("allowed: {} has no ACL", who->listener)};
+        return AccessAnswer{true, "allowed: " + why_unruled(*rules, *who)};
     }
     const std::string reason =
         verdict.rule == nullptr
-            ? std::string("no rule allows it")
+            ? std::string(who->tenant != nullptr ? kTenantIsClosed : "no rule allows it")
             : fmt::format("{}:{}: {}", verdict.rule->file, verdict.rule->line, verdict.rule->text);
     const char* const word = verdict.partly
                                  ? "allowed, but only messages on readable topics are delivered"
@@ -147,9 +165,7 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
         identity =
             users->preview(question.user, question.login, question.groups, question.listener);
     AccessQuestion placed = question;
-    for (const std::string& group : identity.groups) {
-        if (placed.tenant.empty()) placed.tenant = tenant_of_groups(group);
-    }
+    if (placed.tenant.empty()) placed.tenant = tenant_of_identity(identity);
     Result<AccessAnswer> answer = judge_question(listeners, rules, placed, identity);
     if (!answer.ok()) return answer;
     if (rules != nullptr && identity.login && identity.stored.count > 0) {
@@ -189,11 +205,15 @@ ExitNow answer_access(const Config& config, const std::vector<std::string>& word
     std::vector<ConfigProblem> problems;
     const auto users =
         question->user.empty() ? nullptr : read_auth_files(config, {}, problems).chain;
-    // The cluster is not asked, so a tenant that is named counts as existing.
+    // The cluster is not asked, so the client's tenant counts as existing and closed.
+    if (users != nullptr && question->tenant.empty())
+        question->tenant = tenant_of_identity(
+            users->preview(question->user, question->login, question->groups, question->listener));
     std::optional<TenantTable> named;
     if (!question->tenant.empty()) {
-        const std::vector<mqtt::TenantRecord> one{
+        std::vector<mqtt::TenantRecord> one{
             {question->tenant, mqtt::tenant_prefix(question->tenant)}};
+        one.front().access = mqtt::TenantAccess::Closed;
         question->tenants = &named.emplace(one);
     }
     const auto answer = explain_access(listener_urls(config), rules->get(), users.get(), *question);
@@ -202,7 +222,11 @@ ExitNow answer_access(const Config& config, const std::vector<std::string>& word
         config.auth.hook.checks_access()
             ? "The auth hook was not asked. It decides on what no rule allows or denies.\n"
             : "";
-    return {answer->allowed ? 0 : 1, answer->text + "\n" + note, ""};
+    const char* const mark =
+        named && !answer->allowed
+            ? "The cluster was not asked. An open tenant allows what no rule denies.\n"
+            : "";
+    return {answer->allowed ? 0 : 1, answer->text + "\n" + note + mark, ""};
 }
 
 }  // namespace quorate::broker

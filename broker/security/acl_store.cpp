@@ -1,21 +1,23 @@
 #include "broker/security/acl_store.h"
 
 #include <algorithm>
+#include <iterator>
+#include <set>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "broker/access/lifted_denies.h"
 #include "broker/access/rules_text.h"
 #include "broker/security/access_question.h"
+#include "broker/security/rule_findings.h"
+#include "broker/tenants/unmarked.h"
 
 namespace quorate::broker {
 namespace {
 
 constexpr std::size_t kNameBytesMax = 64;
-
-// Kept among the users from the first time that the last list is removed. Part of the stored
-// format.
-constexpr const char* kLastListRemoved = "#acl removed";
 
 cluster::MetaRules lists_after(cluster::MetaRules lists, const RulesChanges& changes) {
     for (const auto& [name, text] : changes) {
@@ -50,6 +52,16 @@ Status check_not_emptied(const Config& config, const AccessRules* before, const 
     return {};
 }
 
+// A new tenant has no clients, and nobody has a subscription under its prefix.
+bool changes_rights(const TenantTable* before, const TenantTable* now) {
+    if (before == nullptr) return false;
+    return std::ranges::any_of(before->all(), [now](const Tenant& tenant) {
+        const Tenant* const same = now != nullptr ? now->find(tenant.record.name) : nullptr;
+        return same == nullptr || same->record.access != tenant.record.access ||
+               same->record.removed != tenant.record.removed;
+    });
+}
+
 }  // namespace
 
 Status AclStore::open(const AclFile* carried) {
@@ -60,7 +72,7 @@ Status AclStore::open(const AclFile* carried) {
         if (!of_file.ok()) return of_file.error();
         file_.rules = std::move(of_file).value();
     }
-    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_);
+    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_, closed_);
     if (!all.ok()) return Error{all.error().code, "invalid cluster ACL: " + all.error().message};
     note_openness(all->get());
     use_rules(std::move(all).value());
@@ -82,12 +94,120 @@ void AclStore::use_rules(std::shared_ptr<const AccessRules> rules) {
 }
 
 void AclStore::follow_users(std::shared_ptr<const AuthChain> users,
-                            std::shared_ptr<const TenantTable> tenants) {
-    binds_client_ids_ =
-        !config_.auth.client_ids.empty() || !config_.auth.jwt.client_id_claim.empty();
+                            std::shared_ptr<const QueueRules> queues) {
+    logins_give_rights_ = !config_.auth.jwt.keys.empty() || !config_.auth.hook.url.empty();
+    {
+        const std::lock_guard lock(rules_mutex_);
+        unsettled_ = unsettled_listeners(config_);
+        queues_ = std::move(queues);
+        users_ = std::move(users);
+    }
+    log_findings();
+}
+
+bool AclStore::follow_tenants(std::shared_ptr<const TenantTable> tenants) {
+    if (tenants == tenants_) return false;
+    const bool changed = rules_ != nullptr && changes_rights(tenants_.get(), tenants.get());
+    if (changed) ++rules_version_;
     const std::lock_guard lock(rules_mutex_);
     tenants_ = std::move(tenants);
-    users_ = std::move(users);
+    return changed;
+}
+
+RuleFindings AclStore::findings() const {
+    std::unique_lock lock(rules_mutex_);
+    const auto rules = rules_;
+    const auto queues = queues_;
+    const auto tenants = tenants_;
+    const std::vector<std::string> unsettled = unsettled_;
+    lock.unlock();
+    return find_in_rules(rules.get(), queues.get(), tenants.get(), unsettled);
+}
+
+void AclStore::log_findings() {
+    const RuleFindings found = findings();
+    std::vector<std::string> lines;
+    for (const std::string& each : found.unknown_tenants)
+        lines.push_back("there is no tenant " + each + ", so the rule matches nobody");
+    for (const std::string& each : found.trusting)
+        lines.push_back(each + ": the rule trusts ${clientid}; see auth.client_ids");
+    for (const AccessRules* own : rules_of_listeners(file_.rules.get()))
+        std::ranges::move(open_tenant_warnings(*own, tenants_.get()), std::back_inserter(lines));
+    for (const std::string& line : lines) {
+        if (!std::ranges::contains(logged_findings_, line))
+            log_.warn({"rule_warning", "a rule may not work as intended"}, {{"warning", line}});
+    }
+    logged_findings_ = std::move(lines);
+    metrics_.set<Metric::AclTrustsClientIds>(found.trusting.empty() ? 0 : 1);
+}
+
+TenantRules AclStore::tenant_rules(std::string_view tenant) const {
+    std::unique_lock lock(rules_mutex_);
+    const auto rules = rules_;
+    lock.unlock();
+    TenantRules out{rules != nullptr, false};
+    for (const AccessRules* own : rules_of_listeners(rules.get())) {
+        out.allow = out.allow || std::ranges::any_of(own->in_order(), [tenant](const auto& rule) {
+                        return rule.allow && (std::ranges::contains(rule.tenants, tenant) ||
+                                              std::ranges::contains(rule.tenants, kEveryTenant));
+                    });
+    }
+    return out;
+}
+
+// The files come before the lists, so they make no difference here.
+std::vector<std::string> AclStore::opened_by_lists(const RulesChanges& changes, bool open) const {
+    const auto stored = cluster_.rules();
+    if (stored == nullptr) return {};
+    // Most lists deny nothing, and parsing all of them takes a while.
+    const auto may_deny = [](const auto& list) { return list.second.contains("deny"); };
+    if (std::ranges::none_of(*stored, may_deny)) return {};
+    const auto before = join_access_rules(nullptr, *stored, {}, true);
+    const auto after = join_access_rules(nullptr, lists_after(*stored, changes), {}, true);
+    if (!before.ok() || !after.ok()) return {};
+    const auto pointers = [](const AccessRules& rules) {
+        std::vector<const AccessRule*> all;
+        for (const AccessRule& rule : rules.in_order())
+            all.push_back(&rule);
+        return all;
+    };
+    LiftedDenies lifted;
+    lifted.compare(pointers(**before), pointers(**after), open || logins_give_rights_);
+    return lifted.lines();
+}
+
+std::vector<std::string> AclStore::opened_by_groups(const std::vector<GroupChange>& changes) const {
+    std::unique_lock lock(rules_mutex_);
+    const auto rules = rules_;
+    lock.unlock();
+    std::vector<const AccessRule*> denies;
+    std::set<std::tuple<std::string_view, uint32_t, std::string_view>> seen;
+    for (const AccessRules* own : rules_of_listeners(rules.get())) {
+        for (const AccessRule& rule : own->in_order()) {
+            if (!rule.allow && !rule.groups.empty() &&
+                seen.emplace(rule.file, rule.line, rule.text).second)
+                denies.push_back(&rule);
+        }
+    }
+    LiftedDenies lifted;
+    for (const GroupChange& each : changes) {
+        if (each.before != each.after)
+            lifted.compare_groups(denies, each.user, each.before, each.after);
+    }
+    return lifted.lines();
+}
+
+// The marks are to follow the rules as they were when level 18 began.
+Status AclStore::check_marked(const AccessRules* fresh) const {
+    if (!awaits_marks(tenants_.get()) || !cluster_.has(cluster::Feature::ClosedRights)) return {};
+    const auto same = [](const AccessRules* one, const AccessRules* other) {
+        return std::ranges::equal(one->in_order(), other->in_order(), same_rule);
+    };
+    if (std::ranges::equal(rules_of_listeners(file_.rules.get()), rules_of_listeners(fresh), same))
+        return {};
+    return Error{ErrorCode::Unavailable,
+                 "some tenants are neither open nor closed yet; reload again when `quoratectl "
+                 "tenant list` shows a mark for each"};
 }
 
 std::vector<std::string> AclStore::joined_warnings(const RulesChanges& changes) const {
@@ -108,9 +228,9 @@ std::vector<std::string> AclStore::joined_warnings(const RulesChanges& changes) 
 
 void AclStore::reload_file(Config& config) {
     auto of_file = load_access_rules(config);
-    const Status usable = of_file.ok()
-                              ? check_not_emptied(config, file_.rules.get(), of_file->get())
-                              : Status(of_file.error());
+    Status usable = of_file.ok() ? check_not_emptied(config, file_.rules.get(), of_file->get())
+                                 : Status(of_file.error());
+    if (usable.ok()) usable = check_marked(of_file->get());
     file_.stale = !usable.ok();
     if (usable.ok()) {
         file_.rules = std::move(of_file).value();
@@ -126,12 +246,17 @@ void AclStore::reload_file(Config& config) {
                {{"error", usable.error().message}});
 }
 
-bool AclStore::take_cluster_rules(const std::shared_ptr<const cluster::MetaRules>& fresh) {
-    return fresh != nullptr && std::exchange(cluster_rules_, fresh) != fresh;
+bool AclStore::take_cluster_rules(const cluster::BrokerRecords& records) {
+    if (records.rules == nullptr) return false;
+    const bool closed = records.rules->empty() && records.users->contains(kAclClosedKey);
+    const bool changed = cluster_rules_ != records.rules || closed_ != closed;
+    cluster_rules_ = records.rules;
+    closed_ = closed;
+    return changed;
 }
 
 bool AclStore::renew_rules() {
-    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_);
+    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_, closed_);
     metrics_.set<Metric::SecurityFileStale>(SecurityFile::Acl, all.ok() && !file_.stale ? 0 : 1);
     if (!all.ok()) {
         log_.error({"cluster_acl_invalid", "cluster ACL is invalid; keeping the previous rules"},
@@ -145,8 +270,12 @@ bool AclStore::renew_rules() {
     return true;
 }
 
-Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const RulesChanges& changes) const {
-    return join_access_rules(file_.rules, lists_after(*cluster_rules_, changes), listener_urls_);
+Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const RulesChanges& changes,
+                                                                bool open) const {
+    if (changes.empty()) return rules_;
+    const bool closes = !cluster_rules_->empty() && cluster_.has(cluster::Feature::ClosedRights);
+    return join_access_rules(file_.rules, lists_after(*cluster_rules_, changes), listener_urls_,
+                             !open && (closed_ || closes));
 }
 
 Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::string& text) const {
@@ -162,14 +291,21 @@ Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::s
                                  "instead, or upgrade all nodes first",
                                  name, rules->cross_tenant_true_at)};
     }
-    if (rules->trusts_client_id_at != 0 && !binds_client_ids_) {
-        rules->warnings.push_back(fmt::format(
-            "{}:{}: the rule trusts ${{clientid}}, and a client can choose the ID of another one "
-            "that is offline; use ${{username}}, or bind IDs with auth.client_ids: "
-            "\"${{username}}[:*]\"",
-            name, rules->trusts_client_id_at));
+    CheckedRules checked{std::move(rules->text), rules->rules.warnings()};
+    for (const AccessRule& rule : rules->rules.in_order()) {
+        for (const std::string& tenant : rule.tenants.empty() ? rule.cross_tenants : rule.tenants) {
+            if (tenant != kEveryTenant) checked.tenants.emplace(tenant, rule.line);
+        }
     }
-    return CheckedRules{std::move(rules->text), std::move(rules->warnings)};
+    std::unique_lock lock(rules_mutex_);
+    const auto tenants = tenants_;
+    const std::vector<std::string> unsettled = unsettled_;
+    lock.unlock();
+    if (const AccessRule* const rule = rule_trusting_client_id(rules->rules, unsettled))
+        checked.refusal = client_id_error(*rule).message;
+    std::ranges::move(open_tenant_warnings(rules->rules, tenants.get()),
+                      std::back_inserter(checked.warnings));
+    return checked;
 }
 
 Result<cluster::MetaCode> AclStore::change_rules(const RulesChanges& changes, bool dry_run) {
@@ -196,14 +332,11 @@ Result<cluster::MetaCode> AclStore::change_rules(const RulesChanges& changes, bo
                 cluster::kAclListsMax)};
     }
     if (dry_run) return MetaCode::Applied;
-    if (after.empty() && !before.empty()) {
-        if (auto noted = cluster_.change_user(kLastListRemoved, "1"); !noted.ok()) return noted;
-    }
     return cluster_.change_rules(std::move(command));
 }
 
 void AclStore::note_openness(const AccessRules* rules) {
-    left_open_ = leaves_open(rules) && cluster_.users()->contains(kLastListRemoved);
+    left_open_ = leaves_open(rules) && cluster_.users()->contains(kAclRemovedKey);
     metrics_.set<Metric::AclRemoved>(left_open_ ? 1 : 0);
 }
 

@@ -10,12 +10,14 @@
 #include <string>
 #include <vector>
 
+#include "broker/admin_types/acl_target.h"
 #include "broker/admin_types/security.h"
 #include "broker/security/access_file.h"
 
 namespace quorate::broker {
 
 class AuthChain;
+class QueueRules;
 
 struct AclFile {
     std::shared_ptr<const AccessRules> rules;  // null: the configuration names no file
@@ -31,6 +33,7 @@ class AclStore {
           metrics_(metrics),
           log_(log),
           listener_urls_(listener_urls(config)),
+          unsettled_(unsettled_listeners(config)),
           events_reserved_(config.events.any()) {}
 
     // `carried`: used in place of the file; may be null. Requires: cluster_rules() is not null.
@@ -38,15 +41,17 @@ class AclStore {
     // Reads the file, for renew_rules(). If it cannot be used, `config` says what is in use.
     void reload_file(Config& config);
     // Takes the lists of `meta`, for renew_rules(); false: none, or they are taken already.
-    bool take_cluster_rules(const std::shared_ptr<const cluster::MetaRules>& fresh);
+    bool take_cluster_rules(const cluster::BrokerRecords& records);
     // Joins those of the file and of the cluster as they were read last. False: the old ones stay.
     [[nodiscard]] bool renew_rules();
 
     // After the options in force have changed.
     void follow_options() { events_reserved_.store(config_.events.any()); }
-    // For the groups of the users that test_rules() is asked about; may be null.
+    // For what administrators ask; each may be null.
     void follow_users(std::shared_ptr<const AuthChain> users,
-                      std::shared_ptr<const TenantTable> tenants);
+                      std::shared_ptr<const QueueRules> queues);
+    // True: a tenant's mark has changed or it has gone, so the rules count as another version.
+    bool follow_tenants(std::shared_ptr<const TenantTable> tenants);
 
     [[nodiscard]] const AclFile& file() const { return file_; }
     // Null until `meta` has reached this start of the node.
@@ -55,8 +60,8 @@ class AclStore {
     [[nodiscard]] const std::shared_ptr<const AccessRules>& rules() const { return rules_; }
     [[nodiscard]] uint64_t version() const { return rules_version_; }
     // See OwnFacts::rules_with.
-    [[nodiscard]] Result<std::shared_ptr<const AccessRules>> rules_with(
-        const RulesChanges& changes) const;
+    [[nodiscard]] Result<std::shared_ptr<const AccessRules>> rules_with(const RulesChanges& changes,
+                                                                        bool open) const;
 
     // Asked by administrators.
     [[nodiscard]] Result<CheckedRules> check_rules(const std::string& name,
@@ -68,8 +73,17 @@ class AclStore {
     // The last list was removed, and that has left a listener of this node without an ACL.
     [[nodiscard]] bool left_open() const { return left_open_; }
     [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;
+    // See AclTarget for these three.
+    [[nodiscard]] TenantRules tenant_rules(std::string_view tenant) const;
+    [[nodiscard]] std::vector<std::string> opened_by_lists(const RulesChanges& changes,
+                                                           bool open) const;
+    [[nodiscard]] std::vector<std::string> opened_by_groups(
+        const std::vector<GroupChange>& changes) const;
+    [[nodiscard]] RuleFindings findings() const;
 
   private:
+    [[nodiscard]] Status check_marked(const AccessRules* fresh) const;
+    void log_findings();
     void note_openness(const AccessRules* rules);
     void use_rules(std::shared_ptr<const AccessRules> rules);
 
@@ -78,17 +92,21 @@ class AclStore {
     MetricsShard& metrics_;
     const Log log_;
     const std::vector<std::string> listener_urls_;  // as access rules name them
+    std::vector<std::string> unsettled_;  // see unsettled_listeners(); guarded by rules_mutex_
     std::atomic<bool> events_reserved_;
-    std::atomic<bool> binds_client_ids_{false};
+    std::atomic<bool> logins_give_rights_{false};  // a token or the auth hook may allow
     std::atomic<bool> left_open_{false};
     AclFile file_;
     std::shared_ptr<const cluster::MetaRules> cluster_rules_;  // what Cluster::rules() gave last
+    bool closed_ = false;                                      // `meta` had kAclClosedKey then
     mutable std::mutex rules_mutex_;
     std::shared_ptr<const AccessRules> rules_;        // written under rules_mutex_
     std::shared_ptr<const AccessRules> joined_file_;  // likewise; what rules_ were made of
     std::shared_ptr<const AuthChain> users_;          // guarded by rules_mutex_
     std::shared_ptr<const TenantTable> tenants_;      // likewise
+    std::shared_ptr<const QueueRules> queues_;        // likewise
     std::vector<std::string> logged_warnings_;
+    std::vector<std::string> logged_findings_;
     uint64_t rules_version_ = 1;
 };
 

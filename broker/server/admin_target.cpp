@@ -98,6 +98,9 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, AclStore&
     };
     target.change_rules = std::bind_front(&AclStore::change_rules, &acl);
     target.joined_warnings = std::bind_front(&AclStore::joined_warnings, &acl);
+    target.acl = {std::bind_front(&AclStore::tenant_rules, &acl),
+                  std::bind_front(&AclStore::opened_by_lists, &acl),
+                  std::bind_front(&AclStore::opened_by_groups, &acl)};
     target.test_rules = [&](const std::vector<std::string>& words) {
         return acl.test_rules(words);
     };

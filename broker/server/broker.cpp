@@ -274,6 +274,7 @@ void Broker::supervise() {
     reconfigurer_->follow_rights();
     reconfigurer_->follow_orders();
     tenant_accountant_->supervise();
+    tenant_marker_->supervise(credentials_->tenants().get());
     tenant_remover_->supervise(credentials_->tenants().get());
     event_warnings_.supervise(acl_->rules().get());
     node_.logger.report_suppressed();
@@ -416,7 +417,7 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
         if (interrupted()) return Failure{0, kInterrupted};
         const bool serves = cluster_->wait_until_serving(kInterruptLook);
         // Without them everybody might do everything.
-        acl_->take_cluster_rules(cluster_->rules());
+        acl_->take_cluster_rules(cluster_->records());
         if (acl_->cluster_rules() == nullptr) {
             health_.note_waiting("waiting for the cluster's ACL rules");
             if (node_.clock.now() >= remind_at) {
@@ -510,6 +511,7 @@ Status Broker::open_http() {
 void Broker::open_tenants() {
     node_.status.tenants.follow(credentials_->tenants());
     tenant_accountant_.emplace(*cluster_, node_.status.tenants, node_door(*cluster_)).start();
+    tenant_marker_.emplace(admin_target(node_, *cluster_, *acl_, audit_), node_.log.as("admin"));
     tenant_remover_.emplace(admin_target(node_, *cluster_, *acl_, audit_), node_.log.as("admin"));
 }
 
@@ -666,6 +668,7 @@ void Broker::stop() {
     if (rebalancer_) rebalancer_->close();
     if (owner_survey_) owner_survey_->stop();
     if (client_ids_ != nullptr) client_ids_->stop();
+    if (tenant_marker_) tenant_marker_->stop();
     if (tenant_remover_) tenant_remover_->stop();
     if (tenant_accountant_) tenant_accountant_->stop();
     if (inspector_ != nullptr) inspector_->stop();

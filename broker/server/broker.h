@@ -17,6 +17,7 @@
 #include "broker/admin/admin_server.h"
 #include "broker/admin/owner_survey.h"
 #include "broker/admin/rebalance/rebalancer.h"
+#include "broker/admin/tenant_marks.h"
 #include "broker/admin/tenants/tenant_remover.h"
 #include "broker/console/console_server.h"
 #include "broker/inspect/client_id_lookup.h"
@@ -131,6 +132,7 @@ class Broker {
     std::shared_ptr<ClientIdLookup> client_ids_;
     std::optional<TenantAccountant> tenant_accountant_;
     std::optional<TenantRemover> tenant_remover_;
+    std::optional<TenantMarker> tenant_marker_;
     std::unique_ptr<Inspector> inspector_;
     std::unique_ptr<AdminServer> admin_;
     std::unique_ptr<console::ConsoleServer> console_;

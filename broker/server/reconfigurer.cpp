@@ -58,10 +58,11 @@ void Reconfigurer::add_orders(OwnFacts& facts) {
     facts.set_options = [this](const OptionOrder& order) {
         return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
     };
-    facts.rules_with = [this](const RulesChanges& changes) {
+    facts.rules_with = [this](const RulesChanges& changes, bool open) {
         return on_main<std::shared_ptr<const AccessRules>>(
-            [this, changes] { return parts_.acl.rules_with(changes); });
+            [this, changes, open] { return parts_.acl.rules_with(changes, open); });
     };
+    facts.rule_findings = [this] { return parts_.acl.findings(); };
     facts.config = [this] {
         const std::lock_guard lock(mutex_);
         return snapshot_;
@@ -229,8 +230,9 @@ bool Reconfigurer::loops_have_rules() {
 bool Reconfigurer::take_rights(const cluster::BrokerRecords& records) {
     const bool new_origins = parts_.connectors.follow(records.connectors);
     const bool new_users = parts_.credentials.refresh(records);
-    const bool new_rules = parts_.acl.take_cluster_rules(records.rules) && parts_.acl.renew_rules();
-    return new_origins || new_users || new_rules;
+    const bool new_rules = parts_.acl.take_cluster_rules(records) && parts_.acl.renew_rules();
+    const bool new_marks = parts_.acl.follow_tenants(parts_.credentials.tenants());
+    return new_origins || new_users || new_rules || new_marks;
 }
 
 // What changes while this goes on is seen by the next call: it has woken the main thread again.
@@ -277,7 +279,7 @@ void Reconfigurer::note_will_rights() {
     parts_.wills.set(std::move(known));
     parts_.cluster.set_queues(parts_.credentials.queues(),
                               rights_version(node_.config, parts_.acl.version()));
-    parts_.acl.follow_users(auth.files.chain, parts_.credentials.tenants());
+    parts_.acl.follow_users(auth.files.chain, parts_.messages.queues);
 }
 
 FrontEndOptions Reconfigurer::loop_options() const {

@@ -349,6 +349,8 @@
            "1 while clients keep trying to log in, and none is accepted.") \
     METRIC(AclRemoved, GaugeSet, None, "quorate_acl_removed", NoLabel, \
            "1 while a listener has no ACL because the last ACL list was removed.") \
+    METRIC(AclTrustsClientIds, GaugeSet, None, "quorate_acl_trusts_client_ids", NoLabel, \
+           "1 while a stored ACL rule allows topics by a client ID that any client may choose.") \
     METRIC(AuthHookFailing, GaugeSet, None, "quorate_auth_hook_failing", NoLabel, \
            "1 while the auth hook does not respond and clients that are not cached are refused.") \
     METRIC(AuthHookAcl, Counter, None, "quorate_auth_hook_acl_total", HookAclResult, \

@@ -9,6 +9,7 @@
 #include "broker/admin/connector_views.h"
 #include "broker/admin/queues/queue_views.h"
 #include "broker/admin/rules_impact.h"
+#include "broker/admin/rules_write.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "proto/base/user_line.h"
 
@@ -61,6 +62,27 @@ SwitchCall::Act text_act(const char* kind, std::string_view name, std::string_vi
     act.before = before.empty() ? "none" : before.substr(0, kAuditedBytesMax);
     act.after = after.empty() ? "none" : after.substr(0, kAuditedBytesMax);
     return act;
+}
+
+// Only the whole stage shows which tenants will exist.
+Status check_staged_lists(const AdminTarget& target, const RulesChanges& lists,
+                          std::span<const cluster::StagedChange> changes) {
+    v1::AclContext context;
+    for (const cluster::StagedChange& change : changes) {
+        const auto tenant = change.kind == cluster::RecordKind::User
+                                ? mqtt::parse_tenant(change.name, change.text)
+                                : std::nullopt;
+        if (tenant && tenant->active()) (*context.mutable_tenants())[tenant->name] = "";
+        if (tenant && !tenant->active()) context.add_removed_tenants(tenant->name);
+    }
+    for (const auto& [name, text] : lists) {
+        if (text.empty()) continue;
+        const Result<CheckedRules> checked = target.check_rules(name, text);
+        if (!checked.ok()) return checked.error();
+        if (Status meant = check_meaning(target, name, *checked, context); !meant.ok())
+            return meant;
+    }
+    return {};
 }
 
 }  // namespace
@@ -156,7 +178,13 @@ grpc::Status SwitchCall::switch_all(AdminChange& audited) {
         if (change.kind == cluster::RecordKind::Rules) lists.emplace(change.name, change.text);
     }
     v1::AclReply impact;
-    if (!lists.empty()) count_ended_subscriptions(NodeAsker(parts_.target.nodes), lists, impact);
+    if (!lists.empty()) {
+        // If this marks tenants, the stage is overtaken, and the caller begins again.
+        Status ready = check_staged_lists(parts_.target, lists, changes_);
+        if (ready.ok()) ready = prepare_rules_change(parts_.target, lists, false, parts_.log);
+        if (!ready.ok()) return status_of(ready.error());
+        count_ended_subscriptions(NodeAsker(parts_.target.nodes), lists, impact);
+    }
     if (const Status halted = connectors_->halt(); !halted.ok())
         return connector_refusal(halted.error());
     if (grpc::Status refused = check_pruned(); !refused.ok()) return refused;

@@ -321,6 +321,12 @@ class ClusterJudge {
         }
         const bool all_run = down_.empty() && unreachable_.empty();
         for (const v1::Problem& problem : reported_) {
+            const auto same = [&problem](const v1::Problem& each) {
+                return each.text() == problem.text();
+            };
+            const bool of_rules = is_kind(problem, ProblemKind::RuleTenantUnknown) ||
+                                  is_kind(problem, ProblemKind::AclTrustsClientIds);
+            if (of_rules && std::ranges::any_of(out_.problems(), same)) continue;
             // The replicas of an absent node are always behind.
             if (all_run || !(is_kind(problem, ProblemKind::FollowersBehind) ||
                              is_kind(problem, ProblemKind::FollowersStalled)))

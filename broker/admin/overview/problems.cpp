@@ -157,6 +157,14 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "Repair the service that auth.hook names, or the way to it. The log of {0} has the error."},
     {ProblemKind::AclRemoved, "acl_removed", kSeverityWarning, "QuorateAclRemoved",
      "Add an ACL list. To keep all topics open, give it the rule allow: all."},
+    {ProblemKind::AclTrustsClientIds, "acl_trusts_client_ids", kSeverityCritical,
+     "QuorateAclTrustsClientIds",
+     "Put the list again with the user name in place of the client ID, or bind the IDs to users "
+     "with auth.client_ids. If clients may act for one another, set auth.client_ids: any."},
+    {ProblemKind::RuleTenantUnknown, "rule_tenant_unknown", kSeverityWarning,
+     "QuorateClientsDenied",
+     "Such a rule matches nobody. Correct the name, remove the rule, or create the tenant; "
+     "`quoratectl tenant list` shows those that exist."},
     {ProblemKind::CrlEnds, "crl_ends", kSeverityWarning, "QuorateCrlEnds",
      "Replace the file in tls.crl with a new list. The node reads it by itself."},
     {ProblemKind::CrlExpired, "crl_expired", kSeverityCritical, "QuorateCrlExpired",

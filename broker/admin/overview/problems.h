@@ -57,6 +57,8 @@ enum class ProblemKind : uint8_t {
     OutOfDescriptors,
     AuthHookFailing,
     AclRemoved,
+    AclTrustsClientIds,
+    RuleTenantUnknown,
     CrlEnds,
     CrlExpired,
     PublishesSlow,

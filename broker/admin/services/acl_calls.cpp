@@ -4,13 +4,24 @@
 
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/admin.pb.h>
+#include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/rules_impact.h"
+#include "broker/admin/rules_write.h"
 
 namespace quorate::broker {
+namespace {
+
+v1::RulesTrialQuestion trial_of(bool dry_run) {
+    v1::RulesTrialQuestion trial;
+    trial.set_rights(dry_run);
+    return trial;
+}
+
+}  // namespace
 
 grpc::Status AclCalls::list(const grpc::ServerContext& context,
                             const v1::AclListRequest& /*request*/, v1::AclListReply& reply) const {
@@ -52,9 +63,9 @@ grpc::Status AclCalls::put(const grpc::ServerContext& context, const v1::AclPutR
         audited = {rules_now(request.name()), request.text()};
         reply.set_created(audited.before == "none" && !request.dry_run());
         RulesChanges changes;
-        const grpc::Status valid = check(request.name(), request.text(), changes, reply);
+        const grpc::Status valid = check(request.name(), request.text(), nullptr, changes, reply);
         if (valid.ok()) check_joined(changes, reply);
-        return valid.ok() ? change(changes, request.dry_run(), reply) : valid;
+        return valid.ok() ? change(changes, trial_of(request.dry_run()), reply) : valid;
     };
     return gate_.perform({context, request.dry_run()}, request.name(), act, audited);
 }
@@ -64,7 +75,10 @@ grpc::Status AclCalls::remove(const grpc::ServerContext& context,
     AdminChange audited;
     const auto act = [&] {
         audited = {rules_now(request.name()), "none"};
-        return change({{request.name(), ""}}, request.dry_run(), reply);
+        v1::RulesTrialQuestion trial = trial_of(request.dry_run());
+        trial.set_open(request.open());
+        if (request.open()) audited.after += ", and open if it was the last";
+        return change({{request.name(), ""}}, trial, reply);
     };
     return gate_.perform({context, request.dry_run()}, request.name(), act, audited);
 }
@@ -80,7 +94,12 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
             on += (on.empty() ? "" : ",") + name;
             audited[name] = {rules_now(name), text.empty() ? "none" : text};
         }
-        return changes.empty() ? grpc::Status::OK : change(changes, request.dry_run(), reply);
+        v1::RulesTrialQuestion trial = trial_of(request.dry_run());
+        if (request.dry_run()) *trial.mutable_context() = request.context();
+        if (!changes.empty()) return change(changes, trial, reply);
+        if (trial.context().ByteSizeLong() > 0)
+            try_rules_on_nodes(NodeAsker(target_.nodes), changes, trial, reply);
+        return grpc::Status::OK;
     };
     grpc::Status status = gate_.perform({context, request.dry_run(), {}, " apply"}, on, act);
     if (!status.ok() || request.dry_run()) return status;
@@ -91,18 +110,16 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
     return status;
 }
 
-grpc::Status AclCalls::plan(const v1::AclApplyRequest& request, RulesChanges& changes,
-                            v1::AclReply& reply) const {
-    const grpc::Status valid = check(request, changes, reply);
-    return valid.ok() && !changes.empty() ? change(changes, true, reply) : valid;
-}
-
 grpc::Status AclCalls::check(const v1::AclApplyRequest& request, RulesChanges& changes,
                              v1::AclReply& reply) const {
     for (const std::string& name : request.remove())
         changes[name] = "";
+    // Only a dry run may count on tenants that are yet to be created.
+    const v1::AclContext& context =
+        request.dry_run() ? request.context() : v1::AclContext::default_instance();
     for (const auto& list : request.put()) {
-        if (grpc::Status valid = check(list.first, list.second, changes, reply); !valid.ok())
+        if (grpc::Status valid = check(list.first, list.second, &context, changes, reply);
+            !valid.ok())
             return valid;
     }
     if (!request.put().empty()) check_joined(changes, reply);
@@ -126,33 +143,50 @@ std::string AclCalls::rules_now(const std::string& name) const {
 }
 
 grpc::Status AclCalls::check(const std::string& name, const std::string& text,
-                             RulesChanges& changes, v1::AclReply& reply) const {
+                             const v1::AclContext* context, RulesChanges& changes,
+                             v1::AclReply& reply) const {
     Result<CheckedRules> checked = target_.check_rules(name, text);
     if (!checked.ok()) return status_of(checked.error());
     // An empty text would remove the list.
     if (checked->text.empty()) return change_status("ACL", name, cluster::MetaCode::Invalid);
+    if (context == nullptr || checked->text != rules_now(name)) {
+        const Status meant =
+            check_meaning(target_, name, *checked,
+                          context != nullptr ? *context : v1::AclContext::default_instance());
+        if (!meant.ok()) return status_of(meant.error());
+    }
     changes[name] = std::move(checked->text);
     for (const std::string& warning : checked->warnings)
         reply.add_warnings(warning);
     return grpc::Status::OK;
 }
 
-grpc::Status AclCalls::change(const RulesChanges& changes, bool dry_run,
+grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQuestion& trial,
                               v1::AclReply& reply) const {
     const std::string& name = changes.begin()->first;
-    count_ended_subscriptions(NodeAsker(target_.nodes), changes, reply);
-    const bool none_left =
-        std::ranges::all_of(changes, [](const auto& each) { return each.second.empty(); }) &&
-        target_.rules().size() <= changes.size();
+    const bool dry_run = trial.rights();
+    const bool none_left = leaves_no_list(target_.rules(), changes);
+    const bool opens = none_left && (trial.open() || !target_.has(cluster::Feature::ClosedRights));
+    try_rules_on_nodes(NodeAsker(target_.nodes), changes, trial, reply);
     // A node that has not answered may have no ACL file.
-    if (none_left && !reply.counted_all()) reply.set_opens_all_topics(true);
+    reply.set_opens_all_topics(opens && (reply.opens_all_topics() || !reply.counted_all()));
     if (reply.opens_all_topics()) {
         reply.add_warnings(
             "removing the last ACL list opens every topic to all clients, unless an ACL file, a "
             "token or the auth hook limits them");
+    } else if (none_left && !opens) {
+        reply.add_warnings(
+            "without the last ACL list the cluster stays closed: a client may do only what an ACL "
+            "file, a token, the auth hook or an open tenant allows");
     }
-    grpc::Status status = change_status("ACL", name, target_.change_rules(changes, dry_run));
-    if (dry_run || !status.ok()) return status;
+    for (const std::string& line : target_.acl.opened_by_lists(changes, opens))
+        reply.add_opens(line);
+    if (dry_run) return change_status("ACL", name, target_.change_rules(changes, true));
+    if (const Status ready = prepare_rules_change(target_, changes, trial.open(), log_);
+        !ready.ok())
+        return status_of(ready.error());
+    grpc::Status status = change_status("ACL", name, target_.change_rules(changes, false));
+    if (!status.ok()) return status;
     if (reply.opens_all_topics())
         log_.warn({"acl_last_list_removed", "the last ACL list was removed; every topic is open"},
                   {{"list", name}});

@@ -8,6 +8,7 @@
 
 namespace quorate::v1 {
 class AclApplyRequest;
+class AclContext;
 class AclGetReply;
 class AclGetRequest;
 class AclListReply;
@@ -17,6 +18,7 @@ class AclRemoveRequest;
 class AclReply;
 class AclTestReply;
 class AclTestRequest;
+class RulesTrialQuestion;
 }  // namespace quorate::v1
 
 namespace quorate::broker {
@@ -38,24 +40,23 @@ class AclCalls {
                                       v1::AclReply& reply) const;
     [[nodiscard]] grpc::Status apply(const grpc::ServerContext& context,
                                      const v1::AclApplyRequest& request, v1::AclReply& reply) const;
-    // The dry run of apply(), without the gate. `changes`: the lists that differ, as they are to be
-    // stored.
-    [[nodiscard]] grpc::Status plan(const v1::AclApplyRequest& request, RulesChanges& changes,
-                                    v1::AclReply& reply) const;
     [[nodiscard]] grpc::Status test(const grpc::ServerContext& context,
                                     const v1::AclTestRequest& request,
                                     v1::AclTestReply& reply) const;
 
   private:
     [[nodiscard]] std::string rules_now(const std::string& name) const;
-    // Adds the list as it is to be stored.
+    // Adds the list as it is to be stored. `context` is null unless the request is an apply.
     [[nodiscard]] grpc::Status check(const std::string& name, const std::string& text,
-                                     RulesChanges& changes, v1::AclReply& reply) const;
+                                     const v1::AclContext* context, RulesChanges& changes,
+                                     v1::AclReply& reply) const;
     // Adds the lists that the request changes.
     [[nodiscard]] grpc::Status check(const v1::AclApplyRequest& request, RulesChanges& changes,
                                      v1::AclReply& reply) const;
     void check_joined(const RulesChanges& changes, v1::AclReply& reply) const;
-    [[nodiscard]] grpc::Status change(const RulesChanges& changes, bool dry_run,
+    // `trial.rights()` says that it is a dry run.
+    [[nodiscard]] grpc::Status change(const RulesChanges& changes,
+                                      const v1::RulesTrialQuestion& trial,
                                       v1::AclReply& reply) const;
 
     const AdminTarget& target_;

@@ -10,6 +10,7 @@
 #include "broker/admin/apply/switch_call.h"
 #include "broker/admin/apply/tenant_stage.h"
 #include "broker/admin/queues/queue_removal.h"
+#include "broker/admin/rules_write.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
@@ -50,8 +51,8 @@ class ApplyService final : public v1::Apply::Service {
         if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
         *reply->mutable_stage() = request->stage();
         StageBuilder builder(target_, *reply);
-        grpc::Status status = add_users(request->users(), builder, *reply->mutable_stage());
-        if (status.ok()) status = add_lists(request->lists(), builder);
+        grpc::Status status = add_users(request->users(), builder, *reply);
+        if (status.ok()) status = add_lists(request->lists(), builder, *reply);
         if (status.ok())
             status = stage_tenants(target_, *request, builder, *reply,
                                    [context] { return !context->IsCancelled(); });
@@ -95,7 +96,8 @@ class ApplyService final : public v1::Apply::Service {
     }
 
     [[nodiscard]] grpc::Status add_users(const v1::UserImportRequest& request,
-                                         StageBuilder& builder, v1::Stage& stage) const {
+                                         StageBuilder& builder, v1::ApplyReply& reply) const {
+        v1::Stage& stage = *reply.mutable_stage();
         if (request.lines().empty() && request.remove().empty()) return grpc::Status::OK;
         if (!target_.change_users)
             return {grpc::StatusCode::FAILED_PRECONDITION,
@@ -112,6 +114,8 @@ class ApplyService final : public v1::Apply::Service {
             batch.orders.push_back({name, std::nullopt});
         grpc::Status valid = change_status("user", "", target_.change_users(batch));
         if (!valid.ok()) return valid;
+        for (const std::string& line : opened_by_users(target_, *target_.users(), batch.orders))
+            reply.add_opens(line);
         for (const UserOrder& order : batch.orders) {
             if (order.text && !order.before && !order.replaces_tombstone)
                 stage.set_users_created(stage.users_created() + 1);
@@ -121,12 +125,15 @@ class ApplyService final : public v1::Apply::Service {
         return grpc::Status::OK;
     }
 
-    [[nodiscard]] grpc::Status add_lists(const v1::AclApplyRequest& request,
-                                         StageBuilder& builder) const {
+    [[nodiscard]] grpc::Status add_lists(const v1::AclApplyRequest& request, StageBuilder& builder,
+                                         v1::ApplyReply& reply) const {
         if (request.put().empty() && request.remove().empty()) return grpc::Status::OK;
         cluster::MetaRules stored = target_.rules();
-        for (const std::string& name : request.remove())
+        RulesChanges changes;
+        for (const std::string& name : request.remove()) {
             builder.add({cluster::RecordKind::Rules, name, stored[name], ""});
+            changes[name] = "";
+        }
         // In order, so that a repeated request makes the same part.
         for (const auto& [name, text] :
              cluster::MetaRules(request.put().begin(), request.put().end())) {
@@ -135,7 +142,11 @@ class ApplyService final : public v1::Apply::Service {
             if (checked->text.empty())
                 return change_status("ACL", name, cluster::MetaCode::Invalid);
             builder.add({cluster::RecordKind::Rules, name, stored[name], checked->text});
+            if (checked->text != stored[name]) changes[name] = checked->text;
         }
+        if (changes.empty()) return grpc::Status::OK;
+        for (const std::string& line : target_.acl.opened_by_lists(changes, false))
+            reply.add_opens(line);
         return grpc::Status::OK;
     }
 

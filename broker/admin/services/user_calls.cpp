@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/rules_write.h"
 #include "proto/base/ascii.h"
 #include "proto/base/user_line.h"
 
@@ -205,6 +206,21 @@ grpc::Status UserCalls::put(const grpc::ServerContext& context, const v1::UserPu
     return gate_.perform({context, request.dry_run()}, name, put, audited);
 }
 
+void UserCalls::name_opened(const v1::UserPutRequest& request,
+                            const std::shared_ptr<const cluster::MetaUsers>& before,
+                            v1::UserReply& reply) const {
+    const std::string_view line = request.line();
+    const std::string name(line.empty() ? request.name() : line.substr(0, line.find(':')));
+    const std::string_view had = groups_before(*before, name);
+    const std::string has = keeping_client_ids(
+        groups_in_tenant(
+            line.empty() ? request.groups() : groups_of_entry(line.substr(name.size() + 1)),
+            request.tenant()),
+        had);
+    for (const std::string& each : target_.acl.opened_by_groups({{name, had, has}}))
+        reply.add_opens(each);
+}
+
 grpc::Status UserCalls::set_password(const grpc::ServerContext& context,
                                      const v1::UserSetPasswordRequest& request) const {
     // What follows a colon may be a hash or a password, and stays out of the logs.
@@ -249,10 +265,13 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
     std::string on = line.substr(0, line.find(':') == line.npos ? 0 : line.find(':'));
     AdminChange audited;
     const auto act = [&] {
+        const auto before = target_.users();
         grpc::Status status = change_all(request, batch, on);
         if (!status.ok() || batch.orders.empty()) return status;
         for (const UserOrder& order : batch.orders)
             describe_order(order, *reply.add_users());
+        for (const std::string& each : opened_by_users(target_, *before, batch.orders))
+            reply.add_opens(each);
         audited = audited_change(batch.orders.front());
         if (batch.orders.size() <= kAuditedSinglyMax) return status;
         on += " to " + batch.orders.back().name;

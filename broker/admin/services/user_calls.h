@@ -34,6 +34,10 @@ class UserCalls {
                                     const v1::UserShowRequest& request, v1::User& reply) const;
     [[nodiscard]] grpc::Status put(const grpc::ServerContext& context,
                                    const v1::UserPutRequest& request, AdminChange& audited) const;
+    // Adds what a put that has succeeded opens. `before` are the records as they were.
+    void name_opened(const v1::UserPutRequest& request,
+                     const std::shared_ptr<const cluster::MetaUsers>& before,
+                     v1::UserReply& reply) const;
     [[nodiscard]] grpc::Status set_password(const grpc::ServerContext& context,
                                             const v1::UserSetPasswordRequest& request) const;
     [[nodiscard]] grpc::Status remove(const grpc::ServerContext& context,

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/config/mosquitto/conf_file.h"
+#include "broker/config/rule_list.h"
 #include "proto/base/json_text.h"
 
 namespace quorate::broker::mosquitto_conf {
@@ -241,6 +242,8 @@ class SecurityReader {
                 (by_ == RulesBy::Group && out_.lists.back().size() > kListBytes))
                 out_.lists.emplace_back("rules:\n");
             out_.lists.back() += fmt::format("  - {{{}, {}}}\n", rule, whom);
+            if (rule.contains("${clientid}") && !out_.lists.back().starts_with(kConvertedRulesHead))
+                out_.lists.back().replace(0, out_.lists.back().find('\n') + 1, kConvertedRulesHead);
             bytes_ += rule.size() + whom.size();
             if (bytes_ > kAllBytesMax)
                 throw std::invalid_argument("the rules of all clients exceed the limit of 32 MiB");

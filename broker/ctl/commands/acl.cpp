@@ -1,5 +1,6 @@
 // `acl`: the lists of access rules that the cluster keeps.
 #include <algorithm>
+#include <memory>
 
 #include <quorate/v1/admin.pb.h>
 #include <unistd.h>
@@ -9,6 +10,7 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
+#include "broker/ctl/rights_output.h"
 
 namespace quorate::ctl {
 namespace {
@@ -33,9 +35,13 @@ Answer<ExitCode> change_list(AdminClient& client, const Request& request, const 
     if (auto refusal = client.call({method}, asked, reply)) return *refusal;
     for (const std::string& warning : reply.warnings())
         remark("warning: " + warning);
+    tell_opens(reply.opens());
     const uint64_t ended = reply.subscriptions_ended();
     if (request.quiet || (ended == 0 && !request.dry_run)) return ExitCode::Ok;
-    if (request.dry_run) list_ended(request, reply);
+    if (request.dry_run) {
+        list_ended(request, reply);
+        tell_changed_rights(request, reply);
+    }
     remark(fmt::format(
         "this {} {}{} of {}{}", request.dry_run ? "would end" : "ended",
         reply.counted_all() ? "" : "at least ", counted(ended, "subscription"),
@@ -57,9 +63,10 @@ Answer<ExitCode> put_acl(AdminClient& client, const Request& request) {
     return change_list(client, request, "Admin.AclPut", asked);
 }
 
-Answer<ExitCode> remove_acl(AdminClient& client, const Request& request) {
+Answer<ExitCode> remove_acl(bool open, AdminClient& client, const Request& request) {
+    v1::AclRemoveRequest asked;
+    asked.set_open(open);
     if (!request.yes && !request.dry_run && ::isatty(STDIN_FILENO) != 0) {
-        v1::AclRemoveRequest asked;
         asked.set_name(request.name);
         asked.set_dry_run(true);
         v1::AclReply reply;
@@ -67,7 +74,7 @@ Answer<ExitCode> remove_acl(AdminClient& client, const Request& request) {
         if (reply.opens_all_topics() && !confirmed("Removing the last ACL list opens every topic."))
             return ExitCode::Usage;
     }
-    return change_list(client, request, "Admin.AclRemove", v1::AclRemoveRequest());
+    return change_list(client, request, "Admin.AclRemove", asked);
 }
 
 Answer<ExitCode> list_acls(AdminClient& client, const Request& request) {
@@ -110,7 +117,8 @@ void add_acl_commands(CommandTable& table) {
     Request& to = table.to;
     const Flag name{"NAME", &to.name, "", "Name of the ACL"};
     const Flag dry_run{"--dry-run", &to.dry_run, "",
-                       "List the subscriptions that would end, and change nothing"};
+                       "List the subscriptions that would end and the clients whose rights would "
+                       "change, and change nothing"};
     table.add_group("acl", "Manage and test the cluster's access control lists.");
     table.add(
         "acl list", list_acls,
@@ -124,10 +132,19 @@ void add_acl_commands(CommandTable& table) {
               Flag{"-f,--file", &to.file, "FILE", "The rules (default: -, standard input)",
                    check_not_empty},
               dry_run);
+    const auto open = std::make_shared<bool>(false);
     table
-        .add("acl remove", remove_acl,
-             "Remove an ACL. Removing the last one opens every topic, so a terminal asks first.",
-             "plant --dry-run", name, dry_run, table.yes)
+        .add(
+            "acl remove",
+            [open](AdminClient& client, const Request& request) {
+                return remove_acl(*open, client, request);
+            },
+            "Remove an ACL. After the last one, what nothing else allows stays denied.",
+            "plant --dry-run", name,
+            Flag{"--open", open.get(), "",
+                 "If it is the last one, open every topic on listeners without an ACL file. A "
+                 "terminal asks first"},
+            dry_run, table.yes)
         .asks_itself = true;
     table.add("acl test", test_acl,
               "Show which rule allows or denies an action. Exits with 1 if it is denied.",

@@ -9,8 +9,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "broker/ctl/acl_context.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/desired_state.h"
+#include "broker/ctl/rights_output.h"
 #include "broker/ctl/staged_apply.h"
 #include "broker/ctl/tenant_plan.h"
 #include "broker/ctl/text.h"
@@ -95,11 +97,14 @@ class Reconciler {
     }
     [[nodiscard]] bool drifts() const { return !changes_.empty(); }
 
-    [[nodiscard]] ExitCode report() const {
+    [[nodiscard]] ExitCode report(const StagedApply& staged) const {
+        tell_opens(staged.opens());
         const bool people = request_.output.for_people();
         std::string text = changes_.empty() ? "no changes\n" : "";
         Rows rows{{"KIND", "NAME", "CHANGE"}, {}, {}};
         Json json{{"changes", Json::array()}, {"dry_run", request_.dry_run}};
+        json["opens"] = staged.opens();
+        if (request_.dry_run) json["rights"] = changed_rights_json(trial_);
         for (const Change& each : changes_) {
             if (people) {
                 text += fmt::format("{} {} {}{}\n", each.kind, escaped(each.name),
@@ -142,6 +147,7 @@ class Reconciler {
             note("tenant", each.name, each.before, each.after);
             if (each.after.empty()) pruned_tenants_.push_back(each.name);
         }
+        tenants_ = std::move(changes);
         return std::nullopt;
     }
 
@@ -220,9 +226,10 @@ class Reconciler {
     }
 
     Outcome plan_lists() {
-        if (wanted_.lists.empty()) return std::nullopt;
         v1::AclListReply names;
-        if (auto refusal = client_.call({"Admin.AclList"}, names)) return refusal;
+        if (auto refusal =
+                wanted_.lists.empty() ? std::nullopt : client_.call({"Admin.AclList"}, names))
+            return refusal;
         std::map<std::string, std::string> stored;
         v1::AclApplyRequest trial;
         for (const v1::AclSummary& list : names.lists()) {
@@ -245,13 +252,18 @@ class Reconciler {
         for (const auto& [name, text] : wanted_.lists) {
             if (stored[name] != text) (*trial.mutable_put())[name] = text;
         }
+        const bool whole = add_acl_context(tenants_, users_, request_.dry_run, trial);
+        if (trial.ByteSizeLong() == 0) return std::nullopt;
         constexpr std::size_t kChangeBytesMax = 2U << 20U;  // the server's limit for a request
         trial.set_dry_run(true);
         if (trial.ByteSizeLong() > kChangeBytesMax)
             return Refusal{ExitCode::Usage,
                            "the ACL lists that change exceed the limit of 2 MiB for one step"};
-        v1::AclReply reply;
+        v1::AclReply& reply = trial_;
         if (auto refusal = client_.call({"Admin.AclApply"}, trial, reply)) return refusal;
+        if (!whole) reply.set_counted_all(false);
+        if (request_.dry_run && reply.clients_gaining() + reply.clients_losing() > 0)
+            tell_changed_rights(request_, reply);
         for (const auto& [name, text] :
              std::map<std::string, std::string>(reply.changed().begin(), reply.changed().end()))
             note("acl", name, stored[name], text);
@@ -325,6 +337,8 @@ class Reconciler {
     AdminClient& client_;
     const Request& request_;
     std::vector<ImportedUser> users_;  // those that change
+    std::vector<TenantChange> tenants_;
+    v1::AclReply trial_;  // what the change does to connected clients
     std::vector<std::string> pruned_tenants_;
     std::vector<v1::DeclaredQueueRequest> pruned_queues_;
     std::vector<std::string> surplus_lists_;
@@ -380,7 +394,8 @@ Answer<ExitCode> apply_once(const ApplyFlags& flags, const DesiredState& wanted,
     for (const std::string& line : staged.conflict_lines())
         remark((flags.force ? "warning: --force overwrites " : "conflict: ") + line);
     const bool refused = staged.conflicts() > 0 && !flags.force;
-    const ExitCode reported = request.dry_run || !refused ? reconciler.report() : ExitCode::Ok;
+    const ExitCode reported =
+        request.dry_run || !refused ? reconciler.report(staged) : ExitCode::Ok;
     if (reported != ExitCode::Ok) return reported;
     if (refused && !flags.exit_code)
         return Refusal{ExitCode::Conflict,

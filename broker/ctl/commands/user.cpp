@@ -16,6 +16,7 @@
 #include "broker/config/mosquitto/dynamic_security.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
+#include "broker/ctl/rights_output.h"
 #include "broker/ctl/text.h"
 #include "broker/ctl/user_import.h"
 #include "broker/ctl/user_removal.h"
@@ -118,6 +119,7 @@ Answer<ExitCode> put_without_password(const PutFlags& flags, AdminClient& client
     asked.set_dry_run(request.dry_run);
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
+    tell_opens(reply.opens());
     if (!before.name().empty() && !before.no_password())
         remark(fmt::format("warning: the password of user \"{}\" {} removed", request.name,
                            request.dry_run ? "would be" : "was"));
@@ -327,6 +329,7 @@ Answer<ExitCode> set_user_groups(AdminClient& client, const Request& request) {
     asked.set_dry_run(request.dry_run);
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
+    tell_opens(reply.opens());
     return ExitCode::Ok;
 }
 

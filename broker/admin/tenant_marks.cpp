@@ -1,0 +1,152 @@
+#include "broker/admin/tenant_marks.h"
+
+#include <algorithm>
+#include <deque>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/admin/apply/stage_builder.h"
+#include "broker/tenants/unmarked.h"
+#include "proto/base/hash.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kMarksPerPart = 1000;
+constexpr int kMarkingAttempts = 3;
+constexpr std::chrono::seconds kMarkingWarnsEvery{60};
+
+struct SelectedTenants {
+    std::set<std::string, std::less<>> names;  // may hold "*"
+    std::string silent;                        // a member that has not answered; empty: none
+};
+
+Result<SelectedTenants> ask_for_selected(const AdminTarget& target) {
+    const Result<cluster::ClusterSummary> summary = target.overview.summary();
+    if (!summary.ok()) return summary.error();
+    v1::NodeQuestion question;
+    question.mutable_rules_trial()->set_selected_tenants(true);
+    SelectedTenants selected;
+    std::set<NodeId> answered;
+    for (const NodeAnswer& answer : NodeAsker(target.nodes).ask_all(question)) {
+        v1::RulesTrialPart part;
+        if (!answer.read(part)) continue;
+        answered.insert(answer.node);
+        selected.names.insert(part.selected_tenants().begin(), part.selected_tenants().end());
+    }
+    if (answered.empty()) selected.silent = "that was asked";
+    for (const cluster::NodeSummary& node : summary->nodes) {
+        const bool stays =
+            node.state == cluster::NodeState::Active || node.state == cluster::NodeState::Draining;
+        if (stays && !answered.contains(node.node)) selected.silent = node.name;
+    }
+    return selected;
+}
+
+// A stage changes many records in one step, and only if they are still as they were read.
+Result<cluster::MetaCode> store_marks(const AdminTarget& target,
+                                      const cluster::BrokerRecords& records,
+                                      std::span<const mqtt::TenantRecord> marked) {
+    v1::Stage stage;
+    begin_stage(records.staging->switched(), stage);
+    uint32_t parts = 0;
+    while (!marked.empty()) {
+        std::deque<std::string> texts;
+        cluster::StageChanges part{stage.id(), stage.base(), parts++, 0, {}};
+        for (; !marked.empty() && part.changes.size() < kMarksPerPart; marked = marked.subspan(1)) {
+            constexpr auto kKind = cluster::RecordKind::User;
+            const std::string& key = texts.emplace_back(mqtt::tenant_key(marked.front().name));
+            part.changes.push_back({kKind, key, records.staging->writer_of(kKind, key), false,
+                                    texts.emplace_back(mqtt::tenant_text(marked.front())),
+                                    hash64(*records.users->find(key))});
+        }
+        Result<cluster::MetaCode> code = target.stage(std::move(part));
+        if (!code.ok() || *code != cluster::MetaCode::Applied) return code;
+    }
+    return target.switch_stage({stage.id(), parts});
+}
+
+Status try_marking(const AdminTarget& target, const Log& log) {
+    const cluster::BrokerRecords records = target.records();
+    const auto tenants = TenantTable::read(*records.users);
+    if (!awaits_marks(tenants.get())) return {};
+    const Result<SelectedTenants> selected = ask_for_selected(target);
+    if (!selected.ok()) return selected.error();
+    std::vector<mqtt::TenantRecord> marked;
+    std::size_t open = 0;
+    std::string waiting;
+    for (const Tenant& tenant : tenants->all()) {
+        if (!awaits_mark(tenant.record)) continue;
+        const bool ruled =
+            selected->names.contains("*") || selected->names.contains(tenant.record.name);
+        if (!ruled && !selected->silent.empty()) {
+            waiting = tenant.record.name;
+            continue;
+        }
+        marked.emplace_back(tenant.record).access =
+            ruled ? mqtt::TenantAccess::Closed : mqtt::TenantAccess::Open;
+        open += ruled ? 0 : 1;
+    }
+    if (!marked.empty()) {
+        const Result<cluster::MetaCode> code = store_marks(target, records, marked);
+        if (!code.ok()) return code.error();
+        if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
+        log.info({"tenants_marked", "the tenants that no ACL rule selects are now marked open"},
+                 {{"open", open}, {"closed", marked.size() - open}});
+    }
+    if (waiting.empty()) return {};
+    return Error{ErrorCode::Unavailable,
+                 fmt::format("tenants such as {} are neither open nor closed yet, because the node "
+                             "{} has not said which of them its ACL files select; start or remove "
+                             "that node, or mark them with `quoratectl tenant set`",
+                             waiting, selected->silent)};
+}
+
+}  // namespace
+
+Status mark_tenants(const AdminTarget& target, const Log& log) {
+    Status done;
+    if (!target.has(cluster::Feature::ClosedRights)) return done;
+    for (int attempt = 0; attempt < kMarkingAttempts; ++attempt) {
+        done = try_marking(target, log);
+        if (done.ok() || done.error().code != ErrorCode::Stale) return done;
+    }
+    return Error{ErrorCode::Unavailable,
+                 "the tenants are being marked as open or closed; try again"};
+}
+
+void TenantMarker::supervise(const TenantTable* tenants) {
+    if (stopped_ || busy_ || !awaits_marks(tenants) || !target_.has(cluster::Feature::ClosedRights))
+        return;
+    const Result<cluster::ClusterSummary> summary = target_.overview.summary();
+    if (!summary.ok() || summary->meta_leader != summary->self) return;
+    if (!thread_) {
+        // The node whose start has raised the level answers only a moment later.
+        next_warning_ = std::chrono::steady_clock::now() + kMarkingWarnsEvery / 4;
+        thread_.emplace("tenant-marks", 1, 4);
+    }
+    busy_ = true;
+    const bool taken = thread_->submit([this] {
+        const Status marked = mark_tenants(target_, log_);
+        if (const auto now = std::chrono::steady_clock::now();
+            !marked.ok() && now >= next_warning_) {
+            next_warning_ = now + kMarkingWarnsEvery;
+            log_.warn({"tenant_marks_waiting", "some tenants are neither open nor closed yet"},
+                      {{"why", marked.error().message}});
+        }
+        busy_ = false;
+    });
+    if (!taken) busy_ = false;
+}
+
+void TenantMarker::stop() {
+    stopped_ = true;
+    if (thread_) thread_->stop();
+}
+
+}  // namespace quorate::broker

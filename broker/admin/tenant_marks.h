@@ -1,0 +1,42 @@
+// Stores `open` or `closed` for each tenant from before level 18: closed if a rule of any listener
+// of any node selects it, and otherwise open. So no client gains a right, and the mark no longer
+// depends on which rules exist.
+//
+// The leader of `meta` does it as soon as the level has risen, also after a restore. A change of
+// the lists does it first, so that the marks follow the rules as they were.
+//
+// Thread: any that may wait; supervise() on the main one. Errors: Unavailable while a member has
+// not said what its files select. Its tenants that others select are closed all the same.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <optional>
+
+#include "broker/admin/admin_server.h"
+#include "broker/auth/work_pool.h"
+#include "broker/tenants/tenant_table.h"
+
+namespace quorate::broker {
+
+// Does nothing below level 18, or if every tenant has its mark.
+[[nodiscard]] Status mark_tenants(const AdminTarget& target, const Log& log);
+
+class TenantMarker {
+  public:
+    TenantMarker(AdminTarget target, const Log& log) : target_(std::move(target)), log_(log) {}
+
+    // `tenants` is null if none exists.
+    void supervise(const TenantTable* tenants);
+    void stop();
+
+  private:
+    const AdminTarget target_;
+    const Log log_;
+    bool stopped_ = false;
+    std::atomic<bool> busy_{false};
+    std::chrono::steady_clock::time_point next_warning_;  // belongs to the work
+    std::optional<WorkPool> thread_;  // Most nodes never need it. Last: its task uses the rest.
+};
+
+}  // namespace quorate::broker
