@@ -10,11 +10,13 @@ namespace route_rows {
 using enum RestRoute::Body;
 
 constexpr auto kAll = std::to_array<RestRoute>({
-    {"listTenants", "GET", "tenants", "Tenants/TenantList", Page, "tenants", "text"},
+    {"listTenants", "GET", "tenants", "Tenants/TenantList", Page, "tenants", "text removed"},
     {"createTenant", "POST", "tenants", "Tenants/TenantCreate", Written},
-    {"getTenant", "GET", "tenants/{name}", "Tenants/TenantShow"},
+    {"getTenant", "GET", "tenants/{name}", "Tenants/TenantShow", Reply, "", "removed"},
     {"updateTenant", "PUT", "tenants/{name}", "Tenants/TenantUpdate"},
     {"deleteTenant", "DELETE", "tenants/{name}", "Tenants/TenantRemove", Reply, "", "delete_data"},
+    {"purgeTenant", "POST", "tenants/{name}/purge", "Tenants/TenantPurge"},
+    {"forgetTenant", "DELETE", "tenants/{name}/tombstone", "Tenants/TenantForget", Empty},
     {"listUsers", "GET", "users", "Admin/UserList", Page, "users", "text tenant"},
     {"getUser", "GET", "users/{name}", "Admin/UserShow"},
     {"putUser", "PUT", "users/{name}", "Admin/UserPut", Written, "", "", "", "groups"},

@@ -7,7 +7,6 @@
 #include "broker/admin/readable.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/frontend/internal_client.h"
-#include "cluster/sessions/outbox.h"
 
 namespace quorate::broker {
 namespace {

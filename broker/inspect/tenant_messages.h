@@ -20,7 +20,7 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/tenants/tenant_table.h"
-#include "cluster/worker/leader/shard_look.h"
+#include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
 

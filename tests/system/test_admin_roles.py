@@ -24,6 +24,7 @@ NEEDS = {
         RetainedDeleteMatching AuditTail OptionSet TokenIssue TokenRevoke TokenList ConnectorPut
         ConnectorTest ConnectorTry ConnectorBrowse ConnectorRemove DeadLetterPurge HistoryReplay
         HistoryPurge TopicPublish ApplyBegin ApplyStage ApplySwitch TenantCreate TenantUpdate
+        TenantPurge TenantForget
         TenantRemove DeclaredQueueCreate DeclaredQueueUpdate DeclaredQueueDelete
         DeclaredQueuePurgeDead DelayedCancel UserForget""",
 }

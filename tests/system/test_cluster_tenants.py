@@ -5,6 +5,7 @@ import json
 import unittest
 
 from lib.case import quorate_only
+from lib.feature_level import FLOOR_LEVEL
 from lib.nodes import Nodes
 from lib.tenant_cases import OVER_QUOTA, IsolationCases, ManagementCases, QuotaCases, TenantCase
 from lib.tenants import USERS, TenantClients, create_tenant, told
@@ -18,16 +19,17 @@ class ThreeNodes(IsolationCases, QuotaCases, ManagementCases, TenantCase):
 
 @quorate_only
 class Failures(TenantClients, unittest.TestCase):
-    def start(self, count):
-        self.nodes = Nodes(count, {**USERS, "cluster.shards": 8, "node.workers": 1})
+    def start(self, count, options=None):
+        self.nodes = Nodes(count, {**USERS, "cluster.shards": 8, "node.workers": 1,
+                                   **(options or {})})
         self.addCleanup(self.nodes.stop)
         self.nodes.start()
 
     def test_another_node_finishes_a_removal_whose_node_has_died(self):
-        self.start(3)
+        self.start(3, {"cluster.feature_level": FLOOR_LEVEL})
         create_tenant(self.nodes, "acme")
         self.client("acme").publish("kept", b"x", qos=1, retain=True)
-        # Its queue holds the removal up until the node is dead.
+        # Without tombstones, its queue holds the removal up until the node is dead.
         outsider = self.durable(None, "collector")
         outsider.subscribe("#", qos=1)
         outsider.disconnect()

@@ -68,7 +68,7 @@ class ApplyCases(ApplyCase):
         pump.subscribe("kept", qos=1)
         self.assertEqual(pump.message().payload, b"value")
         self.assertEqual(self.code("pump", name="another"), 0)
-        self.ctl("tenant", "create", "unused")
+        self.ctl("tenant", "create", "unused", "--reuse")
         self.assertIn("was removed", self.ctl("tenant", "remove", "unused", "--yes"))
 
     def test_a_connector_that_is_pruned_under_traffic_delivers_all_that_it_has_queued(self):

@@ -378,27 +378,11 @@ class ManagementCases:
         self.assertEqual(len(self.read("retained", "list", "--tenant", self.a)["retained"]), 20)
         self.assertEqual(len(self.read("queue", "list", "--shared", "--tenant",
                                        self.a)["groups"]), 1)
-        create_tenant(self.nodes, self.b)
+        create_tenant(self.nodes, self.b, "--reuse")
         again = self.durable(self.b, "away")
         self.assertFalse(again.connack.session_present)
         again.subscribe("#", qos=1)
         self.assertEqual(self.before_end(again), [])
-
-    def test_the_prefix_stays_reserved_while_another_queue_has_its_messages(self):
-        outsider = self.durable(None, "collector")
-        outsider.subscribe("tenants/+/secret", "end", qos=1)
-        outsider.disconnect()
-        self.client(self.a).publish("secret", qos=1)
-        self.assertIn("is being removed",
-                      self.told("tenant", "remove", self.a, "--delete-data", "--yes"))
-        self.assertIn("collector", self.told("tenant", "show", self.a))
-        self.refused(CONFLICT, "being removed", "tenant", "create", self.a)
-        self.refused(CONFLICT, "overlaps", "tenant", "create", "new", "--prefix",
-                     f"tenants/{self.a}")
-        outsider = self.durable(None, "collector")
-        self.assertEqual(self.before_end(outsider), [])
-        outsider.disconnect(props={"session_expiry": 0})
-        self.await_gone(self.a)
 
     def test_apply_creates_changes_and_prunes_tenants_with_their_users(self):
         def apply(*tenants, flags=()):
@@ -420,7 +404,7 @@ class ManagementCases:
         self.assertIn("--delete-data", apply(west, flags=["--force"])[2])
         self.assertEqual(apply(west, flags=["--force", "--delete-data"])[0], 0)
         self.await_gone("east")
-        self.assertEqual(apply(east, west)[0], 0)
+        self.assertEqual(apply(east, west, flags=["--reuse"])[0], 0)
         self.told("tenant", "show", self.a)
 
     def test_the_rest_api_manages_and_filters(self):

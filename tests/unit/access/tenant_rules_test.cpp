@@ -152,5 +152,17 @@ TEST_CASE("Queue rules keep the accounts of tenants apart", "[tenants]") {
     CHECK(rules.warnings().empty());
 }
 
+TEST_CASE("A tombstone owns its names, and is no tenant", "[tenants]") {
+    const TenantTable table{{{.name = "acme", .prefix = "t/a/", .removed = true}, {"bolt", "b/"}}};
+    REQUIRE(table.tombstones().size() == 1);
+    const Tenant* const tombstone = table.tombstones().data();
+    CHECK(table.find("acme") == nullptr);
+    CHECK(table.all().size() == 1);
+    CHECK(table.find("bolt") == table.all().data());
+    CHECK(table.owner_of("t/a/x") == tombstone);
+    CHECK(table.owner_of("$tenant/acme/$events/online/pump") == tombstone);
+    CHECK(table.of_share_name("$tenant:acme:workers") == tombstone);
+}
+
 }  // namespace
 }  // namespace quorate::broker::test

@@ -56,11 +56,15 @@ TEST_CASE_METHOD(Folder, "a file of tenants is read, or its fault is named", "[c
     REQUIRE(state.tenants.size() == 2);
     CHECK(state.tenants[0].record == mqtt::TenantRecord{"a", "x/", {.queued_bytes = 1024}});
     CHECK(state.tenants[1].record == mqtt::TenantRecord{"b", "tenants/b/", {.publish_rate = 9}});
+    CHECK(read("{name: a, open: true}, {name: b, open: false}").empty());
+    CHECK(state.tenants.at(0).record.access == mqtt::TenantAccess::Open);
+    CHECK(state.tenants.at(1).record.access == mqtt::TenantAccess::Closed);
     for (const auto& [list, fault] :
          std::map<std::string, std::string>{{"{name: a}, {name: a}", "the same name"},
                                             {"{name: a, prefix: tenants}, {name: b}", "overlaps"},
                                             {"{name: a, max_session: 1}", "unknown key"},
                                             {"{name: a, max_sessions: -1}", "a whole number"},
+                                            {"{name: a, open: null}", "true or false"},
                                             {"{prefix: x}", "name"}})
         CHECK(read(list).find(fault) != std::string::npos);
 }

@@ -31,10 +31,13 @@ function useCell({ usage, quotas }, resource) {
   return used >= 0.9 * most ? badge("warning", text) : text;
 }
 
-/** Creates a tenant, or changes its quotas. @param {v1.Tenant} [tenant] @returns {Action} */
+/** Creates a tenant, or changes it. @param {v1.Tenant} [tenant] @returns {Action} */
 function putTenant(tenant) {
   const name = nameInput({ required: true, autofocus: true, value: tenant?.name ?? "" });
   const prefix = nameInput({ placeholder: "tenants/NAME/" });
+  const wasOpen = tenant?.access === "open";
+  const open = h("input", { type: "checkbox", checked: wasOpen });
+  const reuse = h("input", { type: "checkbox" });
   const inputs = QUOTAS.map(([resource]) => h("input", { type: "number", min: 0, step: 1,
     placeholder: "No limit", value: String(Number(tenant?.quotas?.[resource] ?? 0) || "") }));
   /** Only what the user has changed is sent. @param {0 | 2} key */
@@ -44,18 +47,33 @@ function putTenant(tenant) {
   }));
   /** @param {boolean} dryRun */
   const send = (dryRun) => call(tenant ? "Tenants/TenantUpdate" : "Tenants/TenantCreate",
-    { name: name.value, prefix: prefix.value, quotas: changed(0), dry_run: dryRun });
+    { name: name.value, prefix: prefix.value, quotas: changed(0), reuse: reuse.checked,
+      ...(open.checked === wasOpen ? {} : { open: open.checked }), dry_run: dryRun });
   return {
-    title: tenant ? ["Change the quotas of ", literal(tenant.name)] : "Add a tenant",
+    title: tenant ? ["Change the tenant ", literal(tenant.name)] : "Add a tenant",
     confirm: tenant ? "Save" : "Add tenant",
     fields: [...(tenant ? [] : [field("Name", name),
-      field("Topic prefix", prefix, "Optional. It cannot be changed later.")]),
+      field("Topic prefix", prefix, "Optional. It cannot be changed later."),
+      h("label", { class: "row" }, reuse, "Reuse the name or prefix of a removed tenant")]),
+    h("label", { class: "row" }, open, "Open: allow its clients what no ACL rule denies"),
     ...QUOTAS.map(([, title], at) => field(title, inputs[at]))],
     command: () => quoratectl(tenant ? "tenant set" : "tenant create", [name.value || "NAME"],
-      { prefix: prefix.value, ...changed(2) }),
+      { prefix: prefix.value, reuse: reuse.checked, open: open.checked && !wasOpen,
+        closed: wasOpen && !open.checked, ...changed(2) }),
     preview: async () => (await send(true)).warnings.map((text) => notice("warning", text)),
     run: () => send(false).then(() => `Saved the tenant ${name.value}.`),
   };
+}
+
+/** @param {v1.TenantHoldings | undefined} holdings */
+function heldText(holdings) {
+  if (!holdings) return "";
+  /** @type {[number | string, string][]} */
+  const kinds = [[holdings.users, "user"], [holdings.sessions, "session"],
+    [holdings.retained, "retained message"], [holdings.shared_queues, "shared group"],
+    [holdings.delayed, "delayed message"], [holdings.dead_letters, "dead letter"]];
+  return kinds.filter(([amount]) => Number(amount) > 0)
+    .map(([amount, noun]) => plural(Number(amount), noun)).join(", ");
 }
 
 /** @param {string} name @returns {Action} */
@@ -71,14 +89,48 @@ function removeTenant(name) {
     fields: [h("label", { class: "row" }, all, "Delete its users and all of its data")],
     command: () => quoratectl("tenant remove", [name], { "delete-data": all.checked, yes: true }),
     preview: async () => {
-      const { holdings } = await send(true);
-      return holdings ? notice("warning", `This would delete ${plural(holdings.users, "user")}, ` +
-        `${plural(holdings.sessions, "session")} and ` +
-        `${plural(holdings.retained, "retained message")}.`)
-        : notice("info", "Dry run: the tenant holds nothing.");
+      const { holdings, warnings } = await send(true);
+      const held = heldText(holdings);
+      return [held ? notice("warning", `This would delete ${held}.`)
+        : notice("info", "Dry run: the tenant holds nothing."),
+      (holdings?.leftovers ?? []).map((left) => notice("info",
+        `Its messages stay, guarded, in the ${left.kind} `, literal(left.name), ".")),
+      warnings.map((text) => notice("warning", text))];
     },
     run: async () => ((await send(false)).tenant ? `The tenant ${name} is being removed.`
       : `Removed the tenant ${name}.`),
+  };
+}
+
+/** @param {string} name @returns {Action} */
+function purgeTenant(name) {
+  return {
+    title: ["Purge the messages of the removed tenant ", literal(name), "?"],
+    confirm: "Purge messages",
+    danger: true,
+    command: () => quoratectl("tenant purge", [name], { yes: true }),
+    preview: async () => {
+      const { holdings } = await call("Tenants/TenantPurge", { name, dry_run: true });
+      const [queued, held] = [Number(holdings?.group_messages ?? 0), heldText(holdings)];
+      return notice("warning", `This would delete ${plural(queued, "message")} from shared groups ` +
+        `and declared queues${held && `, and ${held}`}. Other messages stay.`);
+    },
+    run: () => call("Tenants/TenantPurge", { name }).then(() => `Purged the tenant ${name}.`),
+  };
+}
+
+/** @param {string} name @returns {Action} */
+function forgetTenant(name) {
+  return {
+    title: ["Forget the removed tenant ", literal(name), "?"],
+    confirm: "Forget tenant",
+    danger: true,
+    command: () => quoratectl("tenant forget", [name], { yes: true }),
+    preview: async () => {
+      await call("Tenants/TenantForget", { name, dry_run: true });
+      return notice("info", "Dry run: nothing of it is left, so its name and prefix would be free.");
+    },
+    run: () => call("Tenants/TenantForget", { name }).then(() => `Forgot the tenant ${name}.`),
   };
 }
 
@@ -86,6 +138,24 @@ function removeTenant(name) {
 function changeButton(label, style, make, reload) {
   return actionButton({ label, role: "admin", class: style },
     () => ({ ...make(), done: () => reloadTwice(reload) }));
+}
+
+/** @param {v1.TenantListReply} reply @param {() => void} reload */
+function tombstoneTable({ tenants, removed, next }, reload) {
+  return [removed > 0 && h("p", { class: "muted", role: "status" }, plural(removed, "removed tenant"),
+    next !== "" && `. The first ${ROWS_MAX} are shown; search to find the others.`),
+  table({
+    rows: tenants,
+    key: (tenant) => tenant.name,
+    empty: removed > 0 ? "No removed tenant matches the search." : "There are no removed tenants.",
+    columns: [
+      { title: "Name", cell: ({ name }) => literal(name) },
+      { title: "Topic prefix", cell: ({ prefix }) => literal(prefix) },
+      { title: "Actions", numeric: true, cell: ({ name }) => h("div", { class: "row end" },
+        changeButton("Purge", "small", () => purgeTenant(name), reload),
+        changeButton("Forget", "small", () => forgetTenant(name), reload)) },
+    ],
+  })];
 }
 
 /** @param {v1.TenantListReply} reply @param {() => void} reload */
@@ -105,10 +175,12 @@ function tenantTable({ tenants, total, next, missing }, reload) {
           h("a", { href: href("clients", { text: `$tenant/${name}/` }) }, literal(name)) },
         { title: "Topic prefix", optional: true, cell: (tenant) => literal(tenant.prefix) },
         ...uses,
+        { title: "Access", cell: ({ access }) => (access === "open" ? badge("info", "Open")
+          : access && "Closed") },
         { title: "Actions", numeric: true, cell: (tenant) => (tenant.state === "removing"
           ? badge("warning", "Being removed")
           : h("div", { class: "row end" },
-            changeButton("Quotas", "small", () => putTenant(tenant), reload),
+            changeButton("Change", "small", () => putTenant(tenant), reload),
             changeButton("Remove", "small", () => removeTenant(tenant.name), reload))) },
       ],
     })];
@@ -118,11 +190,15 @@ function tenantTable({ tenants, total, next, missing }, reload) {
 export function render(page) {
   const list = region();
   const search = nameInput({ type: "search", value: page.params.get("q") ?? "", placeholder: "Name" });
+  const removed = h("input", { type: "checkbox" });
   /** @type {ReturnType<typeof liveRegion>} */
   const live = liveRegion(page, { region: list, everyMs: REFRESH_MS,
-    load: (signal) =>
-      call("Tenants/TenantList", { text: search.value.trim(), limit: ROWS_MAX }, signal),
-    view: (reply) => tenantTable(reply, live.refresh) });
+    load: async (signal) => {
+      const asked = { text: search.value.trim(), limit: ROWS_MAX, removed: removed.checked };
+      return { ofRemoved: asked.removed, reply: await call("Tenants/TenantList", asked, signal) };
+    },
+    view: ({ ofRemoved, reply }) => (ofRemoved ? tombstoneTable : tenantTable)(reply, live.refresh) });
+  removed.onchange = () => { live.refresh(); };
   search.oninput = () => {
     page.remember({ q: search.value });
     live.refresh();
@@ -130,5 +206,6 @@ export function render(page) {
   page.show({ title: "Access", lead: "Customers with their own topics, client IDs and quotas." },
     accessTabs("Tenants"),
     card({ title: "Tenants", actions: changeButton("Add tenant", "primary", () => putTenant(), live.refresh) },
-      h("div", { class: "user-search" }, field("Search tenants", search)), list));
+      h("div", { class: "user-search" }, field("Search tenants", search)),
+      h("label", { class: "row" }, removed, "Show removed tenants, whose names are reserved"), list));
 }
