@@ -75,6 +75,9 @@ connectorSecrets: []
 
 cluster:
   seedServices: true
+  # Links between nodes use mutual TLS, by the chart's own CA unless `tls` names a certificate. A
+  # release whose links are plaintext must say `plaintext` here, or its upgrade is refused.
+  links: ""
   tls:
     secretName: ""
     certManager: {issuer: "", issuerKind: Issuer, nodes: 16, duration: 2160h, renewBefore: 720h}
@@ -108,6 +111,7 @@ backup:
   volumeClaim: ""
   keep: 7
   awaitRestore: false
+  keepTokens: false
 
 service:
   type: ClusterIP

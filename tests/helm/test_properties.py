@@ -291,7 +291,8 @@ class Platforms(chart.ChartCase):
         self.assertFalse({"Secret", "Pod"} & {each["kind"] for each in objects})
         self.assertEqual(chart.one(objects, "Role")["rules"],
                          [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}])
-        self.assertNotIn("Role", [each["kind"] for each in nodes_of()[0]])
+        self.assertNotIn("Role", [each["kind"] for each in
+                                  nodes_of({"cluster": {"tls": {"secretName": "l"}}})[0]])
 
 
 class Changes(chart.ChartCase):

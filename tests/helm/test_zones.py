@@ -18,7 +18,7 @@ from lib.certs import make_authority, make_leaf
 
 LABEL = "topology.kubernetes.io/zone"
 LOOKUP = {"zoneLookup": {"enabled": True}, "admin": {"secretName": "a"},
-          "auth": {"usersSecret": "u"}}
+          "auth": {"usersSecret": "u"}, "cluster": {"tls": {"secretName": "l"}}}
 HOSTS = {
     "/api/v1/nodes/zoned": {"metadata": {
         "labels": {"failure-domain.beta.kubernetes.io/zone": "old", LABEL: "eu-1a", "z": "y"},

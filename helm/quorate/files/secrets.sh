@@ -1,6 +1,6 @@
 #!/bin/bash
-# Creates the Secrets ADMIN_SECRET and USERS_SECRET, where named, for a release that was rendered
-# without a cluster. It may only create, so one that exists stays as it is.
+# Creates the Secrets ADMIN_SECRET, LINK_CA_SECRET and USERS_SECRET, where named, for a release that
+# was rendered without a cluster. It may only create, so one that exists stays as it is.
 #
 # They do not get the release's instance label: Argo CD would take them for its own and prune them.
 set -euo pipefail
@@ -40,6 +40,11 @@ if [ -n "$ADMIN_SECRET" ]; then
     mv quorate-admin.crt tls.crt
     mv quorate-admin.key tls.key
     create "$ADMIN_SECRET" kubernetes.io/tls tls.crt tls.key ca.crt
+fi
+if [ -n "$LINK_CA_SECRET" ]; then
+    rm -f ca.crt ca.key
+    quoratectl cert ca --dir . >/dev/null
+    create "$LINK_CA_SECRET" Opaque ca.crt ca.key
 fi
 if [ -n "$USERS_SECRET" ]; then
     od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >quorate

@@ -7,6 +7,7 @@
 # - The volume of such a node may return with a new pod. Nothing counts on it any more, so it is
 #   cleared.
 # - With backup.awaitRestore the first pod begins an empty disk only with a backup.
+# - With the chart's CA of links, the pod issues its own certificate at each start.
 # - After a forced deletion the previous pod may still hold the volume. The server waits for it.
 #
 # With --check-config, the server only checks what it would start with.
@@ -57,6 +58,21 @@ choose_zone() {
     if [ -z "${QUORATE_NODE__ZONE:-}" ]; then unset QUORATE_NODE__ZONE; fi
 }
 
+# The certificate lasts as long as the CA. The CA is copied, so that a running node keeps the one
+# that it started with.
+certify_links() {
+    local links=$run/links said
+    grep -q "$links/" "$config/quorate.yaml" || return 0
+    rm -rf "$links"
+    if ! said=$({ mkdir -m 700 "$links" && cd "$links" &&
+        cat "$config/links/ca.crt" >ca.crt && cat "$config/links/ca.key" >ca.key &&
+        quoratectl cert node "$name" --dir . --valid-for 3650d &&
+        mv "$name.crt" tls.crt && mv "$name.key" tls.key && rm ca.key; } 2>&1); then
+        say "cannot issue the certificate of this node's links: $said"
+        exit 2
+    fi
+}
+
 run_server() {
     if $stopping; then exit 0; fi
     "${server[@]}" "${founding[@]}" 2>"$run/refusal" &
@@ -89,7 +105,7 @@ clear_volume() {
 }
 
 await_backup() {
-    local file=$volume/restore.backup
+    local file=$volume/restore.backup options
     if [ -e "$data/FORMAT" ] && [ ! -e "$data/RESTORING" ]; then
         say "backup.awaitRestore is set, but this volume holds data and is not overwritten." \
             "To restore a backup, uninstall the release and delete its volume claims first"
@@ -98,7 +114,9 @@ await_backup() {
     fi
     while [ -e "$config/await-restore" ] && ! $stopping; do
         if [ -e "$file" ]; then
-            "${server[@]}" --restore "$file" ||
+            options=(--restore "$file")
+            if grep -q keep-tokens "$config/await-restore"; then options+=(--keep-tokens); fi
+            "${server[@]}" "${options[@]}" ||
                 say "restore failed; upload another backup"
             rm "$file"
         elif [ -e "$data/FORMAT" ] && [ ! -e "$data/RESTORING" ]; then
@@ -125,6 +143,7 @@ echo $$ >"$run/pid"
 if [ -e "$run/left" ]; then await_deletion; fi
 if [ -e "$volume/CLEARING" ]; then clear_volume; fi
 choose_zone
+certify_links
 # After a rollback to the chart of 0.6.0 this server reads its quorate.yaml, which names a password
 # file instead of the directory.
 server=(quorate --config "$config/quorate.yaml" --set node.watch_files=true

@@ -6,6 +6,7 @@
 set -euo pipefail
 
 given=/etc/quorate-new
+running=/etc/quorate-release # empty before an install
 made=/run/quorate/stand-ins
 cd /etc/quorate
 
@@ -14,6 +15,30 @@ if [[ $version == 'quorate 0.'[1-5].* ]]; then
     echo "Refused: the image has $version, and this chart needs 0.6.0 or later."
     exit 2
 fi
+
+link_mode() { # FOLDER
+    case $(<"$1/quorate.yaml") in
+        */run/quorate/links/*) echo generated ;;
+        */etc/quorate/links/*) echo given ;;
+        *) echo plaintext ;;
+    esac
+}
+
+# A rendering without a cluster cannot see the running release. Each refusal is set where it applies.
+if [ -e "$running/quorate.yaml" ] && [ "$(link_mode "$running")" != "$(link_mode "$given")" ]; then
+    refusal=
+    if (($(<"$running/replicas") > 1 || $(<"$given/replicas") > 1)); then
+        refusal=${ROLLING_LINKS_REFUSAL:-}
+    fi
+    if [ "$(link_mode "$running")" = plaintext ]; then
+        refusal=${UNNAMED_LINKS_REFUSAL:-$refusal}
+    fi
+    if [ -n "$refusal" ]; then
+        echo "Refused: $refusal."
+        exit 2
+    fi
+fi
+
 quoratectl cert ca --dir "$made" >/dev/null
 quoratectl cert node "$QUORATE_NODE__NAME" --dir "$made" >/dev/null
 
@@ -21,7 +46,7 @@ stand_in() { # FILE
     mkdir -p "${1%/*}"
     case $1 in
         */tls.*) cat "$made/$QUORATE_NODE__NAME.${1##*.}" ;;
-        */ca.crt) cat "$made/ca.crt" ;;
+        */ca.crt | */ca.key) cat "$made/${1##*/}" ;;
         jwt/admin/keys) printf '{"keys": [{"kty": "oct", "k": "%064d"}]}\n' 1 ;;
         psk/keys) printf 'stand-in:%032d\n' 1 ;;
     esac >"$1"

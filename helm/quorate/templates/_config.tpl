@@ -144,7 +144,7 @@
     "listeners" "listeners" "connectors" "connectors"
     "node.name" "fullnameOverride" "node.data_dir" "persistence" "node.watch_files" ""
     "cluster.listen" "" "cluster.advertise" "" "cluster.seeds" "" "cluster.bootstrap_expect" "replicas"
-    "cluster.tls" "cluster.tls" "cluster.allow_plaintext" "cluster.tls"
+    "cluster.tls" "cluster.tls" "cluster.allow_plaintext" "cluster.links"
     "admin.listen" "" "admin.tls" "admin" "metrics.listen" "" "metrics.grpc_health" "grpcProbes"
     "console.listen" "console.enabled" "console.hosts" "console.hosts" "console.tls" "console.tlsSecret"
     "auth.allow_anonymous" "auth.allowAnonymous" "auth.password_file" "auth.usersSecret" "auth.password_dir" "auth.usersSecret" -}}
@@ -193,6 +193,8 @@
 {{- $cluster := dict "listen" (printf "%s:7400" $any) -}}
 {{- if include "quorate.linksSecret" . -}}
 {{- $_ := set $cluster "tls" (include "quorate.certificate" "links" | fromJson) -}}
+{{- else if include "quorate.linkCaSecret" . -}}
+{{- $_ := set $cluster "tls" (include "quorate.certificate" "links" | replace "/etc/" "/run/" | fromJson) -}}
 {{- else -}}
 {{- $_ := set $cluster "allow_plaintext" true -}}
 {{- end -}}
@@ -261,7 +263,7 @@
 {{- if gt (int .Values.replicas) 3 }}
 {{- fail "backup.awaitRestore: replicas must be at most 3 during a restore, or the other pods could form an empty cluster; scale out afterwards" }}
 {{- end }}
-await-restore: ""
+await-restore: {{ ternary "keep-tokens" "" (default false .Values.backup.keepTokens) | quote }}
 {{- end }}
 replicas: {{ .Values.replicas | int | toString | quote }}
 seeds: |
@@ -304,6 +306,7 @@ no-tokens: ""
     (list "console" (include "quorate.consoleSecret" .) $pair)
     (list "admin" (include "quorate.adminSecret" .) $all)
     (list "links" (include "quorate.linksSecret" .) $all)
+    (list "links" (include "quorate.linkCaSecret" .) (list "ca.crt" "ca.key"))
     (list "tls" (include "quorate.tlsSecret" .) (ternary $all $pair (and $verifies (empty $tls.caSecret))))
     (list "tls" $tls.caSecret (list "ca.crt"))
     (list "tls" $tls.crlSecret (list "ca.crl"))

@@ -102,13 +102,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- end -}}
 {{- end -}}
 
-{{/* The secret with the certificate of links between nodes; empty: there is none. */}}
-{{- define "quorate.linksSecret" -}}
-{{- if .Values.cluster.tls.secretName -}}{{ .Values.cluster.tls.secretName }}
-{{- else if .Values.cluster.tls.certManager.issuer -}}{{ include "quorate.name" . }}-links
-{{- end -}}
-{{- end -}}
-
 {{/* Empty unless the console serves HTTPS. With --reuse-values, an earlier release lacks the values. */}}
 {{- define "quorate.consoleSecret" -}}
 {{- with .Values.console -}}{{- if .enabled -}}{{- default "" .tlsSecret -}}{{- end -}}{{- end -}}

@@ -74,7 +74,9 @@ spec:
         - name: QUORATE_NODE__ZONE
           valueFrom: {{ include "quorate.zoneLabel" . }}
         {{- include "quorate.ctlEnvironment" . | nindent 8 }}
-        - {name: QUORATECTL_SERVER, value: "localhost:7401"}
+        # The socket needs no certificate, so it still works when that has expired.
+        - {name: QUORATE_UNIT_ADMIN_SOCKET, value: /run/quorate/admin.sock}
+        - {name: QUORATECTL_SERVER, value: "localhost:7401,unix:/run/quorate/admin.sock"}
         - {name: QUORATE_CLUSTER__ADVERTISE, value: "$(QUORATE_NODE__NAME).$(NODES):7400"}
         - {name: REPLICATION_FACTOR, value: {{ include "quorate.replicationFactor" . | quote }}}
         - {name: STOP_SECONDS, value: {{ sub (sub $grace 15) (include "quorate.seconds" $drain) | toString | quote }}}
@@ -137,16 +139,6 @@ spec:
     - name: data
       emptyDir: {sizeLimit: {{ .Values.persistence.size }}}
     {{- end }}
-{{- end -}}
-
-{{/* Refuses a rolling update that turns link TLS on or off: the first restarted node could not
-     reach the others, and the update would wait for it forever. */}}
-{{- define "quorate.checkLinkTls" -}}
-{{- $data := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "quorate.name" .)) -}}
-{{- $before := contains "/etc/quorate/links/" (get $data "quorate.yaml") -}}
-{{- if and (gt (get $data "replicas" | int) 1) (ne $before (ne (include "quorate.linksSecret" .) "")) -}}
-{{- fail "cluster.tls cannot be turned on or off pod by pod, because nodes with and without TLS cannot connect. Nothing was changed. Repeat the upgrade with updateStrategy=OnDelete, delete all pods at once, then set updateStrategy=RollingUpdate" -}}
-{{- end -}}
 {{- end -}}
 
 {{/* Refuses a rolling update of nodes that are too old to run beside the new ones. */}}

@@ -10,6 +10,7 @@ spec:
         - name: NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - {name: ADMIN_SECRET, value: {{ include "quorate.generatedAdminSecret" . | quote }}}
+        - {name: LINK_CA_SECRET, value: {{ include "quorate.linkCaSecret" . | quote }}}
         - {name: USERS_SECRET, value: {{ ternary (include "quorate.usersSecret" .) "" (empty .Values.auth.usersSecret) | quote }}}
       resources:
         requests: {cpu: 50m, memory: 64Mi}
@@ -22,7 +23,7 @@ spec:
     {{- include "quorate.tokenVolume" "creator" | nindent 4 }}
 {{- end -}}
 
-{{- if and (or (include "quorate.generatedAdminSecret" .) (not .Values.auth.usersSecret)) (not (include "quorate.seesCluster" .)) }}
+{{- if and (or (include "quorate.generatedAdminSecret" .) (include "quorate.linkCaSecret" .) (not .Values.auth.usersSecret)) (not (include "quorate.seesCluster" .)) }}
 {{- $name := printf "%s-secrets" (include "quorate.name" .) }}
 {{- $metadata := dict "name" $name "namespace" .Release.Namespace "labels" (include "quorate.commonLabels" . | fromYaml) | toYaml }}
 {{- $pod := include "quorate.secretsPod" . }}

@@ -5,9 +5,9 @@
 {{- $pod := include "quorate.nodePod" . -}}
 {{- /* With --reuse-values, a release of an earlier chart has no such value. */ -}}
 {{- $strategy := default "RollingUpdate" .Values.updateStrategy -}}
+{{- include "quorate.checkLinks" . -}}
 {{- if and .Release.IsUpgrade (eq $strategy "RollingUpdate") -}}
 {{- include "quorate.checkRunningVersion" . -}}
-{{- include "quorate.checkLinkTls" . -}}
 {{- include "quorate.checkRollout" (dict "root" . "checksum" (sha256sum $pod)) -}}
 {{- end -}}
 {{- $served := semverCompare ">=1.27.0-0" .Capabilities.KubeVersion.Version -}}

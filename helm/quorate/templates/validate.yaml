@@ -33,6 +33,12 @@ spec:
         - {name: QUORATE_NODE__NAME, value: {{ $name }}-0}
         - {name: QUORATE_CLUSTER__ADVERTISE, value: "{{ $name }}-0.{{ include "quorate.nodes" . }}.{{ .Release.Namespace }}.svc:7400"}
         - {name: SECRETS, value: {{ join "\n" $lines | quote }}}
+        {{- if not (include "quorate.linksNamed" .) }}
+        - {name: UNNAMED_LINKS_REFUSAL, value: {{ include "quorate.unnamedLinksRefusal" . | quote }}}
+        {{- end }}
+        {{- if ne (default "" .Values.updateStrategy) "OnDelete" }}
+        - {name: ROLLING_LINKS_REFUSAL, value: {{ include "quorate.rollingLinksRefusal" . | quote }}}
+        {{- end }}
         {{- with $extra.env }}{{ toYaml . | nindent 8 }}{{ end }}
       # The limits of a node, because the server checks that its buffers fit them.
       resources:
@@ -44,6 +50,7 @@ spec:
         - {name: run, mountPath: /run/quorate}
         - {name: config-copy, mountPath: /etc/quorate}
         - {name: config, mountPath: /etc/quorate-new, readOnly: true}
+        - {name: release, mountPath: /etc/quorate-release, readOnly: true}
         - {name: users, mountPath: /etc/quorate-users}
         {{- with $extra.mounts }}{{ toYaml . | nindent 8 }}{{ end }}
   volumes:
@@ -53,6 +60,8 @@ spec:
     - {name: config-copy, emptyDir: {medium: Memory}}
     - name: config
       projected: {defaultMode: 0440, sources: {{ toJson $sources }}}
+    - name: release
+      configMap: {name: {{ $name | quote }}, optional: true}
     - {name: users, emptyDir: {medium: Memory}}
     {{- with $extra.volumes }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end -}}

@@ -167,9 +167,14 @@ def upgrade_from_previous(testbed):
     set_password(release, "second", "earlier")
     secrets, identities = release.secrets(), [each["id"] for each in release.members()]
     queue_messages(release)
-    for command, image in ((("upgrade", CHART, "--reuse-values"), images.default_name()),
+    pods = release.uids()
+    assert "Set cluster.links=plaintext" in release.refused()
+    assert "updateStrategy=OnDelete" in release.refused("cluster.links=tls")
+    assert release.uids() == pods
+    kept = "--set=cluster.links=plaintext"
+    for command, image in ((("upgrade", CHART, "--reuse-values", kept), images.default_name()),
                            (("rollback",), images.PREVIOUS.image),
-                           (("upgrade", CHART, "--reset-values"), images.default_name())):
+                           (("upgrade", CHART, "--reset-values", kept), images.default_name())):
         with testbed.load(), testbed.fault():
             last = release.pod(0)
             release.helm(*command)
@@ -191,7 +196,7 @@ def previous_server(testbed):
         release.install("replicas=1", "image.tag=0.6.0", chart=previous_chart())
         release.await_settled(1)
     with testbed.load() as load, testbed.fault():
-        release.upgrade("updateStrategy=OnDelete")
+        release.upgrade("updateStrategy=OnDelete", "cluster.links=plaintext")
         await_chart(release, release.pod(0), CHART)
         restart_container(release, release.pod(0))
         load.await_progress()
@@ -218,11 +223,14 @@ def stopped_upgrade(testbed):
         users, before = release.secret("users"), release.uids()
         identities = [each["id"] for each in release.members()]
         queue_messages(release)
-    assert "must be 0, or at least 17" in release.refused("updateStrategy=OnDelete")
-    assert "delete all pods at once" in release.refused("config.cluster.feature_level=0")
+    assert "must be 0, or at least 17" in release.refused("updateStrategy=OnDelete",
+                                                          "cluster.links=tls")
+    assert "delete all pods at once" in release.refused("config.cluster.feature_level=0",
+                                                        "cluster.links=plaintext")
     assert release.uids() == before
     with testbed.load(), testbed.fault():
-        release.upgrade("updateStrategy=OnDelete", "image.tag=", "config.cluster.feature_level=0")
+        release.upgrade("updateStrategy=OnDelete", "image.tag=", "config.cluster.feature_level=0",
+                        "cluster.links=tls")
         release.delete_pods(0, 1, 2)
         release.await_settled()
         release.upgrade("updateStrategy=RollingUpdate")
