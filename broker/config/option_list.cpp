@@ -177,11 +177,13 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(admin.listen, 0, 0, Restart,
            "IP address and port of the admin API. Empty: disabled. A non-loopback address requires "
            "`admin.tls` and either `verify_client: require` or `admin.tokens_file`. If the default "
-           "address is in use, the node logs that and runs without it."),
+           "address is in use, the node logs that and runs without it. Once a login method is "
+           "set, a caller on loopback needs a token unless it is root or the broker's account."),
     OPTION(admin.socket, 0, 0, Restart,
-           "Path of a Unix socket for the admin API (`quoratectl --server unix:PATH`). It gives "
-           "full access to root and to the user that runs the broker. Empty: disabled. The systemd "
-           "service's default is `/run/quorate/admin.sock`."),
+           "Unix socket of the admin API, which gives full access to root and to the broker's "
+           "account. `auto`: one without a file, which `quoratectl` finds. Otherwise a path "
+           "(`quoratectl --server unix:PATH`), or empty for none. The default of the systemd "
+           "service and of the chart is `/run/quorate/admin.sock`."),
     OPTION(admin.tls.cert, 0, 0, Restart, "Certificate file (PEM) of the admin API."),
     OPTION(admin.tls.key, 0, 0, Restart, "Private key file (PEM) for `admin.tls.cert`."),
     OPTION(admin.tls.ca, 0, 0, Restart,

@@ -5,6 +5,7 @@
 
 #include "broker/config/option_list.h"
 #include "broker/config/units.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -18,6 +19,11 @@ Overloaded(Handlers...) -> Overloaded<Handlers...>;
 
 std::string item_text(const std::string& text) {
     return fmt::format("\"{}\"", text);
+}
+
+// A URL may hold the key of an API, and the text goes to operators and into the audit log.
+std::string guarded_text(const std::string& text) {
+    return item_text(text.starts_with("unix:") ? text : shown_url(text, "(secret)"));
 }
 
 std::string item_text(AuthMethodOption method) {
@@ -49,7 +55,7 @@ std::string mqttsn_text(const MqttSnConfig& config) {
 }
 
 std::string item_text(const ListenerConfig& listener) {
-    std::string out = fmt::format("{{url: \"{}\"", listener.url.text());
+    std::string out = "{url: " + guarded_text(listener.url.text());
     if (!listener.allow_from.empty())
         out += fmt::format(", allow_from: [\"{}\"]", fmt::join(listener.allow_from, "\", \""));
     if (listener.url.mqttsn()) out += ", mqttsn: " + mqttsn_text(listener.mqttsn);
@@ -299,11 +305,11 @@ std::string type_text(const OptionRow& row, const OptionRef& ref) {
 
 std::string value_text(const OptionRow& row, const Config& config) {
     Config copy = config;
-    // These may hold the key of an API, and the text goes to operators and into the audit log.
+    // These may hold a key, as a URL may.
     HookConfig& hook = copy.auth.hook;
-    for (std::string* url : {&hook.url, &hook.acl_url, &hook.superuser_url}) {
-        if (const std::size_t query = url->find('?'); query != std::string::npos)
-            url->replace(query, std::string::npos, "?(secret)");
+    for (auto* list : {&copy.auth.jwt.required_claims, &copy.admin.jwt_roles}) {
+        for (std::string& each : *list)
+            each = shown_url(each, "(secret)");
     }
     if (!hook.body.empty()) hook.body = "(secret)";
     if (!hook.acl_body.empty()) hook.acl_body = "(secret)";
@@ -316,7 +322,7 @@ std::string value_text(const OptionRow& row, const Config& config) {
             [](const Milliseconds* value) { return duration_text(*value); },
             [](const Rate* value) { return rate_text(*value); },
             [](const ByteRate* value) { return byte_rate_text(*value); },
-            [](const std::string* value) { return item_text(*value); },
+            [](const std::string* value) { return guarded_text(*value); },
             [](const HostPort* value) { return item_text(value->text()); },
             [](const SyncPolicy* value) { return sync_text(*value); },
             [](const ChoiceRef& choice) { return std::string(choice.names[*choice.value]); },

@@ -412,6 +412,45 @@ void find_publish_api(const UpgradeFacts& facts, const UpgradeReport& out) {
             "Let such a caller send its own ID or none, and allow its topics by its user name.");
 }
 
+void find_open_admin_port(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto is = [&facts](const char* option, std::string_view wanted) {
+        return has_option(facts, option, [wanted](const auto& value) { return value == wanted; });
+    };
+    const auto is_set = [&facts](const char* option) { return has_text_option(facts, option); };
+    constexpr std::array kLogins{"auth.password_file", "auth.password_dir", "auth.certificate_name",
+                                 "auth.jwt.keys",      "auth.hook.url",     "auth.hook.target"};
+    const bool logins = is("auth.cluster_users", "true") || std::ranges::any_of(kLogins, is_set) ||
+                        is("admin.tls.verify_client", "optional");
+    if (!logins || !is_set("admin.listen") || is_set("admin.tokens_file") ||
+        is_set("admin.jwt.keys") || is("admin.tls.verify_client", "require"))
+        return;
+    out.add("admin.listen",
+            "Every account of the machine can use the admin port now. Since a login method is set, "
+            "only root and the broker's own account will, unless they show a token.",
+            "Give the scripts of other accounts a token from `quoratectl token issue`.");
+}
+
+void find_plaintext_chart(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto has = [&facts](const char* option, std::string_view part) {
+        return has_option(facts, option, [part](const auto& text) { return text.contains(part); });
+    };
+    if (!has("cluster.allow_plaintext", "true") || !has("cluster.advertise", ".svc:7400")) return;
+    out.add("Helm release",
+            "Its links are unauthenticated. The new chart authenticates links by default, and "
+            "refuses an upgrade that does not say which is meant.",
+            "Upgrade with cluster.links=plaintext, then turn TLS on as "
+            "docs/kubernetes-operations.md describes.");
+}
+
+void find_issued_tokens(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (facts.tokens.tokens().empty()) return;
+    out.add(
+        "admin tokens",
+        fmt::format("A restore of a backup will revoke the issued tokens; the cluster has {}.",
+                    facts.tokens.tokens_size()),
+        "Add --keep-tokens to restore scripts that rely on them, or issue new ones afterwards.");
+}
+
 struct UpgradeCheck {
     const char* code;
     Severity severity;
@@ -430,6 +469,9 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"will_refuse", Severity::Notice, cluster::Feature::KeptMessages, find_refusing},
     {"default_count", Severity::Notice, cluster::Feature::KeptMessages, find_default_counts},
     {"publishes_refused", Severity::Notice, cluster::Feature::KeptMessages, find_refused_publishes},
+    {"plaintext_links", Severity::Action, cluster::Feature::ClosedRights, find_plaintext_chart},
+    {"admin_port_open", Severity::Notice, cluster::Feature::ClosedRights, find_open_admin_port},
+    {"issued_tokens", Severity::Notice, cluster::Feature::ClosedRights, find_issued_tokens},
     {"password_user_login", Severity::Action, cluster::Feature::ClosedRights, find_password_users},
     {"shared_names", Severity::Notice, cluster::Feature::ClosedRights, find_shared_names},
     {"ignored_limit", Severity::Notice, cluster::Feature::ClosedRights, find_ignored_limits},

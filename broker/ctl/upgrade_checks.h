@@ -27,6 +27,7 @@ struct UpgradeFacts {
     std::map<std::string, v1::SharedQueue> groups;  // with a backlog, by their filters
     std::vector<v1::ConnectorShowReply> connectors;
     std::map<std::string, std::string> acl_lists;  // the texts by their names
+    v1::TokenListReply tokens;
     v1::OverviewReply overview;
     std::map<std::string, std::string> protocols;  // of the overview's denied clients, if connected
     v1::MetricListReply denials;                   // quorate_acl_total

@@ -151,7 +151,6 @@ class AuthHook::Impl {
             log_.info({"auth_hook_recovered", "auth hook is available again"}, {});
             return;
         }
-        target = target.substr(0, target.find('?'));  // a query may hold a secret
         if (&health == &logins_) {
             log_.error(
                 {"auth_hook_unavailable", "auth hook unavailable; accepting cached clients only"},

@@ -244,7 +244,7 @@ Result<std::string> options(const ConfigSnapshot& running, const v1::PickRequest
         v1::Option& out = *reply.add_options();
         out.set_option(std::string(row.path));
         out.set_node(self);
-        out.set_value(readable(told_value(row, running.config)));
+        out.set_value(readable(value_text(row, running.config)));
         out.set_held(running.held.holds(row));
         out.set_type(type_text(row));
         out.set_default_value(value_text(row, defaults));

@@ -15,17 +15,6 @@ namespace {
 
 constexpr std::streamoff kLogBytes = 256 << 10;
 
-// "https://user:password@host/" keeps its host only.
-std::string without_userinfo(std::string text) {
-    for (std::size_t at = text.find("://"); at != std::string::npos; at = text.find("://", at)) {
-        at += 3;
-        const std::size_t end = text.find_first_of("/\", ", at);
-        const std::size_t sign = text.substr(0, end).rfind('@');
-        if (sign != std::string::npos && sign >= at) text.replace(at, sign - at, "(secret)");
-    }
-    return text;
-}
-
 double cpu_seconds() {
     rusage usage{};
     if (::getrusage(RUSAGE_SELF, &usage) != 0) return 0;
@@ -37,14 +26,10 @@ double cpu_seconds() {
 
 }  // namespace
 
-std::string told_value(const OptionRow& row, const Config& config) {
-    return without_userinfo(value_text(row, config));
-}
-
 std::string config_text(const Config& config) {
     std::string out;
     for (const OptionRow& row : option_rows())
-        out += fmt::format("{}: {}\n", row.path, told_value(row, config));
+        out += fmt::format("{}: {}\n", row.path, value_text(row, config));
     return out;
 }
 

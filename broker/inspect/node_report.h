@@ -17,11 +17,9 @@ class NodeFigures;
 
 namespace quorate::broker {
 
-// Every option with its value, one a line. A secret is "(secret)", and so is what stands for user
-// and password in a URL.
+// Every option with its value, one a line. A secret is "(secret)", and so are the user information,
+// the path and the query of a URL.
 [[nodiscard]] std::string config_text(const Config& config);
-// One of those values.
-[[nodiscard]] std::string told_value(const OptionRow& row, const Config& config);
 // The last 256 KiB of a file, from the beginning of a line on.
 [[nodiscard]] std::string end_of_log(const std::string& file);
 

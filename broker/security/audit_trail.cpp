@@ -33,10 +33,6 @@ void AuditTrail::note_options(const Config& before, const Config& after) const {
         entry.result = "changed";
         entry.before = value_text(row, before);
         entry.after = value_text(row, after);
-        if (entry.on == "auth.jwt.keys") {  // the query of a URL may hold a secret
-            for (std::string* text : {&entry.before, &entry.after})
-                *text = text->substr(0, text->find('?'));
-        }
         audit_->note(std::move(entry));
     }
 }

@@ -8,7 +8,7 @@
 node:
   data_dir: /var/lib/quorate
 
-# Admin API. As root, run: quoratectl --server unix:/run/quorate/admin.sock node list
+# Admin API. As root, run: quoratectl node list
 admin:
   socket: /run/quorate/admin.sock
 

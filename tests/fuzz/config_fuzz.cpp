@@ -8,6 +8,7 @@
 #include "broker/config/option_list.h"
 #include "broker/config/scalar.h"
 #include "broker/config/yaml_loader.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -37,6 +38,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace quorate::broker;
     const std::string_view text(reinterpret_cast<const char*>(data), size);
     check(parse_config(text, "fuzz.yaml"));
+    if (quorate::without_url_paths("https://h/" + std::string(text)).starts_with("https://h/?"))
+        std::abort();
     ConfigSources sources;
     sources.sets.emplace_back(text);
     check(load_config(sources));

@@ -26,6 +26,8 @@ class UpgradeSurvey {
         if (facts_.status.stale()) unchecked_.push_back(fmt::format("cluster: {}", kStaleReason));
         ask("nodes", {"Admin.NodeList"}, v1::NodeListRequest(), facts_.nodes);
         ask("options", {"Upkeep.OptionList"}, v1::PickRequest(), facts_.options);
+        // It needs the role admin and gives only a notice, so a refusal leaves nothing unchecked.
+        static_cast<void>(client_.call({"Upkeep.TokenList"}, facts_.tokens));
         read_queues();
         read_connectors();
         read_lists();

@@ -21,13 +21,15 @@ TEST_CASE("A star stands for any characters, and an empty pattern for everything
     CHECK_FALSE(fits("*a*a*a*a*a*a*a*a*a*b", std::string(4096, 'a')));
 }
 
-TEST_CASE("The configuration is told without who may read a URL") {
+TEST_CASE("The configuration is told without the user, path and query of a URL") {
     Config config;
-    config.auth.jwt.keys = "https://reader:canary@keys.example/jwks";
+    config.auth.jwt.keys = "https://reader:canary@keys.example/canary?canary";
+    config.auth.hook.url = "https://hook.example/canary";
+    config.admin.jwt.keys = "https://keys.example?canary";
     config.node.name = "n1";
     const std::string text = config_text(config);
     CHECK(text.find("canary") == std::string::npos);
-    CHECK(text.find("https://(secret)@keys.example/jwks") != std::string::npos);
+    CHECK(text.find("https://(secret)@keys.example/(secret)") != std::string::npos);
     CHECK(text.find("node.name: \"n1\"") != std::string::npos);
 }
 
