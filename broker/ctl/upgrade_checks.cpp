@@ -438,7 +438,7 @@ void find_plaintext_chart(const UpgradeFacts& facts, const UpgradeReport& out) {
     out.add("Helm release",
             "Its links are unauthenticated. The new chart authenticates links by default, and "
             "refuses an upgrade that does not say which is meant.",
-            "Upgrade with cluster.links=plaintext, then turn TLS on as "
+            "Upgrade with cluster.linkSecurity=plaintext, then turn TLS on as "
             "docs/kubernetes-operations.md describes.");
 }
 

@@ -77,7 +77,7 @@ cluster:
   seedServices: true
   # Links between nodes use mutual TLS, by the chart's own CA unless `tls` names a certificate. A
   # release whose links are plaintext must say `plaintext` here, or its upgrade is refused.
-  links: ""
+  linkSecurity: ""
   tls:
     secretName: ""
     certManager: {issuer: "", issuerKind: Issuer, nodes: 16, duration: 2160h, renewBefore: 720h}

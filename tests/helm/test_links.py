@@ -22,10 +22,10 @@ from lib.users import ctl
 from lib.wait import wait_until
 
 Objects = list[dict[str, Any]]
-PLAIN, TLS = {"cluster": {"links": "plaintext"}}, {"cluster": {"links": "tls"}}
+PLAIN, TLS = {"cluster": {"linkSecurity": "plaintext"}}, {"cluster": {"linkSecurity": "tls"}}
 GIVEN = {"cluster": {"tls": {"secretName": "own"}}}
 AT_ONCE, ONE = {"updateStrategy": "OnDelete"}, {"replicas": 1}
-UNNAMED, ROLLING = "Set cluster.links=plaintext", "delete all pods at once"
+UNNAMED, ROLLING = "Set cluster.linkSecurity=plaintext", "delete all pods at once"
 # The values of the running release, those of the upgrade, and its refusal.
 UPGRADES: list[tuple[dict[str, Any], dict[str, Any], str]] = [
     (PLAIN, {}, UNNAMED), (PLAIN, AT_ONCE, UNNAMED), (PLAIN | ONE, ONE, UNNAMED),
@@ -179,7 +179,7 @@ class Upgrades(chart.ChartCase):
 
     def test_values_that_leave_the_links_in_doubt_are_refused(self) -> None:
         unchecked = {"jobs": {"validate": False}}
-        self.refused(unchecked, "cluster.links")
+        self.refused(unchecked, "cluster.linkSecurity")
         chart.render(unchecked | TLS)
         chart.render(unchecked, source=chart.under_helm())
         self.refused({"cluster": PLAIN["cluster"] | GIVEN["cluster"]}, "contradicts")

@@ -67,7 +67,7 @@ class LocalCase(unittest.TestCase):
 
 
 class Socket(LocalCase):
-    def test_it_stands_in_for_a_port_that_wants_a_token_but_not_for_one_that_was_named(self) -> None:
+    def test_it_stands_in_for_a_port_that_wants_a_token_unless_that_was_named(self) -> None:
         self.node({**DEFAULT_PORT, **TOKENS_ONLY, "node.name": "a",
                    "node.data_dir": "/run/" + "long" * 40}).start()
         self.assertEqual(self.reached(), "a")

@@ -24,7 +24,7 @@ link_mode() { # FOLDER
     esac
 }
 
-# A rendering without a cluster cannot see the running release. Each refusal is set where it applies.
+# A rendering without a cluster cannot see the running release. It sets the refusals that apply.
 if [ -e "$running/quorate.yaml" ] && [ "$(link_mode "$running")" != "$(link_mode "$given")" ]; then
     refusal=
     if (($(<"$running/replicas") > 1 || $(<"$given/replicas") > 1)); then

@@ -144,7 +144,7 @@
     "listeners" "listeners" "connectors" "connectors"
     "node.name" "fullnameOverride" "node.data_dir" "persistence" "node.watch_files" ""
     "cluster.listen" "" "cluster.advertise" "" "cluster.seeds" "" "cluster.bootstrap_expect" "replicas"
-    "cluster.tls" "cluster.tls" "cluster.allow_plaintext" "cluster.links"
+    "cluster.tls" "cluster.tls" "cluster.allow_plaintext" "cluster.linkSecurity"
     "admin.listen" "" "admin.tls" "admin" "metrics.listen" "" "metrics.grpc_health" "grpcProbes"
     "console.listen" "console.enabled" "console.hosts" "console.hosts" "console.tls" "console.tlsSecret"
     "auth.allow_anonymous" "auth.allowAnonymous" "auth.password_file" "auth.usersSecret" "auth.password_dir" "auth.usersSecret" -}}

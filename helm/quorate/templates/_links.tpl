@@ -7,9 +7,9 @@
 
 {{/* How links are secured: plaintext, generated (by the chart's CA) or given (by that secret). */}}
 {{- define "quorate.linkMode" -}}
-{{- $plain := eq (default "" .Values.cluster.links) "plaintext" -}}
+{{- $plain := eq (default "" .Values.cluster.linkSecurity) "plaintext" -}}
 {{- if and $plain (include "quorate.linksSecret" .) -}}
-{{- fail "cluster.links: plaintext contradicts the certificate in cluster.tls; set cluster.links=tls, or remove the certificate" -}}
+{{- fail "cluster.linkSecurity: plaintext contradicts the certificate in cluster.tls; set cluster.linkSecurity=tls, or remove the certificate" -}}
 {{- end -}}
 {{- if $plain -}}plaintext{{- else if include "quorate.linksSecret" . -}}given{{- else -}}generated{{- end -}}
 {{- end -}}
@@ -21,7 +21,7 @@
 
 {{/* Empty if no value says how links are secured. Charts up to 0.6.0 took that for plaintext. */}}
 {{- define "quorate.linksNamed" -}}
-{{- if or .Values.cluster.links (include "quorate.linksSecret" .) -}}true{{- end -}}
+{{- if or .Values.cluster.linkSecurity (include "quorate.linksSecret" .) -}}true{{- end -}}
 {{- end -}}
 
 {{/* The secret with the chart's CA of links; empty: it has none. */}}
@@ -30,7 +30,7 @@
 {{- end -}}
 
 {{- define "quorate.unnamedLinksRefusal" -}}
-this release has unauthenticated links between its nodes, and this chart authenticates them by default. Nothing was changed. Set cluster.links=plaintext to keep them for now. To turn TLS on, see docs/kubernetes-operations.md, Changing how links are secured
+this release has unauthenticated links between its nodes, and this chart authenticates them by default. Nothing was changed. Set cluster.linkSecurity=plaintext to keep them for now. To turn TLS on, see docs/kubernetes-operations.md, Changing how links are secured
 {{- end -}}
 
 {{- define "quorate.rollingLinksRefusal" -}}
@@ -42,7 +42,7 @@ the certificates of links cannot be turned on, off or replaced pod by pod, becau
 {{- define "quorate.checkLinks" -}}
 {{- $named := include "quorate.linksNamed" . -}}
 {{- if not (or $named (include "quorate.seesCluster" .) (dig "validate" true (default dict .Values.jobs))) -}}
-{{- fail "cluster.links: must be set while jobs.validate is off and the chart cannot see the cluster, because nothing else can tell how an existing release secures its links. Set it to tls for a new release, or to plaintext for one that has no link certificates" -}}
+{{- fail "cluster.linkSecurity: must be set while jobs.validate is off and the chart cannot see the cluster, because nothing else can tell how an existing release secures its links. Set it to tls for a new release, or to plaintext for one that has no link certificates" -}}
 {{- end -}}
 {{- $data := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "quorate.name" .)) -}}
 {{- with get $data "quorate.yaml" -}}

@@ -18,7 +18,7 @@ spec:
         {{- range $listener, $each := include "quorate.enabledListeners" . | fromJson }}
         - {protocol: {{ $each.protocol }}, port: {{ $listener }}}
         {{- end }}
-    # Links: with cluster.links=plaintext, whoever reaches them is a node.
+    # Links: with cluster.linkSecurity=plaintext, whoever reaches them is a node.
     - from:
         - podSelector: {matchLabels: {{ include "quorate.selector" . | fromYaml | toJson }}}
       ports: [{protocol: TCP, port: links}]

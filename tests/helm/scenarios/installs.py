@@ -175,7 +175,7 @@ def tls(testbed):
 def turn_link_tls_off(testbed, release):
     assert "updateStrategy=OnDelete" in release.refused("cluster.tls.secretName=")
     with testbed.load(), testbed.fault():
-        release.upgrade("cluster.tls.secretName=", "cluster.links=plaintext",
+        release.upgrade("cluster.tls.secretName=", "cluster.linkSecurity=plaintext",
                         "updateStrategy=OnDelete")
         release.delete_pods(0, 1, 2)
         release.await_settled()

@@ -168,10 +168,10 @@ def upgrade_from_previous(testbed):
     secrets, identities = release.secrets(), [each["id"] for each in release.members()]
     queue_messages(release)
     pods = release.uids()
-    assert "Set cluster.links=plaintext" in release.refused()
-    assert "updateStrategy=OnDelete" in release.refused("cluster.links=tls")
+    assert "Set cluster.linkSecurity=plaintext" in release.refused()
+    assert "updateStrategy=OnDelete" in release.refused("cluster.linkSecurity=tls")
     assert release.uids() == pods
-    kept = "--set=cluster.links=plaintext"
+    kept = "--set=cluster.linkSecurity=plaintext"
     for command, image in ((("upgrade", CHART, "--reuse-values", kept), images.default_name()),
                            (("rollback",), images.PREVIOUS.image),
                            (("upgrade", CHART, "--reset-values", kept), images.default_name())):
@@ -196,7 +196,7 @@ def previous_server(testbed):
         release.install("replicas=1", "image.tag=0.6.0", chart=previous_chart())
         release.await_settled(1)
     with testbed.load() as load, testbed.fault():
-        release.upgrade("updateStrategy=OnDelete", "cluster.links=plaintext")
+        release.upgrade("updateStrategy=OnDelete", "cluster.linkSecurity=plaintext")
         await_chart(release, release.pod(0), CHART)
         restart_container(release, release.pod(0))
         load.await_progress()
@@ -224,13 +224,13 @@ def stopped_upgrade(testbed):
         identities = [each["id"] for each in release.members()]
         queue_messages(release)
     assert "must be 0, or at least 17" in release.refused("updateStrategy=OnDelete",
-                                                          "cluster.links=tls")
+                                                          "cluster.linkSecurity=tls")
     assert "delete all pods at once" in release.refused("config.cluster.feature_level=0",
-                                                        "cluster.links=plaintext")
+                                                        "cluster.linkSecurity=plaintext")
     assert release.uids() == before
     with testbed.load(), testbed.fault():
         release.upgrade("updateStrategy=OnDelete", "image.tag=", "config.cluster.feature_level=0",
-                        "cluster.links=tls")
+                        "cluster.linkSecurity=tls")
         release.delete_pods(0, 1, 2)
         release.await_settled()
         release.upgrade("updateStrategy=RollingUpdate")

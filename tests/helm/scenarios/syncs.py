@@ -51,7 +51,7 @@ def argo_sync(testbed):
     secrets = add_user(release)
     with testbed.load():
         assert not sync(release, "replicas=3", TYPO)
-        assert not sync(release, "replicas=3", "cluster.links=plaintext")
+        assert not sync(release, "replicas=3", "cluster.linkSecurity=plaintext")
         assert len(release.members()) == 4, "a node left although the sync failed"
         assert sync(release, "replicas=3")
         release.await_settled(3)
