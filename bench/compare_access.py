@@ -57,7 +57,7 @@ def main():
         acl = os.path.join(home, "acl.yaml")
         with open(acl, "w", encoding="utf-8") as out:
             out.write(rules())
-        for settings in ({}, {"auth.acl": acl}):
+        for settings in ({}, {"auth.acl": acl, "auth.client_ids": "any"}):
             brokers.append(Quorate(os.path.join(BIN, "quorate"), 1, settings,
                                    tempfile.mkdtemp(dir=home)))
             brokers[-1].start()

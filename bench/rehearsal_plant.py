@@ -200,7 +200,7 @@ class Plant(Site):
         self.generate_users(devices, "--groups", "devices")
         self.generate_users([BACKEND], "--groups", "services")
         for tenant in TENANTS:
-            self.run("tenant", "create", tenant, "--max-connections", "100",
+            self.run("tenant", "create", tenant, "--open", "--max-connections", "100",
                      "--max-queued-bytes", "256MiB")
             self.generate_users([tenant], "--tenant", tenant)
 

@@ -125,6 +125,8 @@ void TenantMarker::supervise(const TenantTable* tenants) {
         return;
     const Result<cluster::ClusterSummary> summary = target_.overview.summary();
     if (!summary.ok() || summary->meta_leader != summary->self) return;
+    // Its switch would end the stage of an apply that is under way.
+    if (!target_.records().staging->stages().empty()) return;
     if (!thread_) {
         // The node whose start has raised the level answers only a moment later.
         next_warning_ = std::chrono::steady_clock::now() + kMarkingWarnsEvery / 4;

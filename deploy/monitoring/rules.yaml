@@ -606,6 +606,14 @@ groups:
     annotations:
       summary: The last ACL list was removed
       description: Clients of a listener without an ACL file may use every topic.
+  - alert: QuorateAclTrustsClientIds
+    expr: max by (namespace, job, cluster) (quorate_acl_trusts_client_ids) > 0
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: An ACL rule trusts client IDs that are not bound to users
+      description: A client can take the topics of another by choosing its ID.
   - alert: QuorateClientsDenied
     expr: sum by (namespace, job, cluster) (rate(quorate_acl_total{action=~"publish|subscribe",result="denied"}[5m]))
       > 1 or sum by (namespace, job, cluster) (rate(quorate_publish_refused_total{reason="denied"}[5m]))

@@ -79,9 +79,9 @@ class Trial(Workload):
         self.note("start")
         self.site.start().await_health()
         for each in self.plan.tenants:
-            create_tenant(self.site, each)
+            create_tenant(self.site, each, "--open")
         if self.plan.clerk and self.plan.tenants:
-            create_tenant(self.site, TIGHT_TENANT, "--max-queued-bytes", "16KiB")
+            create_tenant(self.site, TIGHT_TENANT, "--open", "--max-queued-bytes", "16KiB")
         if self.plan.presence:
             self.presence.monitor.begin()
         for each in self.plan.subscriptions:

@@ -200,6 +200,7 @@ FAULTS = (
     ("QuorateAcksSlow", observed("quorate_publish_ack_seconds", 0.5, 20, qos="1"), 75),
     ("QuorateLoginsFail", {'quorate_auth_total{result="refused"}': rising(600)}, 20),
     ("QuorateLoginsBlocked", {"quorate_logins_blocked": level(1)}, 5),
+    ("QuorateAclTrustsClientIds", {"quorate_acl_trusts_client_ids": level(1)}, 5),
     ("QuorateAclRemoved", {"quorate_acl_removed": level(1)}, 5),
     ("QuorateClientsDenied", {'quorate_acl_total{action="publish",result="denied"}': rising(600)},
      25),

@@ -25,7 +25,8 @@ class AccessBroker(FileBroker):
     """`rules` is the text of its file with access rules."""
 
     def __init__(self, rules, options=None):
-        super().__init__({"auth.acl": "acl", "log.level": "info", **(options or {})})
+        super().__init__({"auth.acl": "acl", "auth.client_ids": "any", "log.level": "info",
+                          **(options or {})})
         self.rules_path = os.path.join(self.home, "acl")
         self.write_rules(rules)
 

@@ -22,7 +22,7 @@ class Lists(unittest.TestCase):
         cls.nodes.start()
 
     def setUp(self):
-        self.addCleanup(ctl, self.nodes[0], "acl", "remove", "plant")
+        self.addCleanup(ctl, self.nodes[0], "acl", "remove", "plant", "--open", "--yes")
 
     def put(self, node, text):
         self.assertEqual(ctl(node, "acl", "put", "plant", given=text), (0, "", ""))
@@ -55,7 +55,7 @@ class Lists(unittest.TestCase):
         self.assertEqual((code, out), (0, ""), err)
         self.assertRegex(err, "ended (at least )?1 subscription of 1 connected client")
         self.assertEqual(reader.wait_closed().code, 0x87)
-        self.assertEqual(ctl(second, "acl", "remove", "plant")[:2], (0, ""))
+        self.assertEqual(ctl(second, "acl", "remove", "plant", "--open")[:2], (0, ""))
         self.await_verdict(0, "publish", "other")
 
     def test_a_change_is_answered_when_every_node_obeys_it(self):

@@ -60,7 +60,7 @@ class Cases:
                 client = self.client(last, name, 4, clean=clean)
                 self.assertEqual(client.connack.session_present, not clean)
                 self.assertEqual(client.subscribe(topic, qos=1).codes, [0x80])
-                self.assertEqual(ctl(first, "acl", "remove", "a")[:2], (0, ""))
+                self.assertEqual(ctl(first, "acl", "remove", "a", "--open")[:2], (0, ""))
                 self.assertEqual(client.subscribe(topic, qos=1).codes, [1])
                 self.client(first, f"{name}-writer").publish(topic, b"back", qos=1)
                 self.assertEqual(client.message().payload, b"back")

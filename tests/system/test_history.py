@@ -234,7 +234,7 @@ class Reading(HistoryCase):
         broad.next_publish()
         rules = "rules: [{deny: subscribe, topic: plant/secret}, {allow: all, topic: 'plant/#'}]"
         self.assertEqual(ctl(self.nodes[0], "acl", "put", "plant", given=rules)[0], 0)
-        self.addCleanup(ctl, self.nodes[0], "acl", "remove", "plant")
+        self.addCleanup(ctl, self.nodes[0], "acl", "remove", "plant", "--open", "--yes")
         self.assertEqual((broad.wait_closed().code, broad.inbox), (NOT_AUTHORIZED, []))
         self.assertEqual(self.codes(ALL, "$history/h/latest/plant/b"), [NOT_AUTHORIZED, 1])
         self.record("2")

@@ -573,6 +573,14 @@
       annotations:
         summary: "The last ACL list was removed"
         description: "Clients of a listener without an ACL file may use every topic."
+    - alert: QuorateAclTrustsClientIds
+      expr: >-
+        max by (CLUSTER) (quorate_acl_trusts_client_ids{SELF}) > 0
+      for: 2m
+      labels: {severity: critical}
+      annotations:
+        summary: "An ACL rule trusts client IDs that are not bound to users"
+        description: "A client can take the topics of another by choosing its ID."
     - alert: QuorateClientsDenied
       expr: >-
         sum by (CLUSTER) (rate(quorate_acl_total{SELF,action=~"publish|subscribe",result="denied"}[5m]))

@@ -274,7 +274,7 @@ class Mechanism:
         rules = [{"allow": "publish", "topic": f"{self.name}/#", "client_id": "writer"},
                  {"allow": "subscribe", "topic": "$dead-letter/#", "client_id": "reader"}]
         self.run_ctl("acl", "put", "few", "-f", self.file("acl", json.dumps({"rules": rules})))
-        self.addCleanup(self.run_ctl, "acl", "remove", "few")
+        self.addCleanup(self.run_ctl, "acl", "remove", "few", "--open", "--yes")
         self.hook.answer = lambda request: 400 if b"bad" in request.body else 200
         self.define()
         reader, writer = self.client("reader"), self.client("writer", self.nodes[-1])

@@ -51,9 +51,10 @@ def put_user(ctl: str, nodes: list[Broker], user: str, *flags: str) -> None:
 
 
 def write(writer: PartWriter) -> None:
+    marks = ask(writer.ctl, writer.nodes[0], "cluster", "status")["feature_level"] >= 18
     for tenant, prefix in tenants(writer.part).items():
         flags = [f"--{'' if name == 'publish_rate' else 'max-'}{name.replace('_', '-')}={value}"
-                 for name, value in QUOTAS.items()]
+                 for name, value in QUOTAS.items()] + ["--open"] * marks
         ask(writer.ctl, writer.nodes[0], "tenant", "create", tenant, "--prefix", prefix, *flags)
         put_user(writer.ctl, writer.nodes, tenant, "--tenant", tenant)
         write_clients(writer, tenant)

@@ -126,7 +126,7 @@ class ListenerAclCases:
         code, out, err = ctl(node, "acl", "put", "more", "--dry-run", given=rules)
         self.assertEqual((code, [each for each in TRANSPORTS if "trial-" + each in out]),
                          (0, ["tcp"]), err)
-        self.addCleanup(ctl, node, "acl", "remove", "more")
+        self.addCleanup(ctl, node, "acl", "remove", "more", "--open", "--yes")
         self.assertEqual(ctl(node, "acl", "put", "more", given=rules)[0], 0)
         self.assertEqual([self.writable(each) for each in TRANSPORTS],
                          [["list"], ["ws", "list"], ["unix", "list"]])

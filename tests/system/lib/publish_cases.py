@@ -127,6 +127,7 @@ class ApiCase(unittest.TestCase):
             "auth.password_file": cls.file("users", cls.ann),
             "auth.certificate_name": "common_name",
             "auth.jwt.keys": cls.file("keys.json", key_set(SECRET)),
+            "auth.client_ids": "any",
             "auth.acl": cls.file("acl.yaml", ACL), "mqtt.max_packet_size": "256KiB",
             "mqtt.content_rules": cls.file("rules.yaml", 'rules: [{topic: "json/#", json: true}]'),
             "cluster.shards": 4, "node.loops": 2, "node.workers": 1, **cls.options}

@@ -264,7 +264,7 @@ class StoreCases(SiteCase):
         self.assertEqual([self.code(fleet[0]), self.code(fleet[-1])], [0, 0])
         self.site.await_log("login_slowed", "limits.auth_failure_rate")
 
-    def test_removing_the_last_list_says_that_it_opens_every_topic(self):
+    def test_removing_the_last_list_with_open_says_that_it_opens_every_topic(self):
         site = self.prepare({})
         site.start()
         site.put(kept=history("plant/#", size="1MiB"))
@@ -273,16 +273,17 @@ class StoreCases(SiteCase):
             self.assertIn("would end 0 ", self.ctl("acl", "put", name, "--dry-run", given=closed))
             self.ctl("acl", "put", name, given=closed)
         self.assertEqual(self.ctl("acl", "remove", "a"), "")
-        self.assertIn("opens every topic", self.ctl("acl", "remove", "b", "--dry-run"))
+        self.assertIn("opens every topic", self.ctl("acl", "remove", "b", "--open", "--dry-run"))
         keyboard, terminal = pty.openpty()
         for end in (keyboard, terminal):
             self.addCleanup(os.close, end)
         os.write(keyboard, b"no\n")
-        asked = subprocess.run([*site[0].ctl_command(), "acl", "remove", "b"], stdin=terminal,
-                               capture_output=True, text=True, timeout=60, check=False)
+        asked = subprocess.run([*site[0].ctl_command(), "acl", "remove", "b", "--open"],
+                               stdin=terminal, capture_output=True, text=True, timeout=60,
+                               check=False)
         self.assertEqual((asked.returncode, "Type yes" in asked.stderr), (2, True))
         self.assertNotIn("acl_removed", self.problems())
-        self.assertIn("opens every topic", self.ctl("acl", "remove", "b"))
+        self.assertIn("opens every topic", self.ctl("acl", "remove", "b", "--open"))
         site[0].restart_after_kill()
         site.await_ready()
         self.assertIn("acl_removed", self.problems())

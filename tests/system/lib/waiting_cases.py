@@ -308,7 +308,7 @@ class QueueCases:
             self.assertEqual(self.client("plain").subscribe(form, qos=1).codes, [DENIED], form)
 
     def test_a_tenants_queue_has_its_own_names_and_ends_with_the_tenant(self):
-        create_tenant(self.nodes, self.name)
+        create_tenant(self.nodes, self.name, "--open")
         self.create("--tenant", self.name, "--emqx")
         self.feed("outside")
         self.feed("inside", "again", user=self.name)
@@ -492,7 +492,7 @@ class CommandCases:
     def test_a_caller_never_reaches_another_tenant(self):
         one, other = f"{self.name}a", f"{self.name}b"
         for each in one, other:
-            create_tenant(self.nodes, each)
+            create_tenant(self.nodes, each, "--open")
         own, *foreign = [self.client(user, self.name) for user in (one, other, None)]
         self.assertEqual(self.command(self.name, user=one)[0], 403)
         self.put_acl({"allow": "command", "tenant": "*"}, {"allow": "all", "tenant": "*"})
@@ -603,7 +603,7 @@ class DelayedCases:
         self.assertEqual(self.texts([reader.message()]), users[2:3])
 
     def test_a_tenant_delays_within_its_own_topics_and_quota(self):
-        create_tenant(self.nodes, self.name, "--max-queued-bytes", "10KiB")
+        create_tenant(self.nodes, self.name, "--open", "--max-queued-bytes", "10KiB")
         reader, writer = self.listener("#", user=self.name), self.client(self.name)
         self.assertEqual(self.post(self.name, topic="light", payload="off", delay=1)[0], 200)
         self.assertEqual(reader.message().topic, "light")
@@ -622,7 +622,7 @@ class DelayedCases:
 
         def stored():
             return len(self.delayed("--tenant", self.name))
-        create_tenant(self.nodes, self.name, "--max-queued-bytes", "10KiB")
+        create_tenant(self.nodes, self.name, "--open", "--max-queued-bytes", "10KiB")
         writers = [writer_in(shard) for shard in range(4)]
         first = wire.publish(f"$delayed/3600/{self.name}/a", "x" * 7000, qos=2, packet_id=60000)
         writers[0].send(first)

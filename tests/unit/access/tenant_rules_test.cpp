@@ -69,6 +69,51 @@ TEST_CASE("A rule is for tenants' clients or for the others, never for both", "[
         sends(tenant_acl("  - {allow: all, tenant: \"*\", topic: a}\n"), unselected, "gx/b"));
 }
 
+TEST_CASE("Only its mark opens a tenant, and a deny that names a client binds it",
+          "[tenants][G9]") {
+    using enum mqtt::TenantAccess;
+    const AccessRules acl = tenant_acl(
+        "  - {deny: all, user: device, topic: \"secret/#\"}\n"
+        "  - {deny: publish, group: viewers}\n"
+        "  - {deny: all}\n"
+        "  - {allow: all, tenant: other}\n");
+    CHECK(acl.warnings().empty());
+    const std::vector<std::string> viewers{"viewers"};
+    const ClientRules token{{rights::allow(kAllPublish, "own")}};
+    for (const mqtt::TenantAccess mark : {Unmarked, Closed, Open}) {
+        const TenantTable table{{{.name = "acme", .prefix = "a/", .access = mark}}};
+        Principal who;
+        who.username = "device";
+        who.tenants = &table;
+        who.tenant = table.find("acme")->mount.get();
+        const auto subscribes = [&](const char* filter) {
+            return acl
+                .decide_subscription(who, filter, subscribe_kind(mqtt::QoS::AtMostOnce, false))
+                .allowed;
+        };
+        CHECK(sends(acl, who, "a/x") == (mark != Closed));
+        CHECK(subscribes("a/x/#") == (mark != Closed));
+        CHECK(acl.reads_any(who, "a/#") == (mark != Closed));
+        CHECK(sends(acl, who, "a/secret/x") == (mark == Unmarked));
+        CHECK(subscribes("a/#") == (mark == Unmarked));
+        CHECK_FALSE(acl.decide_command(who, "a/x", kAllPublish, "pump").allowed);
+        who.access = &token;
+        CHECK(sends(acl, who, "a/own"));
+        CHECK_FALSE(sends(acl, who, "a/x"));
+        who.groups = viewers;
+        CHECK(sends(acl, who, "a/own") == (mark == Unmarked));
+    }
+}
+
+TEST_CASE("No rule reaches the topics of a removed tenant", "[tenants][G9]") {
+    const TenantTable table{{{.name = "gone", .prefix = "g/", .removed = true}}};
+    Principal backend;
+    backend.tenants = &table;
+    for (const std::string tenant : {"gone", "\"*\""})
+        CHECK_FALSE(
+            sends(tenant_acl("  - {allow: all, cross_tenant: " + tenant + "}\n"), backend, "g/a"));
+}
+
 TEST_CASE("Only cross_tenant lets a client from outside reach a tenant", "[tenants][G9]") {
     const TwoTenants two;
     const AccessRules acl = tenant_acl(

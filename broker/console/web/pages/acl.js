@@ -16,8 +16,9 @@ import { aclTestCard } from "./acl_test.js";
 const EVERY_MS = 10_000;
 const PAGE_SIZE = 5;
 const ENDED_SHOWN = 100;
+const RIGHTS_SHOWN = 10;
 const EXAMPLE = `rules:
-  - {allow: all, topic: "devices/\${clientid}/#"}
+  - {allow: all, topic: "devices/\${username}/#"}
   - {allow: subscribe, topic: "devices/#", group: operators}
 `;
 
@@ -62,8 +63,22 @@ function impact(reply) {
       { title: "User", cell: (row) => literal(row.user) },
       { title: "Subscription", cell: (row) => literal(row.filter) }],
   })), total > rows.length && h("p", { class: "muted" }, `And ${count(total - rows.length)} more.`),
-  h("p", { class: "muted" },
-    "A dry run checks subscriptions only. The rules also apply to publishing at once.")];
+  ...changedRights(reply)];
+}
+
+/** What the change opens, and whose rights it changes. @param {v1.AclReply} reply */
+function changedRights(reply) {
+  const shown = reply.rights.slice(0, RIGHTS_SHOWN);
+  /** @param {string} verb @param {string[]} rights */
+  const part = (verb, rights) => (rights.length > 0 ? ` ${verb} ${rights.join(", ")}.` : "");
+  return [...reply.opens.map((line) => notice("warning", ["This opens ", literal(line), "."])),
+    h("p", { class: "muted" }, `${reply.counted_all ? "" : "At least "}` +
+      `${plural(reply.clients_gaining, "connected client")} would gain rights, and ` +
+      `${count(reply.clients_losing)} would lose some.`),
+    ...shown.map((each) => h("p", { class: "muted" }, literal(each.client_id), ":",
+      literal(part("Gains", each.gains) + part("Loses", each.loses)))),
+    reply.rights.length > shown.length &&
+      h("p", { class: "muted" }, "The command with --dry-run lists more of them.")];
 }
 
 /** @param {string} done @param {v1.AclReply} reply */
@@ -125,8 +140,7 @@ function removeList(name) {
     command: () => quoratectl("acl remove", [name]),
     preview: async () => {
       const reply = await call("Admin/AclRemove", { name, dry_run: true });
-      return [reply.opens_all_topics && notice("warning", "This is the last list. Without it, " +
-        "clients of a listener that has no ACL file may publish and subscribe to every topic."),
+      return [...reply.warnings.map((warning) => notice("warning", `Note that ${warning}.`)),
       ...impact(reply)];
     },
     run: async () => outcome(`Removed the list ${name}.`, await call("Admin/AclRemove", { name })),
