@@ -665,8 +665,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "`${username}` allows one client per user, `${username}:*` any number, and "
            "`${username}[:*]` both forms. Other IDs are "
            "refused with 0x85 (Client Identifier not valid). A client that sends no ID is assigned "
-           "one from the pattern, and anonymous clients must send none. Empty: any client may use "
-           "any free ID. Recommended if users do not trust each other."),
+           "one from the pattern, and anonymous clients must send none. Recommended if users do "
+           "not trust each other. Empty: any client may use any free ID, and an ACL rule that "
+           "allows topics by `${clientid}` is refused. `any`: the same, but such a rule is meant."),
     OPTION(auth.acl, 0, 0, Live,
            "File of ACL rules for publishing and subscribing, in Quorate's or mosquitto's format "
            "(docs/access-control.md). If set, anything that no rule allows is denied. Empty: "

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <yaml-cpp/yaml.h>
 
 #include "broker/config/units.h"
@@ -14,6 +15,7 @@
 #include "broker/ctl/text.h"
 #include "cluster/meta/features.h"
 #include "proto/base/ascii.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::ctl {
 namespace {
@@ -451,6 +453,145 @@ void find_issued_tokens(const UpgradeFacts& facts, const UpgradeReport& out) {
         "Add --keep-tokens to restore scripts that rely on them, or issue new ones afterwards.");
 }
 
+// The value of a rule's key, which is one name or a list.
+std::vector<std::string> names_under(const YAML::Node& rule, const char* key) {
+    const YAML::Node value = yaml_child(rule, key);
+    std::vector<std::string> names;
+    if (value.IsScalar()) names.push_back(value.Scalar());
+    for (std::size_t at = 0; value.IsSequence() && at < value.size(); ++at)
+        names.push_back(value[at].Scalar());
+    return names;
+}
+
+// Calls visit(subject, rule, line) for each rule of each stored list.
+void visit_stored_rules(const UpgradeFacts& facts, const auto& visit) {
+    for (const auto& [name, text] : facts.acl_lists) {
+        const YAML::Node rules = yaml_child(yaml_root(text), "rules");
+        for (std::size_t at = 0; rules.IsSequence() && at < rules.size(); ++at)
+            visit("acl " + name, rules[at], rules[at].Mark().line + 1);
+    }
+}
+
+bool has_acl_file(const UpgradeFacts& facts) {
+    const auto is_set = [](const std::string& value) { return !yaml_root(value).Scalar().empty(); };
+    return std::ranges::any_of(facts.options.options(), [&](const v1::Option& each) {
+        return each.option().ends_with("auth.acl") && is_set(each.value());
+    });
+}
+
+void find_binding_denies(const UpgradeFacts& facts, const UpgradeReport& out) {
+    // A user of a tenant by its name, and one of each group.
+    std::map<std::string_view, std::string_view> of_group;
+    for (const auto& [user, groups] : facts.tenant_users) {
+        for (const std::string_view group : split_fields(groups, ','))
+            of_group.emplace(group, user);
+    }
+    visit_stored_rules(facts, [&](const std::string& list, const YAML::Node& rule, int line) {
+        if (names_under(rule, "deny").empty() || !names_under(rule, "tenant").empty()) return;
+        const std::vector<std::string> users = names_under(rule, "user");
+        std::string bound;
+        for (const std::string& user : users)
+            bound = facts.tenant_users.contains(user) ? user : bound;
+        for (const std::string& group : names_under(rule, "group")) {
+            if (users.empty() && of_group.contains(group)) bound = of_group.at(group);
+        }
+        if (bound.empty()) return;
+        out.add(
+            list,
+            fmt::format("The deny on line {} will also bind users inside their tenants, such as "
+                        "{}.",
+                        line, bound),
+            "If that is not meant, take those users out of the rule or its group.");
+    });
+}
+
+void find_unruled_tenants(const UpgradeFacts& facts, const UpgradeReport& out) {
+    std::set<std::string> unruled = facts.tenants;
+    visit_stored_rules(facts, [&](const std::string&, const YAML::Node& rule, int) {
+        for (const std::string& name : names_under(rule, "tenant")) {
+            if (name == "*") unruled.clear();
+            unruled.erase(name);
+        }
+    });
+    if (unruled.empty()) return;
+    constexpr std::size_t kTenantsNamedMax = 10;
+    out.add(
+        counted(unruled.size(), "tenant"),
+        fmt::format("No stored rule selects {}{}. Unless an ACL file does, such a tenant will be "
+                    "marked open: its clients keep all that no rule denies, also when it gets "
+                    "rules later. A deny that names their user or group will bind them, "
+                    "whatever their login.",
+                    fmt::join(unruled | std::views::take(kTenantsNamedMax), ", "),
+                    unruled.size() > kTenantsNamedMax ? " and others" : ""),
+        "Where an ACL applies, give each tenant that you create after the upgrade a rule or "
+        "--open. To limit an existing one, close it with `quoratectl tenant set NAME --closed`.");
+}
+
+void find_unknown_tenants(const UpgradeFacts& facts, const UpgradeReport& out) {
+    visit_stored_rules(facts, [&](const std::string& list, const YAML::Node& rule, int line) {
+        const std::string flag = lower_case(yaml_child(rule, "cross_tenant").Scalar());
+        if (flag == "true" || flag == "false") return;
+        for (const char* key : {"tenant", "cross_tenant"}) {
+            for (const std::string& name : names_under(rule, key)) {
+                if (name == "*" || facts.tenants.contains(name)) continue;
+                out.add(
+                    list,
+                    fmt::format("Line {} names the tenant {}, which does not exist. The list will "
+                                "load, but cannot be written like this. If the name is misspelt, "
+                                "the tenant that is meant may be marked open.",
+                                line, name),
+                    "Correct the name, remove the rule, or create the tenant.");
+            }
+        }
+    });
+}
+
+void find_trusted_client_ids(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const auto is_set = [](const std::string& value) { return !yaml_root(value).Scalar().empty(); };
+    if (has_option(facts, "auth.client_ids", is_set)) return;
+    const auto trusts = [](const std::string& topic) {
+        return topic.contains("${clientid}") && !topic.contains("${username}") &&
+               !topic.contains("${cn}");
+    };
+    visit_stored_rules(facts, [&](const std::string& list, const YAML::Node& rule, int line) {
+        if (names_under(rule, "allow").empty() ||
+            (std::ranges::none_of(names_under(rule, "topic"), trusts) &&
+             std::ranges::none_of(names_under(rule, "share_name"), trusts)))
+            return;
+        out.add(
+            list,
+            fmt::format("Line {} allows topics by ${{clientid}}, and auth.client_ids does not "
+                        "bind the IDs. Unless only tokens with auth.jwt.client_id_claim log in, "
+                        "the list will be critical in the overview, and cannot be changed like "
+                        "this.",
+                        line),
+            "Use ${username} in the rule, or set auth.client_ids: \"${username}[:*]\". If clients "
+            "may act for one another, give upgraded nodes auth.client_ids: any.");
+    });
+}
+
+void find_acl_files(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (!has_acl_file(facts)) return;
+    out.add(
+        "auth.acl",
+        "This command cannot read ACL files. A YAML file that allows topics by ${clientid} will "
+        "end the start unless auth.client_ids is set, and a deny that names a user or group "
+        "will bind it inside tenants.",
+        "On each node, run the new `quorate --config FILE --set cluster.feature_level=17 "
+        "--check-config`.");
+}
+
+void find_removed_acl(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (!std::ranges::contains(facts.overview.problems(), "acl_removed", &v1::Problem::code))
+        return;
+    out.add(
+        "access rules",
+        "The last ACL list was removed, and every topic stays open through the upgrade. A later "
+        "removal of the last list will leave the cluster closed.",
+        "Put a list. Scripts that remove the last one to open the topics will need `quoratectl "
+        "acl remove NAME --open`.");
+}
+
 struct UpgradeCheck {
     const char* code;
     Severity severity;
@@ -469,6 +610,13 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"will_refuse", Severity::Notice, cluster::Feature::KeptMessages, find_refusing},
     {"default_count", Severity::Notice, cluster::Feature::KeptMessages, find_default_counts},
     {"publishes_refused", Severity::Notice, cluster::Feature::KeptMessages, find_refused_publishes},
+    {"deny_binds_tenant", Severity::Action, cluster::Feature::ClosedRights, find_binding_denies},
+    {"rule_tenant_unknown", Severity::Action, cluster::Feature::ClosedRights, find_unknown_tenants},
+    {"acl_trusts_client_ids", Severity::Action, cluster::Feature::ClosedRights,
+     find_trusted_client_ids},
+    {"tenant_marked_open", Severity::Notice, cluster::Feature::ClosedRights, find_unruled_tenants},
+    {"acl_file", Severity::Notice, cluster::Feature::ClosedRights, find_acl_files},
+    {"acl_removed", Severity::Notice, cluster::Feature::ClosedRights, find_removed_acl},
     {"plaintext_links", Severity::Action, cluster::Feature::ClosedRights, find_plaintext_chart},
     {"admin_port_open", Severity::Notice, cluster::Feature::ClosedRights, find_open_admin_port},
     {"issued_tokens", Severity::Notice, cluster::Feature::ClosedRights, find_issued_tokens},

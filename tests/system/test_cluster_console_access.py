@@ -98,8 +98,11 @@ class Access(ConsoleCase):
         wait_until(lambda: "plant:5:" in self.nodes[0].ctl(*probe)[1], "the rules are in force")
 
     def remove_all(self, kind, key):
+        flags = ("--open", "--yes") if kind == "acl" else ()
+        if flags:  # Only the removal of a last list can open the cluster again.
+            ctl(self.nodes[0], "acl", "put", "last", given="rules: [{allow: all}]")
         for each in self.ctl(kind, "list")[key]:
-            self.nodes[0].ctl(kind, "remove", "--", each["name"])
+            self.nodes[0].ctl(kind, "remove", *flags, "--", each["name"])
         wait_until(lambda: not any(self.ctl(kind, "list", node=node)[key] for node in self.nodes),
                    f"no {key} are left")
         if kind == "acl":
@@ -561,6 +564,7 @@ class Access(ConsoleCase):
         self.assertIn("Line 3:", browser.text("dialog .warning"))
         self.assertEqual(browser.rows("dialog"), [[HOSTILE_SHOWN, "", HOSTILE_NAME_SHOWN],
                                                   ["hmi-hall-2", "", "office/#"]])
+        self.assertIn("Loses publish #", browser.text("dialog .result"))
         self.assert_presentable("acl-dry-run")
         reader.ping()
         self.confirm("Save list")
@@ -577,7 +581,7 @@ class Access(ConsoleCase):
         wait_until(lambda: writer.publish("office/door", qos=1).code < 0x80, "it is allowed")
 
         browser.click("Remove", "plant")
-        browser.await_text("This is the last list", "dialog")
+        browser.await_text("the cluster stays closed", "dialog")
         self.assertEqual(self.shown_command(), "quoratectl acl remove plant")
         self.confirm("Remove list")
         browser.await_text("The cluster has no lists")

@@ -232,12 +232,14 @@ class Acls(Scene):
         self.assert_passes(pump, "up/pump-7/t", self.client(), "up/#")
 
     def test_a_back_end_serves_every_tenant(self):
-        self.put(example("docs/tenants.md", "cross_tenant"))
+        self.start(USERS)
+        self.sh("quoratectl tenant create acme --open", "quoratectl tenant create bolt")
+        self.load(example("docs/tenants.md", "cross_tenant"),
+                  "quoratectl acl put example -f example.yaml")
         backend = self.client("", "backend")
         for tenant in "acme", "bolt":
-            self.sh(f"quoratectl tenant create {tenant}")
             pump = self.client("pump-7", f"{tenant}-pump", "--tenant", tenant)
-            up, down = "devices/pump-7/up", "devices/pump-7/down"
+            up, down = f"devices/{tenant}-pump/up", f"devices/{tenant}-pump/down"
             self.assert_passes(pump, up, backend, "tenants/+/+/+/up", f"tenants/{tenant}/{up}")
             self.assert_passes(backend, f"tenants/{tenant}/{down}", pump, down, down)
 

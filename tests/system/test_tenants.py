@@ -90,6 +90,11 @@ class OwnBroker(TenantClients, unittest.TestCase):
         self.assertLess(self.client("hooked-acme", "pump").publish("a/b", qos=1).code, 0x80)
         self.assertEqual(json.loads(hook.requests[-1].body),
                          {"asked": "acme tenants/acme/ pump a/b"})
+        # An open tenant leaves the decision to the hook.
+        self.assertEqual(ctl(self.nodes[0], "tenant", "set", "acme", "--open")[0], 0)
+        self.assertEqual(ctl(self.nodes[0], "acl", "put", "a", given="rules: [{allow: all}]")[0], 0)
+        self.assertLess(self.client("hooked-acme", "fan").publish("c", qos=1).code, 0x80)
+        self.assertEqual(json.loads(hook.requests[-1].body), {"asked": "acme tenants/acme/ fan c"})
 
     def test_an_id_is_bound_to_the_users_name_with_or_without_a_suffix(self):
         broker = self.start({"auth.client_ids": '"${username}[:*]"'})

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/tenant_plan.h"
 #include "broker/ctl/upgrade_checks.h"
 #include "broker/ctl/user_import.h"
 #include "cluster/meta/features.h"
@@ -31,6 +32,7 @@ class UpgradeSurvey {
         read_queues();
         read_connectors();
         read_lists();
+        read_tenants();
         read_denials();
         read_logins();
         return std::move(unchecked_);
@@ -100,6 +102,26 @@ class UpgradeSurvey {
             v1::AclGetReply reply;
             if (ask("acl " + each.name(), {"Admin.AclGet"}, asked, reply))
                 facts_.acl_lists[each.name()] = reply.text();
+        }
+    }
+
+    void read_tenants() {
+        v1::TenantListReply list;
+        if (const auto refusal = list_tenants(client_, {}, list))
+            unchecked_.push_back("tenants: " + refusal->text);
+        for (const v1::Tenant& each : list.tenants()) {
+            if (each.state() != "removing") facts_.tenants.insert(each.name());
+        }
+        v1::UserListRequest asked;
+        asked.set_text(std::string(kTenantGroup));
+        asked.set_limit(kUsersPerPage);
+        for (bool more = !facts_.tenants.empty() && !facts_.acl_lists.empty(); more;
+             more = !asked.after().empty()) {
+            v1::UserListReply page;
+            if (!ask("users of tenants", {"Admin.UserList"}, asked, page)) return;
+            for (const v1::User& user : page.users())
+                facts_.tenant_users[user.name()] = user.groups();
+            asked.set_after(page.next());
         }
     }
 

@@ -86,7 +86,7 @@ class TenantCase(TenantClients, ConnectorCase):
 
     def put_acl(self, *rules):
         self.told("acl", "put", "rules", given=json.dumps({"rules": rules}))
-        self.addCleanup(ctl, self.nodes[0], "acl", "remove", "rules", "--yes")
+        self.addCleanup(ctl, self.nodes[0], "acl", "remove", "rules", "--open", "--yes")
 
     def listener(self, user, *filters, node=-1, qos=1, **options):
         client = self.client(user, node=node, **options)
@@ -186,6 +186,8 @@ class IsolationCases:
                          [DENIED, DENIED])
         self.assertEqual(outsiders[0].publish(topic, qos=1).code, DENIED)
         outsiders[1].disconnect(props={"session_expiry": 0})
+        for tenant in self.a, self.b:
+            self.told("tenant", "set", tenant, "--open")
         self.put_acl({"allow": "all", "user": "backend", "cross_tenant": self.a, "topic": "#"},
                      {"allow": "all", "topic": "#"})
         backend = self.listener("backend", "tenants/+/state", "end")
@@ -198,16 +200,14 @@ class IsolationCases:
         self.assertIn("cross_tenant", ctl(self.nodes[0], "acl", "test", "publish", topic)[1])
 
     def test_rules_select_tenants_and_use_their_own_topics(self):
-        self.put_acl({"allow": "publish", "tenant": self.a, "topic": "devices/${clientid}/#"},
+        own = f"devices/{self.a}/x"
+        self.put_acl({"allow": "publish", "tenant": self.a, "topic": "devices/${username}/#"},
                      {"allow": "publish", "topic": "open"})
-        ruled, free = self.client(self.a, "pump"), self.client(self.b, "pump")
-        self.assertEqual([client.publish(topic, qos=1).code >= 0x80 for client in (ruled, free)
-                          for topic in ("devices/pump/x", "open")], [False, True, False, False])
-        self.assertEqual([ctl(self.nodes[0], "acl", "test", "publish", topic, "client_id=pump",
-                              f"user={self.a}")[0] for topic in ("devices/pump/x", "open")], [0, 1])
-        trusting = "rules: [{allow: all, topic: 'devices/${clientid}/#'}]"
-        self.assertIn("${username}[:*]", ctl(self.nodes[0], "acl", "put", "x", "--dry-run",
-                                             given=trusting)[2])
+        ruled, other = self.client(self.a, "pump"), self.client(self.b, "pump")
+        self.assertEqual([client.publish(topic, qos=1).code < 0x80 for client in (ruled, other)
+                          for topic in (own, "open")], [True, False, False, False])
+        self.assertEqual([ctl(self.nodes[0], "acl", "test", "publish", topic, f"user={self.a}")[0]
+                          for topic in (own, "open")], [0, 1])
 
     def test_a_tenant_sees_only_its_own_events_and_nothing_of_the_broker(self):
         self.put({"all": {"from": ["tenants/#"],

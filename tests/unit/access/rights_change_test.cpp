@@ -52,7 +52,7 @@ TEST_CASE("Every changed right is named, and every right that a removal or move 
     Principal ann;
     ann.username = "ann";
     for (uint64_t seed = 1; seed <= 300; ++seed) {
-        SeededRandom random(seed);
+        Random random(seed);
         RuleLines lines(1 + random.below(5));
         std::ranges::generate(lines, [&random] { return any_rule_line(random); });
         RuleLines changed = lines;

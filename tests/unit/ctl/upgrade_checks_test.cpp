@@ -94,9 +94,35 @@ TEST_CASE("cross_tenant is found where it is a flag, and not where it is a name"
     OldCluster old;
     old.acl_lists["flag"] = "rules:\n- {allow: all}\n- {allow: all, cross_tenant: 'True'}\n";
     old.acl_lists["names"] = "rules: [{cross_tenant: [true]}, {cross_tenant: '*'}, 5]";
+    old.tenants = {"true"};
+    old.acl_lists["own"] = "rules: [{allow: all, tenant: '*'}]";
     old.acl_lists["broken"] = "rules: [";
     CHECK(old.found() == Lines{"cross_tenant_true acl flag"});
     CHECK(upgrade_findings(old)[0].text.contains("line 3"));
+}
+
+TEST_CASE("the rules and tenants that the closed ACL affects are found", "[ctl]") {
+    OldCluster old;
+    old.tenants = {"acme", "bolt"};
+    old.tenant_users["ann"] = "viewers,$tenant:acme";
+    old.acl_lists["fine"] =
+        "rules: [{deny: all, user: bob}, {deny: all, user: ann, tenant: acme}, {deny: all},"
+        " {allow: all, topic: '${username}/${clientid}', cross_tenant: false}]";
+    CHECK(old.found() == Lines{"tenant_marked_open 1 tenant"});
+    CHECK(upgrade_findings(old)[0].text.contains("selects bolt."));
+    old.acl_lists["a"] = "rules: [{deny: publish, group: [x, viewers]}]";
+    old.acl_lists["b"] = "rules: [{allow: all, tenant: [bolt, Acme]}]";
+    old.acl_lists["c"] = "rules: [{allow: all, topic: [x, 'd/${clientid}']}]";
+    old.option("auth.acl", "\"\"");
+    v1::Option& ids = old.option("auth.client_ids", "\"\"");
+    CHECK(old.found() == Lines{"deny_binds_tenant acl a", "rule_tenant_unknown acl b",
+                               "acl_trusts_client_ids acl c"});
+    ids.set_value("\"${username}\"");
+    CHECK(old.found().size() == 2);
+    old = {};
+    old.option("listeners[1].auth.acl", "/etc/acl");
+    old.overview.add_problems()->set_code("acl_removed");
+    CHECK(old.found() == Lines{"acl_file auth.acl", "acl_removed access rules"});
 }
 
 TEST_CASE("a node that expects peers is found only while it is alone", "[ctl]") {
