@@ -138,7 +138,8 @@ class ClosedCases(AclCase):
         self.tenant("late")
         wait_until(lambda: "rule_tenant_unknown" not in self.problems(), "the tenant is known")
         for key in "tenant", "cross_tenant":
-            self.assertIn('no tenant "Late"', self.put("a", {"allow": "all", key: "Late"}, code=USAGE))
+            self.assertIn('no tenant "Late"',
+                          self.put("a", {"allow": "all", key: "Late"}, code=USAGE))
         files = {"a.yaml": rules({"allow": "all", "tenant": "acme"})}
         self.assertIn('no tenant "acme"', self.apply(files, code=USAGE))
         files["tenants.yaml"] = json.dumps({"tenants": [{"name": "acme"}]})
@@ -167,7 +168,8 @@ class ClosedCases(AclCase):
             return wait_until(lambda: "at least" not in (
                 text := self.ctl(*words, "--dry-run", **more)) and text, "all clients are judged")
         text = dry_run("acl", "remove", "a")
-        self.assertEqual(opened(text), ["opens: publish cmd/# for group viewers (was denied by a:3)"])
+        self.assertEqual(opened(text),
+                         ["opens: publish cmd/# for group viewers (was denied by a:3)"])
         self.assertIn("client ann of user ann would gain: publish cmd/#\n", text)
         self.assertIn("1 connected client would gain rights, and 0 would lose some", text)
         text = dry_run("acl", "put", "b", given=rules({"allow": "subscribe"}))
@@ -175,14 +177,15 @@ class ClosedCases(AclCase):
         self.assertIn("client bob of user bob would lose: publish #\n", text)
         files = {"u.users": fast_line("ann") + fast_line("bob", groups="viewers"),
                  "t.yaml": json.dumps({"tenants": [{"name": "acme", "open": True}]})}
-        text = wait_until(lambda: "at least" not in (text := self.apply(files, "--dry-run")) and text,
-                          "all clients are judged")
+        text = wait_until(lambda: "at least" not in (
+            text := self.apply(files, "--dry-run")) and text, "all clients are judged")
         for line in ("ann would gain: publish cmd/#", "bob would lose: publish cmd/#",
                      "acme would gain: publish #, subscribe #"):
             self.assertIn(line, text)
         self.assertEqual([publishes(each, "cmd/x") for each in clients], [False, True, False])
 
-        left = ["opens: publish cmd/# for user ann, who leaves the group viewers (was denied by a:3)"]
+        left = ["opens: publish cmd/# for user ann, who leaves the group viewers "
+                "(was denied by a:3)"]
         self.assertEqual(opened(text), left)
         for words, given in ((("user", "set-groups", "ann", "other"), ""),
                              (("user", "put"), fast_line("ann")),
@@ -219,7 +222,7 @@ class ClosedCases(AclCase):
         self.apply({"t.yaml": json.dumps({"tenants": [{"name": "applied", "max_sessions": 9}]})})
 
         broker = self.restored(backup)
-        wait_until(lambda: "event=tenants_marked" in broker.output(), "the restored ones are marked")
+        wait_until(lambda: "event=tenants_marked" in broker.output(), "the marks are stored")
         self.assertEqual([ctl(broker, "acl", "test", "publish", "c", f"user={user}")[0]
                           for user in ("free", "listed")], [0, 1])
 
