@@ -29,6 +29,7 @@ target_sources(broker_admin PRIVATE admin_socket.cpp local_peer.cpp)
 target_sources(broker_server PRIVATE services/shard_leaders.cpp services/upkeep_service.cpp)
 target_sources(broker_admin PRIVATE
     apply/tenant_stage.cpp services/tenant_service.cpp tenants/tenant_remover.cpp
+    tenants/tenant_admission.cpp tenants/tenant_leftovers.cpp
     tenants/tenant_sweep.cpp tenants/tenant_views.cpp
     overview/backlog_problems.cpp overview/fill_forecast.cpp
     apply/queue_stage.cpp queues/group_purge.cpp queues/queue_removal.cpp queues/queue_views.cpp

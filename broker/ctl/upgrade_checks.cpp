@@ -16,6 +16,7 @@
 #include "cluster/meta/features.h"
 #include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
+#include "proto/mqtt/tenant_record.h"
 
 namespace quorate::ctl {
 namespace {
@@ -592,6 +593,26 @@ void find_removed_acl(const UpgradeFacts& facts, const UpgradeReport& out) {
         "acl remove NAME --open`.");
 }
 
+void find_tenant_removals(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (facts.tenant_prefixes.empty()) return;
+    out.add("tenants",
+            "The name and the prefix of a tenant that you remove will stay reserved, and "
+            "--delete-data will also delete the dead letters and delayed messages of its topics.",
+            "Add --reuse to a script or an apply that creates a removed tenant again.");
+}
+
+void find_literal_prefixes(const UpgradeFacts& facts, const UpgradeReport& out) {
+    for (const auto& [name, prefix] : facts.tenant_prefixes) {
+        if (!mqtt::has_placeholder(prefix)) continue;
+        out.add("tenant " + name,
+                fmt::format("Its prefix {} has a placeholder that is not replaced. It will go on "
+                            "working, but the overview will report it, and a new one is refused.",
+                            prefix),
+                "Move its clients to a tenant with a fixed prefix, and separate them with ACL "
+                "rules.");
+    }
+}
+
 struct UpgradeCheck {
     const char* code;
     Severity severity;
@@ -615,6 +636,9 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"acl_trusts_client_ids", Severity::Action, cluster::Feature::ClosedRights,
      find_trusted_client_ids},
     {"tenant_marked_open", Severity::Notice, cluster::Feature::ClosedRights, find_unruled_tenants},
+    {"tenant_tombstones", Severity::Notice, cluster::Feature::ClosedRights, find_tenant_removals},
+    {"tenant_prefix_literal", Severity::Notice, cluster::Feature::ClosedRights,
+     find_literal_prefixes},
     {"acl_file", Severity::Notice, cluster::Feature::ClosedRights, find_acl_files},
     {"acl_removed", Severity::Notice, cluster::Feature::ClosedRights, find_removed_acl},
     {"plaintext_links", Severity::Action, cluster::Feature::ClosedRights, find_plaintext_chart},

@@ -29,7 +29,8 @@ struct UpgradeFacts {
     std::map<std::string, std::string> acl_lists;  // the texts by their names
     v1::TokenListReply tokens;
     std::set<std::string> tenants;
-    std::map<std::string, std::string> tenant_users;  // their groups, with commas between
+    std::map<std::string, std::string> tenant_prefixes;  // also of those that are being removed
+    std::map<std::string, std::string> tenant_users;     // their groups, with commas between
     v1::OverviewReply overview;
     std::map<std::string, std::string> protocols;  // of the overview's denied clients, if connected
     v1::MetricListReply denials;                   // quorate_acl_total

@@ -129,7 +129,8 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
 
 std::string missing_rule_hint(const AdminTarget& target, const mqtt::TenantRecord& tenant) {
     if (tenant.access != mqtt::TenantAccess::Closed) return {};
-    if (target.rules().empty()) return {};
+    const TenantRules rules = target.acl.tenant_rules(tenant.name);
+    if (!rules.apply || rules.allow) return {};
     return fmt::format(
         "an ACL applies and no rule allows anything in tenant {0}, so its clients can do nothing "
         "yet; add rules with `tenant: {0}`, or allow what no rule denies with `quoratectl tenant "

@@ -111,6 +111,7 @@ class UpgradeSurvey {
             unchecked_.push_back("tenants: " + refusal->text);
         for (const v1::Tenant& each : list.tenants()) {
             if (each.state() != "removing") facts_.tenants.insert(each.name());
+            facts_.tenant_prefixes[each.name()] = each.prefix();
         }
         v1::UserListRequest asked;
         asked.set_text(std::string(kTenantGroup));

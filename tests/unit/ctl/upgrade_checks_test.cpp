@@ -101,6 +101,12 @@ TEST_CASE("cross_tenant is found where it is a flag, and not where it is a name"
     CHECK(upgrade_findings(old)[0].text.contains("line 3"));
 }
 
+TEST_CASE("tombstones and a placeholder in a tenant's prefix are announced", "[ctl]") {
+    OldCluster old;
+    old.tenant_prefixes = {{"acme", "tenants/acme/"}, {"bolt", "site/%u/"}};
+    CHECK(old.found() == Lines{"tenant_tombstones tenants", "tenant_prefix_literal tenant bolt"});
+}
+
 TEST_CASE("the rules and tenants that the closed ACL affects are found", "[ctl]") {
     OldCluster old;
     old.tenants = {"acme", "bolt"};
