@@ -96,7 +96,8 @@ bool DeadLetterGuard::review(const ShardState& state, const Name& name, Watch& w
     std::optional<TopicHold> hold;
     if (!watch.waits) {
         hold = group.empty() ? state.topics_of(session)
-                             : TopicHold{.filters = {group.substr(group.find('/') + 1)}};
+                             : TopicHold{.filters = {group.substr(group.find('/') + 1)},
+                                         .grant = state.group_grant(group)};
         hold->account = watch.culprit;
     } else if (!group.empty()) {
         hold = TopicHold{.reader = queue_of_letters(group)};

@@ -27,6 +27,7 @@ QueueReconciler::Terms QueueReconciler::wanted_terms(const QueueDefinitions::Kno
         const bool kept = rules >= ShardRules::KeptMessages &&
                           (policy == QueuePolicy::Pace || policy == QueuePolicy::Reject);
         letters.limits.policy = kept ? QueuePolicy::Pace : QueuePolicy::DropOldest;
+        letters.cross_tenant = record.terms.cross_tenant;  // Their holds need it.
         want(record.group(), record.terms);
         want(dead_letter_group(record.group()), letters);
     }
