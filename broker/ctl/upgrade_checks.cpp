@@ -16,6 +16,7 @@
 #include "cluster/meta/features.h"
 #include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
+#include "proto/mqtt/tenant_reach.h"
 #include "proto/mqtt/tenant_record.h"
 
 namespace quorate::ctl {
@@ -613,6 +614,23 @@ void find_literal_prefixes(const UpgradeFacts& facts, const UpgradeReport& out) 
     }
 }
 
+void find_crossing_queues(const UpgradeFacts& facts, const UpgradeReport& out) {
+    for (const v1::DeclaredQueue& queue : facts.queues.queues()) {
+        const auto reached = [&queue](const auto& tenant) {
+            return mqtt::reaches_tenant(queue.filter(), tenant.first, tenant.second);
+        };
+        if (!queue.tenant().empty() || std::ranges::none_of(facts.tenant_prefixes, reached))
+            continue;
+        out.add("queue " + queue.name(),
+                "Its filter matches topics of tenants. It will go on storing their messages, but a "
+                "queue that is created after the upgrade does so only with --cross-tenant.",
+                fmt::format("After the upgrade, run `quoratectl queue set {} --cross-tenant` or "
+                            "--no-cross-tenant, and say the same where a script or a file creates "
+                            "it.",
+                            queue.name()));
+    }
+}
+
 struct UpgradeCheck {
     const char* code;
     Severity severity;
@@ -636,6 +654,8 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"acl_trusts_client_ids", Severity::Action, cluster::Feature::ClosedRights,
      find_trusted_client_ids},
     {"tenant_marked_open", Severity::Notice, cluster::Feature::ClosedRights, find_unruled_tenants},
+    {"queue_crosses_tenants", Severity::Notice, cluster::Feature::ClosedRights,
+     find_crossing_queues},
     {"tenant_tombstones", Severity::Notice, cluster::Feature::ClosedRights, find_tenant_removals},
     {"tenant_prefix_literal", Severity::Notice, cluster::Feature::ClosedRights,
      find_literal_prefixes},

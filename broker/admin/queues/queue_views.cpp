@@ -11,6 +11,7 @@
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/tenants/tenant_table.h"
 #include "proto/mqtt/mount.h"
+#include "proto/mqtt/tenant_reach.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
 
@@ -66,19 +67,6 @@ const char* take_cross_tenant(const AdminTarget& target, const v1::DeclaredQueue
     if (is_new) terms.cross_tenant = NotAsked;
     if (given.has_cross_tenant()) terms.cross_tenant = given.cross_tenant() ? Yes : No;
     return nullptr;
-}
-
-// Whether the filter matches some topic below the prefix, which ends with a slash.
-bool reaches_below(std::string_view filter, std::string_view prefix) {
-    while (!prefix.empty() && filter != "#") {
-        const std::size_t ends = filter.find('/');
-        const std::size_t own = prefix.find('/');
-        const std::string_view level = filter.substr(0, ends);
-        if (ends == filter.npos || (level != "+" && level != prefix.substr(0, own))) return false;
-        filter.remove_prefix(ends + 1);
-        prefix.remove_prefix(own + 1);
-    }
-    return true;
 }
 
 mqtt::Mount mount_of_queue(const cluster::UserTable& records, const cluster::QueueRecord& queue) {
@@ -180,9 +168,7 @@ std::string reach_warning(const cluster::QueueRecord& record, const TenantTable*
     if (tenants == nullptr || record.terms.cross_tenant != cluster::CrossTenant::NotAsked)
         return {};
     for (const Tenant& each : tenants->all()) {
-        if (!reaches_below(record.filter, each.record.prefix) &&
-            !reaches_below(record.filter, mqtt::tenant_root(each.record.name)))
-            continue;
+        if (!mqtt::reaches_tenant(record.filter, each.record.name, each.record.prefix)) continue;
         return fmt::format(
             "the filter also matches topics of tenants, such as {}, which the queue stores only "
             "with --cross-tenant",

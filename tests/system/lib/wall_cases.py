@@ -81,7 +81,7 @@ class WallCase(TenantClients, ConnectorCase):
                     if each["name"] == self.name)
 
     def denied(self):
-        return sum(node.metric("quorate_messages_dropped_total", reason="denied")
+        return sum(node.metric("quorate_publish_dropped_total", reason="denied")
                    for node in self.nodes)
 
 

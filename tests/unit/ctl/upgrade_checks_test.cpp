@@ -186,5 +186,23 @@ TEST_CASE("logins that will be refused are named, or the options that could lead
                                "foreign_client_id publish API"});
 }
 
+TEST_CASE("a queue outside tenants is named if its filter matches topics of one", "[ctl]") {
+    OldCluster old;
+    old.tenant_prefixes["acme"] = "tenants/acme/";
+    v1::DeclaredQueue& queue = *old.queues.add_queues();
+    queue.set_name("jobs");
+    queue.mutable_settings()->set_full("drop_oldest");
+    const auto named = [&](const char* filter) {
+        queue.set_filter(filter);
+        return std::ranges::contains(old.found(), "queue_crosses_tenants queue jobs");
+    };
+    for (const char* filter : {"#", "+/+/status", "tenants/acme/x", "tenants/#", "$tenant/+/#"})
+        CHECK(named(filter));
+    for (const char* filter : {"jobs/#", "+/+", "tenants/bolt/#", "+/bolt/x", "$events/#"})
+        CHECK_FALSE(named(filter));
+    queue.set_tenant("acme");
+    CHECK_FALSE(named("#"));
+}
+
 }  // namespace upgrade_checks_test
 }  // namespace quorate::ctl
