@@ -49,6 +49,12 @@ void check_mount(const ListenerConfig& listener, const std::string& option,
     if (listener.mount_point.empty()) return;
     if (!mqtt::valid_topic_name(listener.mount_point))
         problems.push_back({option + ".mount_point", "expected a topic prefix without wildcards"});
+    if (mqtt::has_placeholder(listener.mount_point)) {
+        problems.push_back(
+            {option + ".mount_point",
+             "a placeholder is not filled in, so all clients would share this "
+             "prefix; separate them with tenants, or with ACL rules for ${username}"});
+    }
     if (!listener.tenant.empty())
         problems.push_back({option, "expected either tenant or mount_point"});
 }
