@@ -106,8 +106,9 @@ void LiftedDenies::add(const AccessRule& rule, std::string_view whom) {
         ++left_out_;
         return;
     }
-    std::string_view what = rule.text;
-    if (what.starts_with("deny ")) what.remove_prefix(what.find(' ') + 1);
+    std::string what =
+        rule.text.starts_with("deny ") ? rule.text.substr(rule.text.find(' ') + 1) : rule.text;
+    if (what.starts_with("all ")) what.replace(0, what.find(' '), "publish and subscribe");
     lines_.push_back(fmt::format("{} for {} (was denied by {}:{})",
                                  mqtt::cut_text(what, kLiftedPartBytesMax),
                                  mqtt::cut_text(whom, kLiftedPartBytesMax), rule.file, rule.line));

@@ -28,7 +28,7 @@ constexpr auto kAll = std::to_array<RestRoute>({
     {"listAcls", "GET", "acls", "Admin/AclList", Page, "lists", "", "name"},
     {"getAcl", "GET", "acls/{name}", "Admin/AclGet"},
     {"putAcl", "PUT", "acls/{name}", "Admin/AclPut", Written},
-    {"deleteAcl", "DELETE", "acls/{name}", "Admin/AclRemove"},
+    {"deleteAcl", "DELETE", "acls/{name}", "Admin/AclRemove", Reply, "", "open"},
     {"listClientBans", "GET", "bans/clients", "Nodes/BanList", Page, "bans", "", "client_id"},
     {"getClientBan", "GET", "bans/clients/{client_id}", "Nodes/BanList", Item, "bans", "",
      "client_id"},

@@ -357,8 +357,8 @@ class CommandLine(unittest.TestCase):
         self.addCleanup(broker.stop)
 
         def ask(*question):
-            result = command_line("--set", f"auth.acl={broker.rules_path}", "--check-acl",
-                                  *question)
+            result = command_line("--set", f"auth.acl={broker.rules_path}",
+                                  "--set", "auth.client_ids=any", "--check-acl", *question)
             return result.returncode, result.stdout
         code, text = ask("publish", "devices/d1/up", "client_id=d1", "qos=1")
         self.assertEqual(code, 0, text)
