@@ -49,7 +49,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "history purge", "user generate", "apply", "tenant create", "tenant set",
                    "tenant purge", "tenant forget",
                    "tenant remove", "queue create", "queue set", "queue delete",
-                   "queue purge-dead", "delayed cancel"),
+                   "queue purge-dead", "delayed cancel", "user forget"),
          "inspect": ("retained get", "queue peek", "topic tree", "connector dead-letters show",
                      "history read")}
 LESSER_ROLES = ("read", "inspect", "operate")

@@ -19,6 +19,8 @@ DURABLE = {"clean": False, "props": {"session_expiry": 600}}
 
 @quorate_only
 class OneNode(LoginCase):
+    options = {"mqtt.delayed_publish": True}
+
     def names(self, *flags):
         return self.ctl("user", "list", "-o", "name", *flags).split()
 
@@ -53,16 +55,17 @@ class OneNode(LoginCase):
         file = self.folder / "fleet.users"
         for text in ("pruned:!\nkept:!\n", "kept:!\n"):
             file.write_text(text, "utf-8")
-            self.ctl("apply", "-f", str(file), "--owner", "fleet", "--prune", "--yes")
+            self.ctl("apply", "-f", str(file), "--owner", "fleet", "--prune")
         self.assertLessEqual({"pruned", "swept"}, set(removed := self.names("--removed")))
         for user, code in (("swept", DENIED), ("pruned", DENIED), ("kept", 0)):
             self.log_in("certificate", user, code)
         backup = str(self.folder / "backup")
         self.ctl("backup", "create", backup)
-        restored = Broker({"auth.cluster_users": True})
+        restored = Broker({"auth.cluster_users": True, "cluster.shards": 8})
         self.addCleanup(restored.stop)
-        subprocess.run([*restored.command(), "--restore", backup], cwd=restored.home, timeout=120,
-                       check=True, capture_output=True)
+        done = subprocess.run([*restored.command(), "--restore", backup], cwd=restored.home,
+                              timeout=120, check=False, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
         listed = ctl(restored.start(), "user", "list", "--removed", "-o", "name")[1]
         self.assertLessEqual(set(removed), set(listed.split()))
 

@@ -4,6 +4,7 @@ import base64
 import itertools
 import json
 import time
+import urllib.error
 import urllib.request
 
 from lib import sparkplug_wire as sp
@@ -238,6 +239,20 @@ class IsolationCases:
             device.publish("checked", b"no JSON", qos=1)
             self.assertEqual(device.message().topic, f"$quarantine/held/tenants/{tenant}/checked")
         self.assertEqual(self.before_end(outsider), [])
+
+    def test_the_publish_api_respects_the_sessions_of_its_own_tenant_alone(self):
+        add_users(self.nodes, self.a, f"{self.a}-other")
+        self.client(f"{self.a}-other", "valve")
+
+        def speak(user):
+            login = base64.b64encode(user.encode() + b":" + PASSWORD).decode()
+            urllib.request.urlopen(urllib.request.Request(
+                f"http://127.0.0.1:{self.nodes[0].ports['api']}/v1/publish", b'{"topic": "a"}',
+                {"Content-Type": "application/json", "Authorization": "Basic " + login,
+                 "Quorate-Client-Id": "valve"}), timeout=DEADLINE).close()
+        speak(self.b)
+        with self.assertRaisesRegex(urllib.error.HTTPError, "403"):
+            speak(self.a)
 
     def test_the_publish_api_and_mqtt_sn_are_mounted(self):
         reader = self.listener(self.a, "#")
