@@ -512,7 +512,9 @@ void Broker::open_tenants() {
     node_.status.tenants.follow(credentials_->tenants());
     tenant_accountant_.emplace(*cluster_, node_.status.tenants, node_door(*cluster_)).start();
     tenant_marker_.emplace(admin_target(node_, *cluster_, *acl_, audit_), node_.log.as("admin"));
-    tenant_remover_.emplace(admin_target(node_, *cluster_, *acl_, audit_), node_.log.as("admin"));
+    AdminTarget target = admin_target(node_, *cluster_, *acl_, audit_);
+    target.connectors = make_connector_target(*cluster_, *connectors_);
+    tenant_remover_.emplace(std::move(target), node_.log.as("admin"));
 }
 
 void Broker::open_inspector() {

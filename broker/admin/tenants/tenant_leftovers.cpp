@@ -30,7 +30,7 @@ class HistorySearch {
   public:
     HistorySearch(const AdminTarget& target, std::span<const mqtt::TenantRecord> tenants,
                   const std::function<bool()>& go_on)
-        : target_(target), tenants_({tenants.begin(), tenants.end()}), go_on_(go_on) {}
+        : target_(target), tenants_(names_of(tenants)), go_on_(go_on) {}
 
     Status run(TenantFindings& found) {
         const std::vector<ConnectorEntry> connectors = target_.connectors->all();
@@ -56,6 +56,14 @@ class HistorySearch {
     }
 
   private:
+    // TenantTable::all() would leave out a tombstone.
+    static std::vector<mqtt::TenantRecord> names_of(std::span<const mqtt::TenantRecord> tenants) {
+        std::vector<mqtt::TenantRecord> names;
+        for (const mqtt::TenantRecord& each : tenants)
+            names.push_back({each.name, each.prefix});
+        return names;
+    }
+
     static v1::TenantHoldings in_history(const std::string& name, uint64_t newest_ms) {
         v1::TenantHoldings one;
         one.set_other_queues(1);

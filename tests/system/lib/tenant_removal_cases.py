@@ -166,7 +166,7 @@ class TombstoneCases:
                      "--yes")
         self.remove("--delete-data")
         self.assertEqual(letters(), (1, 1))
-        self.assertEqual([each["topic"] for each in self.read(
+        self.assertEqual([each["message"]["topic"] for each in self.read(
             "delayed", "list", "--topic", f"+/+/{self.name}")["messages"]], [topics[1]])
         self.assertEqual(self.leftovers(), [("history", "letters", 0)])
 
