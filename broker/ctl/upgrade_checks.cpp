@@ -598,7 +598,8 @@ void find_tenant_removals(const UpgradeFacts& facts, const UpgradeReport& out) {
     if (facts.tenant_prefixes.empty()) return;
     out.add("tenants",
             "The name and the prefix of a tenant that you remove will stay reserved, and "
-            "--delete-data will also delete the dead letters and delayed messages of its topics.",
+            "--delete-data will also take its messages from dead letters, delayed messages and "
+            "back ends that have not read them.",
             "Add --reuse to a script or an apply that creates a removed tenant again.");
 }
 

@@ -49,17 +49,20 @@ grpc::Status prune_tenants(const AdminTarget& target, const v1::ApplyStageReques
     if (deletes && !request.stage().options().dry_run()) return grpc::Status::OK;
     std::ranges::sort(pruned, {}, &mqtt::TenantRecord::name);
     std::vector<std::string> warnings;
-    const Result<TenantFindings> found = survey_tenants(target, pruned, warnings);
+    Result<TenantFindings> found = survey_tenants(target, pruned, warnings);
     if (!found.ok()) return deletes ? grpc::Status::OK : status_of(found.error());
     reply.mutable_warnings()->Add(warnings.begin(), warnings.end());
+    if (grpc::Status refused = check_empty_tenants(*found); !deletes && !refused.ok())
+        return refused;
     TenantWarning stays;
-    for (const auto& [name, holdings] : *found) {
+    for (auto& [name, holdings] : *found) {
+        foresee_removal(target, deletes, holdings);
         if (holdings.other_queues() > 0)
             stays.add(fmt::format("messages of tenant {} stay, guarded, in {}", name,
                                   leftovers_text(holdings)));
     }
     stays.tell(reply);
-    return deletes ? grpc::Status::OK : check_empty_tenants(*found);
+    return grpc::Status::OK;
 }
 
 // An entry is whole, so what it leaves out has its default. Only the mark is kept, since the

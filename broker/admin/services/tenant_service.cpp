@@ -240,6 +240,9 @@ class TenantService final : public v1::Tenants::Service {
             if (grpc::Status refused = check_empty_tenants(*found); !refused.ok()) return refused;
         }
         if (!found.ok()) reply.add_warnings(found.error().message);
+        if (reply.has_holdings())
+            foresee_removal(target_, request.delete_data() || stored->removing,
+                            *reply.mutable_holdings());
         const std::string held = holdings_text(reply.holdings());
         audited = {audited_tenant(stored) + (held.empty() ? "" : "; " + held), "none"};
         std::optional<mqtt::TenantRecord> left = stored;

@@ -226,6 +226,16 @@ grpc::Status check_nothing_left(const AdminTarget& target,
     return purged.ok() ? grpc::Status::OK : status_of(purged.error());
 }
 
+void foresee_removal(const AdminTarget& target, bool delete_data, v1::TenantHoldings& holdings) {
+    if (!delete_data || !target.has(cluster::Feature::ClosedRights))
+        return holdings.clear_group_messages();
+    auto& places = *holdings.mutable_leftovers();
+    const auto groups =
+        std::ranges::remove_if(places, [](const auto& each) { return each.kind() == "group"; });
+    holdings.set_other_queues(holdings.other_queues() - groups.size());
+    places.erase(groups.begin(), groups.end());
+}
+
 // An error travels in a header of gRPC, so the text has to be short.
 std::string leftovers_text(const v1::TenantHoldings& holdings) {
     constexpr std::size_t kTextBytesMax = 2000;

@@ -30,6 +30,10 @@ namespace quorate::broker {
                                               std::span<const mqtt::TenantRecord> tombstones,
                                               const TenantCaller& caller);
 
+// Makes the findings of a survey say what a removal does: `group_messages` are those that it
+// deletes, and the leftovers are those that stay.
+void foresee_removal(const AdminTarget& target, bool delete_data, v1::TenantHoldings& holdings);
+
 // "group $share/a/#, 5 messages (REMEDY); history plant (REMEDY)". Empty: there are none.
 [[nodiscard]] std::string leftovers_text(const v1::TenantHoldings& holdings);
 

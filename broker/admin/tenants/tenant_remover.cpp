@@ -73,15 +73,19 @@ void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants) {
     const std::string& first = tenants.front().name;
     if (const Status removed = remove_users(tenants); !removed.ok())
         return note_waiting(first, removed.error().message);
-    const TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants, [this] { return !stopped_; }};
+    const bool buries = target_.has(cluster::Feature::ClosedRights);
+    TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants, [this] { return !stopped_; }};
     TenantFindings left;
     for (int pass = 0; pass < 3; ++pass) {
+        // Nobody may read a tombstone's messages, so they would fill a declared queue for good.
+        sweep.purpose =
+            buries && pass == 0 ? TenantSweep::Purpose::Purge : TenantSweep::Purpose::Deletion;
         Result<TenantFindings> found = sweep_tenants(target_, sweep);
         if (!found.ok()) return note_waiting(first, found.error().message);
         if (pass > 0) left.merge(*found);
     }
     // Without tombstones, only the record guards the tenant's messages that others still have.
-    if (!target_.has(cluster::Feature::ClosedRights)) {
+    if (!buries) {
         Result<TenantFindings> found = find_leftovers(target_, tenants, sweep.go_on);
         if (!found.ok()) return note_waiting(first, found.error().message);
         left.merge(*found);
@@ -106,8 +110,9 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
     TenantFindings held;
     for (int pass = 0; pass < 2; ++pass) {
         Result<TenantFindings> found = sweep_tenants(
-            target_, {TenantSweep::Purpose::Removal, tenants, [this] { return !stopped_; }});
+            target_, {TenantSweep::Purpose::Search, tenants, [this] { return !stopped_; }});
         if (!found.ok()) return found.error();
+        std::erase_if(*found, [](const auto& each) { return in_use_text(each.second).empty(); });
         held.merge(*found);
     }
     // A queue that was just declared may not have its group yet.
@@ -127,7 +132,7 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
         active.closing = false;
         if (Status opened = replace(each, active); !opened.ok()) return opened;
         log_.warn({"tenant_kept", "a tenant came into use during its removal, and stays"},
-                  {{"tenant", each.name}, {"holds", holdings_text(found->second)}});
+                  {{"tenant", each.name}, {"holds", in_use_text(found->second)}});
     }
     return remove_records(keys);
 }

@@ -128,9 +128,21 @@ Result<TenantFindings> sweep_tenants(const AdminTarget& target, const TenantSwee
     return found;
 }
 
+std::string in_use_text(const v1::TenantHoldings& holdings) {
+    std::string text = holdings_text(holdings);
+    const auto awaited = std::ranges::find_if(holdings.leftovers(), [](const auto& each) {
+        return each.kind() == "session" || each.kind() == "group" || each.kind() == "delivery";
+    });
+    const bool named = awaited != holdings.leftovers().end();
+    if (!named && std::cmp_equal(holdings.other_queues(), holdings.leftovers_size())) return text;
+    text += text.empty() ? "" : ", and ";
+    text += "messages that others have yet to read";
+    return named ? fmt::format("{} ({} {})", text, awaited->kind(), awaited->name()) : text;
+}
+
 grpc::Status check_empty_tenants(const TenantFindings& findings) {
     for (const auto& [name, holdings] : findings) {
-        const std::string held = holdings_text(holdings);
+        const std::string held = in_use_text(holdings);
         if (held.empty()) continue;
         return {grpc::StatusCode::FAILED_PRECONDITION,
                 fmt::format("tenant {} holds {}; removing it needs --delete-data", name, held)};

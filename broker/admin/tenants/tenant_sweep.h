@@ -41,7 +41,10 @@ using TenantFindings = std::map<std::string, v1::TenantHoldings>;
 [[nodiscard]] Result<TenantFindings> sweep_tenants(const AdminTarget& target,
                                                    const TenantSweep& sweep);
 
-// Returns a refusal for the caller, or OK. Leftovers do not count.
+// Names what only --delete-data may take: what the tenant holds, and its messages in the sessions
+// and groups of others, which nobody may read once it is removed. Empty: nothing.
+[[nodiscard]] std::string in_use_text(const v1::TenantHoldings& holdings);
+// Returns a refusal for the caller, or OK.
 [[nodiscard]] grpc::Status check_empty_tenants(const TenantFindings& findings);
 
 // Returns the record that begins the removal of `stored`. Only with `delete_data` is anything

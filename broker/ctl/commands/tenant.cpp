@@ -91,6 +91,13 @@ std::string held_text(const v1::TenantHoldings& held) {
     return fmt::to_string(fmt::join(parts, ", "));
 }
 
+std::string deleted_text(const v1::TenantHoldings& held) {
+    std::string text = held_text(held);
+    if (held.group_messages() == 0) return text;
+    return fmt::format("{}{}{} in the groups and queues of others", text, text.empty() ? "" : ", ",
+                       counted(held.group_messages(), "message"));
+}
+
 // A line for each place outside the tenant that has its messages.
 std::vector<std::string> leftover_lines(const v1::TenantHoldings& held) {
     std::vector<std::string> lines;
@@ -196,7 +203,7 @@ Answer<ExitCode> remove_tenant(const TenantFlags& flags, AdminClient& client,
     tell_tenant_warnings(reply);
     for (const std::string& line : leftover_lines(reply.holdings()))
         remark("its messages stay, guarded, in " + escaped(line));
-    const std::string held = held_text(reply.holdings());
+    const std::string held = deleted_text(reply.holdings());
     const char* done = reply.has_tenant() ? "is being removed" : "was removed";
     if (request.dry_run) done = "would be removed";
     if (!request.dry_run && reply.has_tenant())
@@ -222,12 +229,9 @@ Answer<ExitCode> change_tombstone(AdminClient& client, const Request& request) {
                          .progress = &progress},
                         asked, reply))
         return *refusal;
-    const std::string held = held_text(reply.holdings());
+    const std::string held = deleted_text(reply.holdings());
     const std::string done =
-        forgets ? "forgotten"
-                : fmt::format("purged of {} in groups and queues{}{}",
-                              counted(reply.holdings().group_messages(), "message"),
-                              held.empty() ? "" : ", ", held);
+        forgets ? "forgotten" : "purged of " + (held.empty() ? "nothing" : held);
     return tell_line(
         request, reply,
         fmt::format("tenant {} {} {}", request.name, request.dry_run ? "would be" : "was", done),
@@ -272,7 +276,7 @@ void add_tenant_removals(CommandTable& table, const std::shared_ptr<TenantFlags>
              "acme --yes\nacme --delete-data --dry-run", name,
              Flag{"--delete-data", &flags->delete_data, "",
                   "Also delete its users, sessions, wills, queues, dead letters, and retained and "
-                  "delayed messages"},
+                  "delayed messages, and its messages in the groups of others"},
              table.yes, table.dry_run)
         .timeout = std::chrono::minutes(1);
     table

@@ -114,17 +114,17 @@ class TombstoneCases:
         self.remove("--delete-data")
         self.assertIn(self.name, self.told("-o", "name", "user", "list", "--removed").split())
         self.send(self.client("plain"), "own/later")
-        for user, first in ("plain", "own/later"), ("backend", self.prefix + "secret"):
+        for user in "plain", "backend":
             reader = self.client(user, node=1)
             reader.subscribe("$history/all/earliest/#", qos=1)
-            self.assertEqual(reader.message().topic, first)
+            self.assertEqual(reader.message().topic, "own/later")
         self.refused(CONFLICT, "history all", "tenant", "forget", self.name, "--yes")
         self.follow_advice("history purge")
         self.told("tenant", "forget", self.name, "--yes")
         self.assertIn("own/later", self.told("history", "read", "all"))
         self.told("tenant", "create", self.name)
 
-    def test_a_purge_takes_its_messages_from_behind_those_of_others(self):
+    def test_its_messages_are_taken_from_behind_those_of_others(self):
         self.told("queue", "create", self.name, f"+/+/{self.name}", "--cross-tenant")
         self.addCleanup(self.told, "queue", "delete", self.name, "--delete-data", "--yes")
         writer = self.client("plain")
@@ -133,13 +133,31 @@ class TombstoneCases:
                                  for at in range(100)))
             self.assertEqual({writer.expect(wire.PUBACK).code for _ in range(100)}, {0})
         self.send(self.client(self.name), *[self.name] * 5)
+        self.told("user", "remove", self.name)
+        self.refused(CONFLICT, f"yet to read (group $share/{self.name}/", "tenant", "remove",
+                     self.name, "--yes")
+        self.assertIn("5 messages in the groups", self.told("tenant", "remove", self.name,
+                                                            "--delete-data", "--dry-run"))
         self.remove("--delete-data")
-        self.assertEqual(self.leftovers(), [("group", f"$share/{self.name}/+/+/{self.name}", 5)])
-        self.assertIn("5 messages", self.told("tenant", "purge", self.name, "--dry-run"))
-        self.follow_advice("tenant purge")
         self.told("tenant", "create", self.name, "--reuse")
         self.assertEqual([int(each["queued"]) for each in self.read("queue", "declared")["queues"]
                           if each["name"] == self.name], [1100])
+
+    def test_a_purge_takes_what_a_worker_gives_back_after_the_removal(self):
+        share = f"$share/{self.name}/+/+/{self.name}"
+        self.told("queue", "create", self.name, f"+/+/{self.name}", "--cross-tenant")
+        self.addCleanup(self.told, "queue", "delete", self.name, "--delete-data", "--yes")
+        worker = self.client("backend")
+        worker.subscribe(share, qos=1)
+        self.send(self.client(self.name), self.name)
+        worker.next_publish()
+        self.remove("--delete-data")
+        self.refused(CONFLICT, "is left", "tenant", "forget", self.name, "--yes")
+        worker.abort()
+        wait_until(lambda: self.leftovers() == [("group", share, 1)], self.leftovers)
+        self.assertIn("1 message", self.told("tenant", "purge", self.name, "--dry-run"))
+        self.follow_advice("tenant purge")
+        self.told("tenant", "forget", self.name, "--yes")
 
     def test_delayed_messages_to_it_and_its_dead_letters_are_deleted(self):
         self.put({"strict": {"from": [f"+/+/{self.name}"], "queue": {"bytes": "1MiB"},

@@ -71,7 +71,8 @@ function heldText(holdings) {
   /** @type {[number | string, string][]} */
   const kinds = [[holdings.users, "user"], [holdings.sessions, "session"],
     [holdings.retained, "retained message"], [holdings.shared_queues, "shared group"],
-    [holdings.delayed, "delayed message"], [holdings.dead_letters, "dead letter"]];
+    [holdings.delayed, "delayed message"], [holdings.dead_letters, "dead letter"],
+    [holdings.group_messages, "group message"]];
   return kinds.filter(([amount]) => Number(amount) > 0)
     .map(([amount, noun]) => plural(Number(amount), noun)).join(", ");
 }
@@ -111,9 +112,8 @@ function purgeTenant(name) {
     command: () => quoratectl("tenant purge", [name], { yes: true }),
     preview: async () => {
       const { holdings } = await call("Tenants/TenantPurge", { name, dry_run: true });
-      const [queued, held] = [Number(holdings?.group_messages ?? 0), heldText(holdings)];
-      return notice("warning", `This would delete ${plural(queued, "message")} from shared groups ` +
-        `and declared queues${held && `, and ${held}`}. Other messages stay.`);
+      return notice("warning", `This would delete ${heldText(holdings) || "nothing"}. Other ` +
+        "messages stay.");
     },
     run: () => call("Tenants/TenantPurge", { name }).then(() => `Purged the tenant ${name}.`),
   };
