@@ -142,6 +142,7 @@ class OneNode(unittest.TestCase):
                 self.assertIn(self.rest(line).status, (200, 204), line)
             wait_until(lambda: listed(path, key) == names[1:], f"{item} is gone")
             self.assertEqual(self.rest(f"GET {path}/absent").status, 404)
+        self.assertEqual(self.rest(f"DELETE acls/{plain[1]}?open&dry_run").body["opens"], [])
         self.assertEqual(listed("removed-users", "name"), plain[:1])
         self.assertEqual([self.rest(f"DELETE removed-users/{plain[0]}{more}").status
                           for more in ("?dry_run", "", "")], [200, 200, 404])
