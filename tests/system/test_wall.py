@@ -3,13 +3,16 @@
 
 import glob
 import json
+import pathlib
 import subprocess
 import tempfile
 import unittest
 
 from lib.broker import Broker
 from lib.case import quorate_only
+from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL, level_of_cluster
 from lib.tenants import USERS, TenantClients, add_users, create_tenant, told
+from lib.users import CTL, ctl
 from lib.wait import wait_until
 from lib.wall_cases import WallCase, WallCases
 
@@ -26,7 +29,7 @@ class OwnBroker(TenantClients, unittest.TestCase):
         self.addCleanup(broker.stop)
         self.nodes = [broker.start()]
         add_users(self.nodes, None, "backend", "plain")
-        self.put_rules(True)
+        self.put_rules("*")
         clients = [self.durable(user, user) for user in ("backend", "plain")]
         for client in clients:
             client.subscribe("#", qos=1)
@@ -40,8 +43,15 @@ class OwnBroker(TenantClients, unittest.TestCase):
 
     def queued_after_a_message(self):
         self.client("acme").publish("status", b"x", qos=1)
+        return self.queued()
+
+    def queued(self):
         return [json.loads(told(self.nodes[0], "-o", "json", "session", "show", user))["queued"]
                 for user in ("backend", "plain")]
+
+    def backlog(self):
+        listed = json.loads(told(self.nodes[0], "-o", "json", "queue", "declared"))
+        return listed["queues"][0]["queued"]
 
     def test_a_restart_and_a_restore_keep_grants_that_are_older_than_the_tenant(self):
         for client in self.start():
@@ -57,6 +67,29 @@ class OwnBroker(TenantClients, unittest.TestCase):
                        cwd=restored.home, capture_output=True, check=True)
         self.nodes = [restored.start()]
         self.assertEqual(self.queued_after_a_message(), [2, 0])
+
+    def test_what_is_older_than_the_wall_goes_on_matching_until_it_is_said_again(self):
+        clients = self.start({"cluster.feature_level": FLOOR_LEVEL})
+        broker = self.nodes[0]
+        told(broker, "queue", "create", "old", "#")
+        self.assertIn("level 18", ctl(broker, "queue", "set", "old", "--no-cross-tenant")[2])
+        for client in clients:
+            client.disconnect()
+        broker.terminate()
+        broker.options = dict(USERS)
+        broker.start()
+        wait_until(lambda: level_of_cluster(CTL, broker) == CURRENT_LEVEL, "the new level")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        wanted = pathlib.Path(folder, "queues.yaml")
+        wanted.write_text("queues: [{name: old, filter: '#', max_age: 1h}]", encoding="utf-8")
+        told(broker, "apply", "-f", str(wanted))
+        self.assertEqual((self.queued_after_a_message(), self.backlog()), ([1, 1], 1))
+        plain = self.durable("plain", "plain")
+        plain.subscribe("#", qos=1)
+        wait_until(lambda: self.queued()[1] == 0, "its delivery is denied")
+        told(broker, "queue", "set", "old", "--no-cross-tenant")
+        plain.disconnect()
+        self.assertEqual((self.queued_after_a_message(), self.backlog()), ([2, 0], 1))
 
     def test_a_lost_grant_ends_with_its_suspension(self):
         self.start({"auth.suspend_for": "2s"})
