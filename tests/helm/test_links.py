@@ -103,7 +103,7 @@ class Pods(chart.ChartCase):
             self.assertNotRegex(pod.log(), "warning|tls_.*(WARN|ERROR)")
         other = Pod(self, "quorate-3")
         other.start(chart.render(source=chart.under_helm()), pods)
-        wait_until(lambda: "certificate" in other.log(), other.log, 90)
+        wait_until(lambda: "event=startup_waiting" in other.log(), other.log, 90)
         self.assertEqual(sorted(pods[0].ctl("-o", "name", "node", "list").stdout.split()),
                          [f"quorate-{n}" for n in range(3)])
 

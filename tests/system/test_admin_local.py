@@ -14,6 +14,8 @@ import unittest
 from pathlib import Path
 from typing import Any
 
+import grpc
+
 from lib import manual
 from lib.broker import Broker
 from lib.case import quorate_only
@@ -117,14 +119,25 @@ class Socket(LocalCase):
                          UNAVAILABLE)
 
 
+class Proxy(LocalCase):
+    def test_a_request_that_says_it_was_forwarded_needs_a_token(self) -> None:
+        self.node({**DEFAULT_PORT, **LOGINS}).start()
+        with grpc.insecure_channel("127.0.0.1:7401", [("grpc.enable_http_proxy", 0)]) as channel:
+            call = channel.unary_unary("/quorate.v1.Admin/NodeList")
+            self.assertTrue(call(b"", timeout=60))
+            with self.assertRaisesRegex(grpc.RpcError, "required behind a proxy"):
+                call(b"", timeout=60, metadata=[("x-forwarded-for", "192.0.2.1")])
+
+
 class Restore(LocalCase):
     def test_issued_tokens_survive_only_if_it_is_told_to_keep_them(self) -> None:
         options = {**DEFAULT_PORT, **TOKENS_ONLY, **LOGINS}
         old = self.node(options).start()
         token = self.answer("token", "issue", "ops", "--role", "admin")["token"]
-        self.answer("user", "generate", "ann")
+        old.write_file("users", hashed("ann", "secret"))
+        self.assertEqual(ctl("user", "put", "-f", old.home + "/users").returncode, 0)
         self.answer("backup", "create", "--to", old.home)
-        self.answer("token", "revoke", "ops", "--yes")
+        self.assertEqual(ctl("token", "revoke", "ops").returncode, 0)
         old.terminate()
         backup, = glob.glob(old.home + "/*.backup")
         for flags, told, code in (([], "revoked", DENIED), (["--keep-tokens"], "kept", 0)):

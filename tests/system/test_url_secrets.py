@@ -2,12 +2,14 @@
 """The path and the query of a URL reach no log, no bundle and no role below admin."""
 
 import json
+import re
+import subprocess
 import unittest
 from pathlib import Path
 
 from lib.broker import Broker
 from lib.case import quorate_only
-from lib.users import ctl
+from lib.users import CTL, ctl
 from lib.wait import wait_until
 from lib.webhook import Webhook, reply
 
@@ -31,15 +33,17 @@ class UrlSecrets(unittest.TestCase):
         socket = ("--server", f"unix:@{broker.process.pid}")
 
         def admin(*words: str, given: str = "") -> str:
-            code, out, said = ctl(broker, *socket, *words, given=given)
-            self.assertEqual(code, 0, said)
-            return str(out)
+            done = subprocess.run([CTL, *socket, *words], input=given, capture_output=True,
+                                  text=True, timeout=60, check=False)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
         oauth = {"token_url": url, "client_id": "c", "client_secret_file": f"{broker.home}/secret"}
-        connectors = {
+        connectors: dict[str, dict[str, object]] = {
             "plain": {"from": ["t"], "http": {"url": url}},
             "oauth": {"from": ["t"], "http": {"url": url, "oauth": oauth}},
             "bridge": {"mqtt": {"url": url.replace("http", "ws")}, "out": [{"topic": "t"}]}}
-        admin("connector", "put", given=json.dumps({"connectors": connectors}))
+        admin("connector", "put", given=json.dumps({"connectors": {
+            name: {**each, "queue": {"bytes": "1MiB"}} for name, each in connectors.items()}}))
         with broker.client() as client:
             client.connect("writer")
             client.publish("t", b"{}", qos=1)
@@ -52,8 +56,8 @@ class UrlSecrets(unittest.TestCase):
             self.assertEqual(code, 0, said)
             return str(out)
         for name in connectors:
-            wait_until(lambda name=name: "last_error\": \"\"" not in operate(
-                "connector", "show", name), f"the failure of {name}")
+            wait_until(lambda name=name: re.search(r'"last_error": ?"[^"]', operate(
+                "connector", "show", name)), f"the failure of {name}")
         for event in "jwks_fetch_failed", "auth_hook_unavailable":
             wait_until(lambda event=event: event in broker.output(), event)
         operate("config", "reload")
