@@ -104,6 +104,7 @@ class Pods(chart.ChartCase):
         other = Pod(self, "quorate-3")
         other.start(chart.render(source=chart.under_helm()), pods)
         wait_until(lambda: "event=startup_waiting" in other.log(), other.log, 90)
+        self.assertNotIn("quorate ready", other.log())
         self.assertEqual(sorted(pods[0].ctl("-o", "name", "node", "list").stdout.split()),
                          [f"quorate-{n}" for n in range(3)])
 
