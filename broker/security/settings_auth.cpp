@@ -1,6 +1,7 @@
 #include "broker/security/settings_auth.h"
 
 #include <algorithm>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "broker/security/settings_hook.h"
 #include "proto/base/environment.h"
 #include "proto/base/text_file.h"
+#include "proto/base/user_line.h"
 
 namespace quorate::broker {
 namespace {
@@ -173,6 +175,22 @@ void check_jwt_bearer(const JwtConfig& jwt, std::vector<ConfigProblem>& problems
     }
 }
 
+// The faults of these files are reported with those of their listeners.
+std::set<std::string, std::less<>> key_identities(const Config& config) {
+    std::set<std::string, std::less<>> identities;
+    for (const ListenerConfig& listener : config.listeners) {
+        const std::string& file = listener.tls.psk_file;
+        const Result<std::string> bytes =
+            file.empty() ? std::string() : read_file_bytes(file, kPasswordFileBytesMax);
+        if (!bytes) continue;
+        for_each_line(*bytes, file, [&identities](const TextLine& line) -> Status {
+            identities.emplace(trim_blanks(line.text.substr(0, line.text.rfind(':'))));
+            return {};
+        }).ignore_because("the listener's check reads the file too");
+    }
+    return identities;
+}
+
 Result<BanList> read_bans(const std::string& file) {
     const Result<std::string> text = read_file_bytes(file, kBanBytesMax);
     if (!text) return text.error();
@@ -218,6 +236,10 @@ void note_password_logins(const Config& config, std::vector<ConfigProblem>& prob
     for (const Login login : logins) {
         std::vector<std::string_view> names = chain->guarded_lines();
         std::erase_if(names, [&](auto name) { return chain->refusal(name, login) == nullptr; });
+        if (login == Login::Psk) {
+            const std::set<std::string, std::less<>> keys = key_identities(config);
+            std::erase_if(names, [&keys](auto name) { return !keys.contains(name); });
+        }
         if (names.empty()) continue;
         const std::size_t named = std::min(names.size(), kNamedMax);
         problems.push_back(

@@ -75,7 +75,8 @@ class Ownership(UsersCase):
 
     def test_a_session_belongs_to_its_user_after_a_restart_and_whatever_proves_him(self):
         secret, later = b"s" * 32, time.time() + 600
-        broker = FileBroker({"auth.password_file": "users", "auth.jwt.keys": "keys"})
+        broker = FileBroker({"auth.password_file": "users", "auth.jwt.keys": "keys",
+                             "auth.password_users_may_use": ["jwt"]})
         self.addCleanup(broker.stop)
         self.write_users(broker, hashed("alice", "a"))
         broker.write_file("keys", key_set(secret))

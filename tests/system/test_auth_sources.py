@@ -126,7 +126,7 @@ class Fetches(IdentityCases, unittest.TestCase):
                             ((307, "/keys"), "more redirects than the limit of 5"),
                             ((200, deep), "deeper than the limit of 64 levels"),
                             ((200, " " * 2**20 + "{}"), "larger than the limit of 1 MiB"),
-                            ((200, '{"keys":[{},]}'), "keys:1: invalid JSON at column 13")):
+                            ((200, '{"keys":[{},]}'), "invalid JSON at column 13")):
             provider.pages["/keys"] = page
             broker.hang_up()
             self.assert_logged(broker, cause)

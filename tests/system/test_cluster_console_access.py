@@ -326,6 +326,12 @@ class Access(ConsoleCase):
         self.confirm("Remove user")
         after.wait_closed()
         browser.await_text("There are no cluster users yet")
+
+        browser.click("Show removed users, whose names are refused")
+        browser.click("Forget", "press-7")
+        browser.await_text("without the groups machines,night", "dialog")
+        self.confirm("Forget user")
+        self.assertNotIn("press-7", str(self.ctl("user", "list", "--removed")))
         self.assertNotIn("secret", self.nodes[0].ctl("audit", "tail", "--lines", "0")[1])
 
     def test_a_tenant_is_added_shown_against_its_quotas_and_removed(self):

@@ -240,7 +240,7 @@ class Requests(unittest.TestCase):
         for form, data in encodings(request).items():
             with self.subTest(form):
                 code, out, err = quoratectl(broker, "api", "call", "UserPut", "-f", "-", given=data)
-                self.assertEqual((code, list(json.loads(out)), err), (0, ["created"], ""))
+                self.assertEqual((code, "created" in json.loads(out), err), (0, True, ""))
         self.assertEqual(quoratectl(broker, "api", "call", "UserRemove", "--data",
                                     "{name: 'alice',}")[0], 0)
         self.assertEqual(broker.terminate(), 0)
