@@ -20,8 +20,6 @@ std::vector<CommandResult> examples() {
     attach.subscriptions = {{"a/#", mqtt::QoS::ExactlyOnce}, {"$share/g/b", {}}};
     attach.replays.push_back({"a/#", {{Epoch(1), CommandNumber(2)}, ShardId(3), "a/b"}});
     attach.replays.push_back({"b", {{Epoch(4), CommandNumber(5)}, ShardId(6), ""}});
-    attach.grant = std::make_shared<const SessionGrant>(
-        SessionGrant{{}, mqtt::TenantGrant::for_all(), ClusterTime(11)});
     RequestedSubscription filter;
     filter.code = mqtt::ReasonCode::GrantedQos2;
     filter.is_new = true;
@@ -81,6 +79,19 @@ TEST_CASE("An answer with any result is read as it was written", "[R-3]") {
         encode_answer(again, *read);
         CHECK(again == bytes);
     }
+}
+
+TEST_CASE("The answer to an Attach may end with the session's grant", "[R-22]") {
+    const SessionGrant grant{{}, mqtt::TenantGrant::for_all(), ClusterTime(11)};
+    AttachResult attach;
+    attach.grant = std::make_shared<const SessionGrant>(grant);
+    std::string bytes;
+    encode_answer(bytes, answer_with(attach));
+    const auto read = decode_answer(bytes);
+    REQUIRE(read.ok());
+    CHECK((*std::get<AttachResult>(read->result).grant == grant));
+    bytes.pop_back();
+    CHECK_FALSE(decode_answer(bytes).ok());
 }
 
 TEST_CASE("Cut, lengthened or unknown bytes are no answer") {
