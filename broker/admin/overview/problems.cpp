@@ -193,7 +193,8 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::TenantQuotaReached, "tenant_quota_reached", kSeverityWarning,
      "QuorateLimitReached",
      "Other tenants are not affected. `quoratectl tenant show {0}` has its use and its quotas."},
-    {ProblemKind::TenantPrefixLiteral, "tenant_prefix_literal", kSeverityWarning, "",
+    {ProblemKind::TenantPrefixLiteral, "tenant_prefix_literal", kSeverityWarning,
+     "QuorateClientsDenied",
      "All clients of {0} share these topics. A prefix cannot change, so move them to a new tenant, "
      "and separate them there with ACL rules."},
     {ProblemKind::ClientsDenied, "clients_denied", kSeverityWarning, "QuorateClientsDenied",

@@ -14,6 +14,7 @@
 #include "broker/admin/overview/node_problems.h"
 #include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/recent_answers.h"
+#include "broker/admin/tenants/tenant_views.h"
 #include "broker/admin_types/quotes.h"
 #include "broker/frontend/denied_clients.h"
 #include "tests/unit/catch.h"
@@ -566,6 +567,21 @@ TEST_CASE("uneven clients are listed without an alarm, if it matters", "[overvie
     CHECK(uneven.summary() == "All 3 nodes are healthy; n1 has 750 clients, and n3 has 0.");
     scene.parts[2].mutable_node()->set_not_ready("starting");
     CHECK(codes_of(scene.reply()) == Codes{"node_not_ready"});
+}
+
+TEST_CASE("a stored prefix with a placeholder loads, and is a problem", "[overview]") {
+    const auto problems_with = [](std::string_view text) {
+        const auto stored = mqtt::parse_tenant("#tenant acme", text);
+        REQUIRE(stored);
+        TenantReport report;
+        report.tenants = std::make_shared<const TenantTable>(std::vector{*stored});
+        v1::OverviewReply reply;
+        add_tenant_problem(report, reply);
+        return codes_of(reply);
+    };
+    CHECK(problems_with("1 active 0 0 0 0 0 0 site/%u/") == Codes{"tenant_prefix_literal"});
+    CHECK(problems_with("1 active 0 0 0 0 0 0 site/100%/").empty());
+    CHECK(problems_with("2 removed closed 0 0 0 0 0 0 site/%u/").empty());
 }
 
 }  // namespace overview_test
