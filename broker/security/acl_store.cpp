@@ -127,6 +127,7 @@ RuleFindings AclStore::findings() const {
 void AclStore::log_findings() {
     const RuleFindings found = findings();
     std::vector<std::string> lines;
+    lines.reserve(found.unknown_tenants.size());
     for (const std::string& each : found.unknown_tenants)
         lines.push_back("there is no tenant " + each + ", so the rule matches nobody");
     for (const std::string& each : found.trusting)

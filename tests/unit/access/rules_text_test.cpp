@@ -77,7 +77,7 @@ TEST_CASE("what is wrong with a rule is told with its line", "[access]") {
     CHECK_THAT(refused_rule("{allow: all, user: []}"), StartsWith("acl:3: user: expected"));
     CHECK_THAT(refused_rule("{allow: all, user: \"\"}"), StartsWith("acl:3: user: expected"));
     CHECK_THAT(refused_rule("{allow: all, user: }"), StartsWith("acl:3: user: expected"));
-    CHECK_THAT(refused_rule("{allow: all, user: a, user: b}"), StartsWith("acl:3: user: set"));
+    CHECK(refused_rule("{allow: all, user: a, user: b}").starts_with("acl:3: rules.user: set"));
     CHECK_THAT(refused_rule("{allow: all, topic: a#}"), StartsWith("acl:3: topic: expected"));
     CHECK_THAT(refused_rule("{allow: all, topic: \"a/${id}\"}"), StartsWith("acl:3: topic: ex"));
     CHECK_THAT(refused_rule("{allow: all, topic: $share/g/a}"), StartsWith("acl:3: topic: ex"));
