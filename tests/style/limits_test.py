@@ -89,6 +89,16 @@ LIMITS = {
     "Founding nodes": constants("cluster/control/bootstrap_messages.h", "kFoundersMax"),
     "Nodes": constants(META, "kNodesMax"),
     "Users stored in the cluster": constants(RECORDS, "kUsersMax"),
+    "Tenants, with their tombstones": constants("proto/mqtt/tenant_record.h", "kTenantsMax"),
+    "Tenants that one session's `cross_tenant` rules name":
+        constants("proto/mqtt/tenant_grant.h", "kTenantsMax"),
+    "Clients whose rights a dry run lists, and the filters of each":
+        [constant("broker/admin/rules_impact.cpp", "kEndedListedMax"),
+         constant("broker/access/rights_change.cpp", "kChangesListedMax")],
+    "Lines of `opens` in one answer":
+        constants("broker/access/lifted_denies.cpp", "kLiftedLinesMax"),
+    "Client IDs that the publish API waits to check":
+        constants("broker/inspect/client_id_lookup.h", "kWaitingMax"),
     "A name, an address, a note or a user's record": constants(RECORDS, "kMetaTextMax"),
     "A user's groups in the web console or `user set-groups`":
         constants("broker/auth/user_form.cpp", "kFormGroupsMax", "kFormGroupBytesMax"),
