@@ -32,8 +32,8 @@ function(quorate_fuzzers library)
     endforeach()
 endfunction()
 
-quorate_fuzzers(quorate_proto audit backup envelope mqtt_packet mqtt_property mqtt_topic
-    origin sparkplug_payload text_file)
+quorate_fuzzers(quorate_proto admin_text audit backup envelope mqtt_packet mqtt_property
+    mqtt_topic origin sparkplug_payload text_file)
 quorate_fuzzers(quorate_cluster fragment group group_peers link node parcel raft shard
     storage_records)
 quorate_fuzzers(quorate_config config ctl_duration mosquitto_conf tenant_file yaml_document)
