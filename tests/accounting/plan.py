@@ -301,7 +301,7 @@ def with_restore(plan, dice, homes):
 
 def with_tenants(plan, dice, homes):
     """One flow of MQTT clients runs in each tenant and outside, with the same topics, client IDs
-    and groups. A reader without a grant subscribes to the tenants' prefixes."""
+    and groups. Two readers subscribe to the tenants' prefixes, one with a grant for the first."""
     def flow_in(scope):
         subscriptions, sources = draw_flow(Dice(shape), scope + "same", plan.nodes, homes, False)
         return subscriptions, [dataclasses.replace(each, burst=min(each.burst, 400))
@@ -312,7 +312,9 @@ def with_tenants(plan, dice, homes):
     for scope in ("", *(f"{each}~" for each in TENANTS)):
         plan = with_flow(plan, *flow_in(scope))
     outsider = single("outsider", "tenants", durable=dice.chance(0.5), node=dice.choice(homes))
-    return dataclasses.replace(with_flow(plan, [outsider], ()), tenants=TENANTS,
+    back_end = Subscription("back-end", f"{TENANTS[0]}~same", "back-end",
+                            (Reader("back-end", durable=True, node=dice.choice(homes)),))
+    return dataclasses.replace(with_flow(plan, [outsider, back_end], ()), tenants=TENANTS,
                                options=plan.options | USERS)
 
 

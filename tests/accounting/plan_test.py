@@ -102,7 +102,7 @@ class Plans(unittest.TestCase):
         self.assertEqual(set().union(*names), set(SITUATIONS))
         self.assertEqual({each.kind for plan in drawn for each in plan.subscriptions},
                          {*plans.RECEIVERS, "hoard", "fleet", "rule", "history", "dead-letters",
-                          "copies"})
+                          "copies", "back-end"})
 
     def test_a_fixed_seed_kills_a_node_and_one_drains_a_node_beside_a_gateway(self):
         self.assertLessEqual({"kill", "drain"}, {each.kind for plan, _ in fixed_seeds()

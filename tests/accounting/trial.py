@@ -1,5 +1,6 @@
 """Carries out one plan: a backlog, the events, and then the delivery of all that is queued."""
 
+import json
 import time
 import traceback
 
@@ -7,7 +8,7 @@ from deployment import Deployment
 from events import EVENTS
 from lib.nodes import CTL
 from lib.shared_group import group_status, queued_in_parts
-from lib.tenants import create_tenant
+from lib.tenants import create_tenant, told
 from lib.wait import DEADLINE, wait_until, wait_until_still
 from lib.workload import bystanders, databases, receivers
 from lib.workload.checker import Checker, forbidden_drops
@@ -80,6 +81,11 @@ class Trial(Workload):
         self.site.start().await_health()
         for each in self.plan.tenants:
             create_tenant(self.site, each, "--open")
+        if self.plan.tenants:
+            grant = {"allow": "subscribe", "client_id": "back-end", "topic": "tenants/#",
+                     "cross_tenant": self.plan.tenants[0]}
+            told(self.site[0], "acl", "put", "back-end",
+                 given=json.dumps({"rules": [grant, {"allow": "all"}]}))
         if self.plan.clerk and self.plan.tenants:
             create_tenant(self.site, TIGHT_TENANT, "--open", "--max-queued-bytes", "16KiB")
         if self.plan.presence:

@@ -8,6 +8,7 @@ from lib.client import Closed
 from lib.wait import let_pass
 from lib.workload.actor import TICK, MqttActor, Pace, acknowledgement
 from lib.workload.history import NEVER, Delivery
+from lib.workload.specs import scope_of
 
 
 class MqttReader(MqttActor):
@@ -122,6 +123,23 @@ class MqttReader(MqttActor):
 
     def complete(self, _packet, delivery):
         delivery.answered = True
+
+
+class BackEndReader(MqttReader):
+    """Outside tenants, it subscribes to a flow of all of them. Its grant is for the flow's own."""
+
+    def __init__(self, spec, subscription, site):
+        super().__init__(spec, subscription, site)
+        self.granted = scope_of(subscription.flow)
+        self.filters = ["tenants/+/" + each.removeprefix(self.granted)
+                        for each in subscription.filters]
+
+    def delivery_of(self, packet):
+        _, tenant, topic = packet.topic.split("/", 2)
+        if f"{tenant}~" != self.granted:
+            raise AssertionError(f"it has no grant for {packet}")
+        return Delivery(self.history.identify(self.granted + topic, packet.payload),
+                        time.monotonic(), packet.qos, packet.retain)
 
 
 class CopyReader(MqttReader):

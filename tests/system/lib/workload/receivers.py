@@ -15,7 +15,7 @@ from lib.webhook import Webhook
 from lib.workload.actor import TICK, Actor, MqttActor, Pace
 from lib.workload.connectors import DeadLetterReader, HistoryReader, RuleReader, put_connectors
 from lib.workload.history import NEVER, Delivery, Stay
-from lib.workload.readers import CopyReader
+from lib.workload.readers import BackEndReader, CopyReader
 from lib.workload.specs import FIRMWARE_BYTES, FLEET
 
 NAP_SECONDS = 1.0
@@ -183,4 +183,5 @@ class Fleet(StandingReader):
 
 
 KINDS = {"connector": Connector, "sleeper": Sleeper, "fleet": Fleet, "rule": RuleReader,
-         "history": HistoryReader, "dead-letters": DeadLetterReader, "copies": CopyReader}
+         "history": HistoryReader, "dead-letters": DeadLetterReader, "copies": CopyReader,
+         "back-end": BackEndReader}

@@ -54,7 +54,7 @@ class Subscription:
     @property
     def direct(self):
         """Whether each delivery is a PUBLISH for a plain MQTT subscription."""
-        return self.shared or self.kind in ("clean", "durable", "copies")
+        return self.shared or self.kind in ("clean", "durable", "copies", "back-end")
 
 
 @dataclasses.dataclass(frozen=True)
