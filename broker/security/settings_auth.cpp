@@ -137,7 +137,9 @@ std::string option_of(AuthMethod method) {
 std::shared_ptr<const AuthChain> read_chain(const Config& config, const AuthSecrets& secrets,
                                             std::vector<ConfigProblem>& problems) {
     AuthOptions options = auth_options(config, secrets.seed);
-    if (std::ranges::all_of(options.chains, [](const auto& chain) { return chain.empty(); }))
+    // A pre-shared key needs no chain to log in, but the chain knows the removed names.
+    if (options.other_logins.empty() &&
+        std::ranges::all_of(options.chains, [](const auto& chain) { return chain.empty(); }))
         return nullptr;
     options.scram_key = secrets.scram_key;
     std::vector<AuthFault> faults;

@@ -152,3 +152,18 @@ class ThreeNodes(OneNode):
 
 if __name__ == "__main__":
     unittest.main()
+
+
+@quorate_only
+class KeysAlone(LoginCase):
+    def test_a_node_whose_only_method_is_a_pre_shared_key_refuses_a_removed_name(self):
+        self.put("psk:!")
+        self.ctl("user", "remove", "psk")
+        self.node.terminate()
+        self.node.options = {key: value for key, value in self.node.options.items()
+                             if not key.startswith("auth.")}
+        self.node.listener_extra = {"tls_options": self.node.listener_extra["tls_options"]}
+        self.node.start()
+        self.log_in("psk", "psk", DENIED)
+        self.ctl("user", "forget", "psk")
+        self.log_in("psk", "psk")
