@@ -150,10 +150,6 @@ class ThreeNodes(OneNode):
     count = 3
 
 
-if __name__ == "__main__":
-    unittest.main()
-
-
 @quorate_only
 class KeysAlone(LoginCase):
     def test_a_node_whose_only_method_is_a_pre_shared_key_refuses_a_removed_name(self):
@@ -167,3 +163,7 @@ class KeysAlone(LoginCase):
         self.log_in("psk", "psk", DENIED)
         self.ctl("user", "forget", "psk")
         self.log_in("psk", "psk")
+
+
+if __name__ == "__main__":
+    unittest.main()
