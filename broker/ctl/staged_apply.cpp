@@ -1,11 +1,14 @@
 #include "broker/ctl/staged_apply.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "broker/ctl/progress.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/tenant_plan.h"
 #include "broker/ctl/text.h"
+#include "proto/mqtt/mount.h"
 
 namespace quorate::ctl {
 namespace {
@@ -60,8 +63,17 @@ std::optional<Refusal> StagedApply::stage_tenants(const DesiredState& wanted,
         const bool full = next_.tenants_size() + next_.remove_tenants_size() >= kTenantsPerRequest;
         return full ? flush() : std::nullopt;
     };
+    const auto name_later = [this](const auto& queues) {
+        for (const auto& each : queues) {
+            if (each.tenant().empty()) next_.add_later_queues(each.name());
+        }
+    };
     for (const ListedTenant& each : wanted.tenants) {
         if (auto refusal = make_room()) return refusal;
+        if (next_.tenants().empty() && !wanted.queues.empty()) {
+            name_later(wanted.queues);
+            name_later(removals.queues);
+        }
         (*next_.add_tenants() = put_request(each.record)).set_reuse(removals.reuse);
     }
     for (const std::string& name : removals.tenants) {
@@ -79,8 +91,14 @@ std::optional<Refusal> StagedApply::stage_queues(const DesiredState& wanted,
     next_.mutable_remove_queues()->Add(removals.queues.begin(), removals.queues.end());
     next_.set_delete_data(removals.delete_data);
     for (const ListedTenant& each : wanted.tenants) {
-        if (std::ranges::count(wanted.queues, each.record.name,
-                               &v1::DeclaredQueuePutRequest::tenant) > 0)
+        std::string prefix = mqtt::tenant_prefix(each.record.name, each.record.prefix);
+        prefix.pop_back();  // The level of the prefix belongs to the tenant too.
+        const std::string root = mqtt::tenant_root(each.record.name);
+        const auto concerns = [&](const v1::DeclaredQueuePutRequest& queue) {
+            if (!queue.tenant().empty()) return queue.tenant() == each.record.name;
+            return queue.filter().starts_with(prefix) || queue.filter().starts_with(root);
+        };
+        if (std::ranges::any_of(wanted.queues, concerns))
             *next_.add_queue_tenants() = put_request(each.record);
     }
     return flush();

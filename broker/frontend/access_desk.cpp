@@ -180,14 +180,8 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
     return verdict;
 }
 
-// On any topic, since a letter outlives its connector. A forged one only loses readers.
 std::string_view AccessDesk::find_original_topic(const mqtt::MessageView& message) {
-    for (const mqtt::Property& each : mqtt::PropertyView(message.forward)) {
-        if (each.id == mqtt::PropertyId::UserProperty && each.text == mqtt::kDeadLetterTopic &&
-            mqtt::valid_topic_name(each.value))
-            return each.value;
-    }
-    return {};
+    return mqtt::original_topic(message.forward);
 }
 
 // Who is allowed the dead letters by name needs no right to the originals. A closing deny of

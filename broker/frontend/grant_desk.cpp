@@ -20,8 +20,19 @@ const mqtt::TenantGrant& GrantDesk::told_of(const Client& client) const {
     return found != told_.end() ? found->second.allowed : kNoGrant;
 }
 
-void GrantDesk::resumed(const Client& client, const cluster::SessionGrant& stored) {
+void GrantDesk::resumed(const Client& client, const cluster::AttachResult& session) {
     if (client.lifecycle.closed) return;
+    const cluster::SessionGrant none;
+    const cluster::SessionGrant& stored = session.grant ? *session.grant : none;
+    // Subscriptions from before level 18 need no grant, so they have missed nothing.
+    const auto grant = session.needs_grant ? grant_of(client) : std::nullopt;
+    if (grant && !stored.stored.includes(*grant)) {
+        loop_.log.warn({"session_grant_late",
+                        "a resumed session has a grant for more tenants than before; it may lack "
+                        "what they published while it was offline"},
+                       {{"client", client.client_id()}});
+    }
+    if (!session.grant) return;
     // Only the shard knows how long ago a tenant was lost, so it is asked to look.
     const bool keeps_lost = stored.stored != stored.allowed;
     told_[client.slot()] = {
@@ -54,19 +65,13 @@ void GrantDesk::note_sent(const Client& client, const cluster::GrantChange& chan
     told.in_doubt = false;
 }
 
-void GrantDesk::review(const Client& client, bool has_resumed) {
+void GrantDesk::review(const Client& client) {
     if (!client.session.attached || client.lifecycle.closed) return;
     const std::optional<mqtt::TenantGrant> grant = grant_of(client);
     if (!grant) return;
     const auto told = told_.find(client.slot());
     const bool in_doubt = told != told_.end() && told->second.in_doubt;
     if (!in_doubt && *grant == told_of(client)) return;
-    if (has_resumed && !told_of(client).includes(*grant)) {
-        loop_.log.warn({"session_grant_late",
-                        "a resumed session has a grant for more tenants than before; it may lack "
-                        "what they published while it was offline"},
-                       {{"client", client.client_id()}});
-    }
     tell(client);
 }
 

@@ -25,11 +25,11 @@ class GrantDesk {
     [[nodiscard]] std::optional<mqtt::TenantGrant> grant_of(const Client& client) const;
 
     // The next five are for durable sessions.
-    void resumed(const Client& client, const cluster::SessionGrant& stored);
+    void resumed(const Client& client, const cluster::AttachResult& session);
     // Adds the grant to the command and sends it. False: the lane is full.
     [[nodiscard]] bool send(const Client& client, uint64_t token, cluster::Subscribe& body);
     // Tells the shard if the rules give the client another grant than it knows.
-    void review(const Client& client, bool has_resumed);
+    void review(const Client& client);
     // Returns true if the token is that of a command which only changed a grant.
     bool on_answer(uint64_t token, bool applied);
     // A Subscribe has not been applied, so the shard may lack its grant.

@@ -106,7 +106,7 @@ void SubscriptionDesk::resumed(Client& client, const cluster::AttachResult& sess
             access_.on_subscribed(client, entry_of(std::string(each.filter), each.qos), nullptr);
     }
     if (session.suspensions) suspensions_.resumed(client, *session.suspensions);
-    if (session.grant) grants_.resumed(client, *session.grant);
+    grants_.resumed(client, session);
     (void)begin_review(client, false);
 }
 
@@ -143,7 +143,7 @@ bool SubscriptionDesk::begin_review(Client& client, bool tell) {
     if (!client.session.durable) {
         if (grants_.groups_are_behind(client)) tell_window(client);
     } else if (!held_by(client).empty()) {
-        grants_.review(client, !tell);
+        grants_.review(client);
     }
     const bool outside = loop_.options.tenants != nullptr && client.tenant() == nullptr;
     if (client.session.durable && access_.free(client) && !outside) return true;

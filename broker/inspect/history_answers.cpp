@@ -46,8 +46,9 @@ void fill_plan(const cluster::ShardRunner& shard, const v1::RequeuePlanQuestion&
     if (room.single_bytes != 0) out.set_bytes_max(room.single_bytes);
     bool fits = true;
     for (const v1::RequeuePlanQuestion::Entry& message : question.messages()) {
-        const bool matches = state.requeues(session->id, message.topic(),
-                                            shard.services().tenant_of(message.topic()));
+        const bool matches =
+            state.requeues(session->id, message.topic(),
+                           shard.services().tenant_of(message.topic(), message.original_topic()));
         out.add_matches(matches);
         if (matches && room.messages > 0 && message.bytes() <= room.bytes) {
             room = {room.messages - 1, room.bytes - message.bytes(), 0};

@@ -100,19 +100,19 @@ v1::TenantHoldings& TenantMessageSearch::holdings_of(const Tenant& tenant) {
 }
 
 void TenantMessageSearch::note_leftover(const Tenant* tenant, std::string_view kind,
-                                        std::string_view name) {
+                                        std::string_view name, uint64_t messages) {
     if (tenant == nullptr || !question_.search()) return;
     v1::TenantHoldings& held = holdings_of(*tenant);
     const std::string shown = readable(std::string(name.substr(0, kPlaceNameBytesMax)));
     if (v1::TenantLeftover* const listed = find_leftover(held, kind, shown))
-        return listed->set_messages(listed->messages() + 1);
+        return listed->set_messages(listed->messages() + messages);
     if (!places_.emplace(tenant, kind, shown).second) return;
     held.set_other_queues(held.other_queues() + 1);
     if (places_.size() > kSearchPlacesMax || held.leftovers_size() >= kLeftoversListedMax) return;
     v1::TenantLeftover& added = *held.add_leftovers();
     added.set_kind(std::string(kind));
     added.set_name(shown);
-    added.set_messages(1);
+    added.set_messages(messages);
 }
 
 void TenantMessageSearch::note_queued(const Tenant* tenant, const cluster::SessionView& session) {
@@ -120,6 +120,20 @@ void TenantMessageSearch::note_queued(const Tenant* tenant, const cluster::Sessi
     if (!name.starts_with(kInternalClientPrefix)) return note_leftover(tenant, "session", name);
     name.remove_prefix(kInternalClientPrefix.size());
     note_leftover(tenant, "connector", name.substr(0, name.rfind('/')));
+}
+
+// A grant names a tenant, so it would count for the next one of that name. That is right only if
+// the rules still give it, which only a connection can say.
+void TenantMessageSearch::note_grant(const cluster::SessionGrant& grant,
+                                     const cluster::SessionView& session) {
+    if (grant.stored.empty() || grant.stored.is_all()) return;
+    constexpr std::size_t kNamesPerEntry = 16;
+    page_entries_ += static_cast<uint32_t>(tenants_.all().size() / kNamesPerEntry);
+    for (const Tenant& each : tenants_.all()) {
+        const mqtt::TenantKey key = mqtt::key_of_tenant(each.record.name);
+        if (grant.stored.covers(key) && !(session.connection && grant.allowed.covers(key)))
+            note_leftover(&each, "grant", session.client_id, 0);
+    }
 }
 
 Status TenantMessageSearch::read_delayed(const cluster::ShardRunner& shard) {
@@ -189,6 +203,7 @@ Status TenantMessageSearch::read_sessions(const cluster::ShardRunner& shard) {
                 place_.set_step(place_.step() + 1);
                 place_.clear_number();
             }
+            if (question_.grants()) note_grant(shard.state().session_grant(session.id), session);
             place_.set_holder(session.id.value());
             ++page_entries_;
             if (!has_room()) return {};

@@ -57,7 +57,9 @@ class TenantMessageSearch {
     [[nodiscard]] const Tenant* look_at(const mqtt::MessageView& message);
     [[nodiscard]] v1::TenantHoldings& holdings_of(const Tenant& tenant);
     // `tenant` may be null.
-    void note_leftover(const Tenant* tenant, std::string_view kind, std::string_view name);
+    void note_leftover(const Tenant* tenant, std::string_view kind, std::string_view name,
+                       uint64_t messages = 1);
+    void note_grant(const cluster::SessionGrant& grant, const cluster::SessionView& session);
     void note_queued(const Tenant* tenant, const cluster::SessionView& session);
 
     const TenantTable& tenants_;

@@ -109,7 +109,8 @@ struct AttachResult {
     // Added by the leader to NotAuthorized.
     // style-exempt(shared_ptr): as above
     std::shared_ptr<const OfflineSession> offline{};
-    SessionId foreign{};  // the session behind NotAuthorized; it does not leave the leader
+    SessionId foreign{};       // the session behind NotAuthorized; it does not leave the leader
+    bool needs_grant = false;  // some subscription stores a tenant only with `grant`
 };
 
 struct RequestedSubscription {

@@ -23,6 +23,7 @@ constexpr uint8_t kTimelinesFollow = 0x54;    // and one behind that
 constexpr uint8_t kOfflineFollows = 0x55;     // and the last
 constexpr uint8_t kSuspensionsFollow = 0x56;  // stands before the last
 constexpr uint8_t kGrantFollows = 0x57;       // and so does this, behind it
+constexpr uint8_t kNeedsGrant = 0x58;         // and this mark, which has no value
 
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
@@ -90,6 +91,7 @@ struct Writer {
             out.u8(kGrantFollows);
             r.grant->write(out);
         }
+        if (r.needs_grant) out.u8(kNeedsGrant);
         if (!r.offline) return;
         out.u8(kOfflineFollows);
         out.text(r.offline->owner);
@@ -243,6 +245,8 @@ AttachResult read(RecordReader& in) {
         // style-exempt(shared_ptr): see AttachResult::grant
         r.grant = std::make_shared<const SessionGrant>(SessionGrant::read(in));
     }
+    r.needs_grant = in.rest().starts_with(static_cast<char>(kNeedsGrant));
+    if (r.needs_grant) (void)in.u8();
     if (in.rest().starts_with(static_cast<char>(kOfflineFollows))) {
         (void)in.u8();
         // style-exempt(shared_ptr): see AttachResult::offline

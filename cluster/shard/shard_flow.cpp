@@ -569,6 +569,10 @@ bool ShardState::is_crowded(const CrowdedQueue& queue) const {
     return found.full() && (paces || found.limits.policy == QueuePolicy::Reject);
 }
 
+const SessionGrant& ShardState::session_grant(SessionId id) const {
+    return impl_->grants_.of(id);
+}
+
 mqtt::TenantGrant ShardState::group_grant(std::string_view name) const {
     const SharedGroup* found = impl_->groups_.find(name);
     return found != nullptr ? found->grant() : mqtt::TenantGrant();

@@ -288,6 +288,8 @@ void ShardState::Impl::describe(const Session& session, AttachResult& result) co
         // style-exempt(shared_ptr): see AttachResult::grant
         result.grant = std::make_shared<const SessionGrant>(grant);
     }
+    for (const auto& [filter, subscription] : durable.subscriptions)
+        result.needs_grant = result.needs_grant || subscription.needs_grant;
     if (const Timelines& list = timelines_.of(session.id); !list.empty()) {
         // style-exempt(shared_ptr): see AttachResult::timelines
         result.timelines = std::make_shared<const Timelines>(list);

@@ -622,6 +622,7 @@ class ShardState {
         [[nodiscard]] uint64_t beyond_half() const;
     };
     [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
+    [[nodiscard]] const SessionGrant& session_grant(SessionId session) const;
     // The tenants whose messages the group stores. A part knows only its own members.
     [[nodiscard]] mqtt::TenantGrant group_grant(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;

@@ -195,10 +195,10 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page,
     for (SharedBytes& flat : page.messages) {
         // The pages of many new subscribers may wait here, with the same message.
         if (outbound.is_large(flat.text())) flat = outbound.payloads().share(flat.text());
-        const std::string_view topic = mqtt::decode_message(flat.text())->topic;
-        paced.keys.push_back(WorkerLanes::topic_key(topic));
+        const mqtt::MessageView message = *mqtt::decode_message(flat.text());
+        paced.keys.push_back(WorkerLanes::topic_key(message.topic));
         paced.bytes += flat.size();
-        if (const mqtt::TenantKey tenant = services_.tenant_of(topic);
+        if (const mqtt::TenantKey tenant = services_.tenant_of(message);
             tenant != mqtt::TenantKey::None) {
             tenants.resize(page.messages.size());
             tenants[static_cast<std::size_t>(&flat - page.messages.data())] = tenant;

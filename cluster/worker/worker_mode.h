@@ -64,7 +64,9 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     void pass_to_loops(uint64_t loops, const Series& series) override {
         outbound_.pass_to_loops(loops, series);
     }
-    mqtt::TenantKey tenant_of(std::string_view topic) final { return services_.tenant_of(topic); }
+    mqtt::TenantKey tenant_of(const mqtt::MessageView& message) final {
+        return services_.tenant_of(message);
+    }
     void report(const mqtt::Sighting& sighting) final { services_.report(sighting); }
     // Reports that a traced message from another node goes on to these loops, one bit for each.
     void report_copy(const mqtt::MessageView& message, uint64_t loops);

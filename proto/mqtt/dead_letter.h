@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "proto/mqtt/properties.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::mqtt {
 
@@ -27,6 +28,18 @@ inline constexpr std::string_view kDeadLetterAgain = "quorate-rejected-again";
         if (describes_dead_letter(each)) return true;
     }
     return false;
+}
+
+// Returns the topic of the message that a dead letter stands for, and an empty one for any other.
+// It counts on any topic, since a letter outlives its connector. A forged one only loses readers,
+// provided that the match and the delivery both ask here.
+[[nodiscard]] inline std::string_view original_topic(std::string_view forward) {
+    for (Property each; next_property(forward, each);) {
+        if (each.id == PropertyId::UserProperty && each.text == kDeadLetterTopic &&
+            valid_topic_name(each.value))
+            return each.value;
+    }
+    return {};
 }
 
 [[nodiscard]] inline std::string without_dead_letter_properties(std::string_view forward) {

@@ -25,6 +25,19 @@ std::optional<mqtt::TenantRecord> tenant_of_queue(const cluster::UserTable& reco
     return wanted.ok() ? std::optional(*wanted) : std::nullopt;
 }
 
+// Returns the tenants that the same apply creates, of those that concern its queues.
+TenantTable new_tenants_of(const cluster::UserTable& records,
+                           const v1::ApplyStageRequest& request) {
+    std::vector<mqtt::TenantRecord> fresh;
+    for (const v1::TenantPutRequest& each : request.queue_tenants()) {
+        Result<mqtt::TenantRecord> wanted = wanted_tenant(each);
+        if (wanted.ok() && !stored_tenant(records, each.name()))
+            fresh.push_back(std::move(wanted).value());
+    }
+    std::ranges::sort(fresh, {}, &mqtt::TenantRecord::name);
+    return TenantTable(std::move(fresh));
+}
+
 }  // namespace
 
 grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest& request,
@@ -32,6 +45,7 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
     constexpr auto kRefused = grpc::StatusCode::FAILED_PRECONDITION;
     const auto records = target.users();
     const auto tenants = request.queues().empty() ? nullptr : TenantTable::read(*records);
+    const TenantTable fresh = new_tenants_of(*records, request);
     std::vector<cluster::QueueRecord> aliased;
     std::vector<cluster::QueueRecord> pruned;
     std::size_t total = cluster::QueueTable::read(*records)->all().size();
@@ -54,6 +68,8 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
             if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
                 return status_of(reach.error());
         }
+        if (const Status reach = check_reach(*wanted, &fresh); !reach.ok())
+            return status_of(reach.error());
         if (!stored) ++total;
         if (wanted->emqx && !(stored && stored->emqx)) aliased.push_back(*wanted);
         builder.add({cluster::RecordKind::User, wanted->key(), stored ? stored->text() : "",

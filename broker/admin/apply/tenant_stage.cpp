@@ -129,7 +129,8 @@ grpc::Status stage_tenants(const AdminTarget& target, const v1::ApplyStageReques
     TenantAdmission admitted;
     const grpc::Status status = admit_tenants(
         target, fresh, std::ranges::all_of(request.tenants(), &v1::TenantPutRequest::reuse),
-        {request.stage().options().dry_run(), go_on}, admitted);
+        {request.stage().options().dry_run(), go_on}, admitted,
+        {request.later_queues().begin(), request.later_queues().end()});
     if (!status.ok()) return status;
     reply.mutable_warnings()->Add(admitted.warnings.begin(), admitted.warnings.end());
     stage_new_tenants(*records, fresh, admitted.tombstones, builder);

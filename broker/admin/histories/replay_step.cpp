@@ -17,6 +17,7 @@
 #include "broker/admin/services/shard_leaders.h"
 #include "broker/history/history_position.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
@@ -226,6 +227,8 @@ class ReplayStep {
             for (const std::size_t at : places) {
                 v1::RequeuePlanQuestion::Entry& entry = *about.add_messages();
                 entry.set_topic(batch[at].topic);
+                if (const auto message = mqtt::decode_message(batch[at].flat))
+                    entry.set_original_topic(std::string(mqtt::original_topic(message->forward)));
                 entry.set_bytes(mqtt::counted_size(batch[at].flat));
             }
             v1::RequeuePlan answer;

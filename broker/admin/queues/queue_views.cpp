@@ -167,6 +167,8 @@ Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenant
 std::string reach_warning(const cluster::QueueRecord& record, const TenantTable* tenants) {
     if (tenants == nullptr || record.terms.cross_tenant != cluster::CrossTenant::NotAsked)
         return {};
+    if (!tenants->all().empty() && mqtt::reaches_below(record.filter, "$dead-letter/"))
+        return "the queue stores the dead letters of tenants' messages only with --cross-tenant";
     for (const Tenant& each : tenants->all()) {
         if (!mqtt::reaches_tenant(record.filter, each.record.name, each.record.prefix)) continue;
         return fmt::format(

@@ -11,6 +11,7 @@
 #include "broker/admin/tenants/tenant_leftovers.h"
 #include "broker/admin/tenants/tenant_views.h"
 #include "cluster/meta/features.h"
+#include "cluster/meta/queue_table.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -65,6 +66,24 @@ grpc::Status check_names_unused(const AdminTarget& target,
         name, holdings_text(holdings)));
 }
 
+// Requires: the prefixes of `tenants` do not overlap.
+grpc::Status check_no_queue_inside(const cluster::UserTable& records,
+                                   std::span<const mqtt::TenantRecord> tenants,
+                                   const std::set<std::string>& later_queues) {
+    const TenantTable fresh({tenants.begin(), tenants.end()});
+    const auto queues = cluster::QueueTable::read(records);
+    for (const cluster::QueueRecord& each : queues->all()) {
+        const Tenant* const owner = fresh.owner_of(each.filter);
+        if (owner == nullptr || !each.terms.skips_tenants() || later_queues.contains(each.name))
+            continue;
+        return not_admitted(fmt::format(
+            "queue {0} would store nothing, because all its topics would belong to tenant {1}; run "
+            "`quoratectl queue set {0} --cross-tenant`, delete the queue, or choose another prefix",
+            each.name, owner->record.name));
+    }
+    return grpc::Status::OK;
+}
+
 void warn_of_narrow_prefix(uint32_t hashed, std::span<const mqtt::TenantRecord> tenants,
                            std::vector<std::string>& warnings) {
     const auto narrow = std::ranges::find_if(tenants, [hashed](const mqtt::TenantRecord& each) {
@@ -101,7 +120,8 @@ grpc::Status requested_tenant(const AdminTarget& target, const v1::TenantPutRequ
 }
 
 grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::TenantRecord> tenants,
-                           bool reuse, const TenantCaller& caller, TenantAdmission& out) {
+                           bool reuse, const TenantCaller& caller, TenantAdmission& out,
+                           const std::set<std::string>& later_queues) {
     if (tenants.empty()) return grpc::Status::OK;
     const auto read = TenantTable::read(*target.users());
     const TenantTable none({});
@@ -121,7 +141,8 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
                         kept == 0 ? ""
                                   : "; removed ones count too, until `quoratectl tenant forget` "
                                     "deletes their tombstones"));
-    grpc::Status status = check_nothing_left(target, out.tombstones, caller);
+    grpc::Status status = check_no_queue_inside(*target.users(), tenants, later_queues);
+    if (status.ok()) status = check_nothing_left(target, out.tombstones, caller);
     if (status.ok()) status = check_names_unused(target, tenants, caller);
     if (status.ok()) warn_of_narrow_prefix(target.layout.topic_hash_levels, tenants, out.warnings);
     return status;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -25,9 +26,11 @@ struct TenantAdmission {
 };
 
 // `tenants` are sorted by name. Without `reuse`, a tombstone in their way refuses them.
+// `later_queues` are those that the same change defines or removes, and so judges by itself.
 [[nodiscard]] grpc::Status admit_tenants(const AdminTarget& target,
                                          std::span<const mqtt::TenantRecord> tenants, bool reuse,
-                                         const TenantCaller& caller, TenantAdmission& out);
+                                         const TenantCaller& caller, TenantAdmission& out,
+                                         const std::set<std::string>& later_queues = {});
 
 // Says that the tenant's clients can do nothing yet. Empty: they can, or no ACL applies.
 [[nodiscard]] std::string missing_rule_hint(const AdminTarget& target,

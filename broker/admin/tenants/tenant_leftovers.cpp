@@ -153,6 +153,11 @@ std::string remedy_of(const v1::TenantLeftover& left, const std::string& tenant)
     if (left.kind() == "will")
         return fmt::format("let the client connect without it, or `quoratectl session delete {}`",
                            name);
+    if (left.kind() == "grant")
+        return fmt::format(
+            "this session would store the next tenant of that name; keep its client connected, for "
+            "auth.suspend_for if it has lost the grant, or `quoratectl session delete {}`",
+            name);
     if (left.kind() == "delivery") return "they go when their clients acknowledge or disconnect";
     return fmt::format(
         "let the client read its queue, or empty it with `quoratectl queue purge {}`", name);

@@ -36,6 +36,8 @@ class Sweeper {
         }
         asked.set_leaving(sweep_.purpose != Purpose::Creation);
         asked.set_search(sweep_.purpose == Purpose::Search || sweep_.purpose == Purpose::Purge);
+        asked.set_grants(sweep_.purpose == Purpose::Search &&
+                         std::ranges::all_of(tenants, &mqtt::TenantRecord::removed));
         Leaders leaders(target_);
         const std::map<ShardId, std::string> first = leaders.first_pages(of_all);
         asked.set_remove(sweep_.purpose == Purpose::Deletion || sweep_.purpose == Purpose::Purge);

@@ -51,11 +51,8 @@ std::optional<mqtt::TenantRecord> stored_tenant(const cluster::UserTable& record
 
 const Tenant* owner_of_message(const TenantTable& tenants, const mqtt::MessageView& message) {
     if (const Tenant* const owner = tenants.owner_of(message.topic)) return owner;
-    for (const mqtt::Property& each : mqtt::PropertyView(message.forward)) {
-        if (each.id == mqtt::PropertyId::UserProperty && each.text == mqtt::kDeadLetterTopic)
-            return tenants.owner_of(each.value);
-    }
-    return nullptr;
+    const std::string_view original = mqtt::original_topic(message.forward);
+    return original.empty() ? nullptr : tenants.owner_of(original);
 }
 
 std::optional<mqtt::TenantRecord> tenant_or_tombstone(const cluster::UserTable& records,

@@ -75,7 +75,7 @@ bool SourceHolds::stops_reader(std::string_view group) const {
 }
 
 bool SourceHolds::covers(const TopicHold& hold, const mqtt::MessageView& message) const {
-    return hold.covers(message, services_.tenant_of(message.topic));
+    return hold.covers(message, services_.tenant_of(message));
 }
 
 const TopicHold* SourceHolds::covering(const mqtt::MessageView& message) const {

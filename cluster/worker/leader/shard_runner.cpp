@@ -867,8 +867,7 @@ void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedByt
         delivery.subscription_ids = match.subscription_ids;
         outbound.pass_live(delivery);
     };
-    state_->match(message.topic, message.publisher, take, nullptr,
-                  services_.tenant_of(message.topic));
+    state_->match(message.topic, message.publisher, take, nullptr, services_.tenant_of(message));
     if (!promoted.empty() && !promote(message, promoted, std::move(sleepers)))
         report_unpromoted(message, promoted);
 }
@@ -884,8 +883,7 @@ void ShardRunner::report_live(const mqtt::MessageView& message) {
             sighting.add(session->client_id, lost ? mqtt::Fate::Offline : mqtt::Fate::Queued);
         }
     };
-    state_->match(message.topic, message.publisher, note, &sighting,
-                  services_.tenant_of(message.topic));
+    state_->match(message.topic, message.publisher, note, &sighting, services_.tenant_of(message));
     services_.report(sighting);
 }
 
@@ -919,7 +917,7 @@ bool ShardRunner::promote(const mqtt::MessageView& message, std::span<const Sess
     Enqueue command;
     command.message = flat;
     command.promoted = true;
-    command.tenant = services_.tenant_of(message.topic);
+    command.tenant = services_.tenant_of(message);
     promotions_.name(sleepers);
     command.sleepers = std::move(sleepers);
     propose_own(command, *token);

@@ -321,7 +321,7 @@ bool SharedLeader::passes_wall(Group& group, const GroupPublish& publish, mqtt::
 // A part offers a message to any member. One that may not read it returns it to the home.
 mqtt::TenantKey SharedLeader::barring_tenant(const Group& group,
                                              const mqtt::MessageView& message) const {
-    const mqtt::TenantKey tenant = services_.tenant_of(message.topic);
+    const mqtt::TenantKey tenant = services_.tenant_of(message);
     const bool bars = tenant != mqtt::TenantKey::None && group.spread.role() != GroupRole::Part &&
                       group.dispatcher.any_barred(tenant);
     return bars ? tenant : mqtt::TenantKey::None;
@@ -371,7 +371,7 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         return look_at(to);
     }
     const mqtt::MessageView message = view_of(publish.message);
-    const mqtt::TenantKey tenant = services_.tenant_of(message.topic);
+    const mqtt::TenantKey tenant = services_.tenant_of(message);
     // What this leader has held in memory was acknowledged, and is no new match.
     const bool held =
         publish.ticket == 0 && !publish.source && message.qos != mqtt::QoS::AtMostOnce;

@@ -453,7 +453,7 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
     const uint64_t total_bytes = flat.size() * destinations_.shards.size();
     const bool paced = committed && destinations_.shards.size() > 1 && host_.paces(total_bytes);
     SharedBytes shared = paced ? SharedBytes(as_bytes(flat)) : SharedBytes();
-    const mqtt::TenantKey tenant = host_.tenant_of(message.topic);
+    const mqtt::TenantKey tenant = host_.tenant_of(message);
     for (const ShardRoute& route : destinations_.shards) {
         if (!is_enqueued(message.qos, route)) {
             if (host_.to_live(route.shard, token, message)) ++operation.awaited;

@@ -57,7 +57,9 @@ class OwnerHost {
     // False when it was cut off at its step limit, which it is not when `whole` is asked for.
     [[nodiscard]] virtual bool match(std::string_view topic, Destinations& out, bool whole) = 0;
     // See Enqueue::tenant.
-    [[nodiscard]] virtual mqtt::TenantKey tenant_of(std::string_view /*topic*/) { return {}; }
+    [[nodiscard]] virtual mqtt::TenantKey tenant_of(const mqtt::MessageView& /*message*/) {
+        return {};
+    }
     // False when the limit of retained messages is reached and the topic has none.
     [[nodiscard]] virtual bool may_retain(const mqtt::MessageView& message, bool accepted) = 0;
     // Whether that is why may_retain() says no.

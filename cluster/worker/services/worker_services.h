@@ -20,6 +20,7 @@
 #include "cluster/worker/services/leader_mode.h"
 #include "cluster/worker/services/will_judge.h"
 #include "cluster/worker/services/worker_lanes.h"
+#include "proto/mqtt/dead_letter.h"
 
 namespace quorate {
 class Log;
@@ -110,15 +111,20 @@ class WorkerServices {
         return (*context_.wills)(message);
     }
 
-    // Returns the tenant whose grant a queue needs to store a message of this topic.
-    [[nodiscard]] mqtt::TenantKey tenant_of(std::string_view topic) {
-        const uint64_t version = context_.tenants != nullptr ? context_.tenants->version() : 0;
-        if (version == 0) [[likely]]
+    // Returns the tenant whose grant a queue needs to store the message. A dead letter on a
+    // topic of no tenant belongs to the tenant of its original.
+    [[nodiscard]] mqtt::TenantKey tenant_of(const mqtt::MessageView& message) {
+        if (context_.tenants == nullptr || context_.tenants->version() == 0) [[likely]]
             return mqtt::TenantKey::None;
+        return tenant_of(message.topic, mqtt::original_topic(message.forward));
+    }
+    [[nodiscard]] mqtt::TenantKey tenant_of(std::string_view topic, std::string_view original) {
+        const uint64_t version = context_.tenants != nullptr ? context_.tenants->version() : 0;
         if (std::exchange(tenants_version_, version) != version)
             tenant_lookup_ = context_.tenants->lookup();
-        const mqtt::TenantKey tenant =
-            tenant_lookup_ ? tenant_lookup_(topic) : mqtt::TenantKey::None;
+        if (!tenant_lookup_) return mqtt::TenantKey::None;
+        mqtt::TenantKey tenant = tenant_lookup_(topic);
+        if (tenant == mqtt::TenantKey::None && !original.empty()) tenant = tenant_lookup_(original);
         // Without a lease the tenants may be outdated. To store too much then loses nothing.
         const bool counts = tenant != mqtt::TenantKey::None && mode_->has(Feature::ClosedRights) &&
                             mode_->leases_valid();
