@@ -12,6 +12,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/tracing/trace_join.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -115,6 +116,8 @@ grpc::Status debug(const NodeAsker& nodes, const std::function<bool(const v1::De
             continue;
         }
         for (v1::DebugFile& file : *part.mutable_files()) {
+            // The labels of metrics name listeners by their URLs. Options have a mark of their own.
+            if (file.name() != "config.yaml") file.set_content(without_url_paths(file.content()));
             file.set_name(fmt::format("node-{}/{}", answer.node.value(), file.name()));
             if (!sink(file)) return cancelled();
         }

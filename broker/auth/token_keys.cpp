@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <optional>
 
 #include <fmt/format.h>
@@ -22,6 +23,7 @@
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -414,6 +416,14 @@ Result<TokenKeys> TokenKeys::parse(std::string_view bytes, const std::string& fi
 }
 
 Result<TokenKeys> TokenKeys::load(const std::string& file) {
+    std::error_code ignored;
+    if (const std::string shown = shown_file_or_url(file);
+        shown != file && !std::filesystem::exists(file, ignored)) {
+        return Error{ErrorCode::Io,
+                     fmt::format("cannot read \"{}\": No such file or directory; if it is a URL, "
+                                 "it must begin with https://",
+                                 shown)};
+    }
     const Result<std::string> bytes = read_file_bytes(file, kBytesMax);
     if (!bytes) return bytes.error();
     return parse(*bytes, file);

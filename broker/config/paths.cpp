@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "proto/base/result.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -80,11 +81,12 @@ class PathResolver {
         }
         // Whoever reads it refuses it, and a reload then keeps only that file as it was.
         std::error_code ignored;
-        warn(option, fmt::format("{} is neither in the working directory {} nor beside the "
-                                 "configuration file in {}",
-                                 quoted_path(path),
-                                 quoted_path(std::filesystem::current_path(ignored).string()),
-                                 quoted_path(beside_.string())));
+        warn(option,
+             fmt::format("{} is neither in the working directory {} nor beside the "
+                         "configuration file in {}",
+                         quoted_path(option.ends_with("jwt.keys") ? shown_file_or_url(path) : path),
+                         quoted_path(std::filesystem::current_path(ignored).string()),
+                         quoted_path(beside_.string())));
     }
 
     // `in_use`: the literal path holds data.

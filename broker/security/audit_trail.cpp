@@ -4,6 +4,7 @@
 
 #include "broker/config/option_list.h"
 #include "proto/base/hash.h"
+#include "proto/base/url_text.h"
 
 namespace quorate::broker {
 
@@ -46,7 +47,7 @@ void AuditTrail::note_admin(const AdminAct& act) const {
     entry.act = act.act;
     entry.who = act.who;
     entry.from = act.peer;
-    entry.on = act.on;
+    entry.on = without_url_paths(act.on);  // It may name a listener.
     entry.result = act.answer;
     entry.before = act.before;
     entry.after = act.after;

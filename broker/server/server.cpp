@@ -113,7 +113,7 @@ std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_
     if (const auto failure = broker.open(stop_asked)) {
         if (broker.fenced() && failure->exit_code != 0) return std::nullopt;
         logger.flush();
-        fmt::print(stderr, "quorate: {}\n", failure->text);
+        fmt::print(stderr, "quorate: {}\n", without_url_paths(failure->text));
         return failure->exit_code;
     }
     if (!std::exchange(announced, true)) {
@@ -124,7 +124,7 @@ std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_
         }
         std::string listeners;
         for (const std::string& url : broker.listeners())
-            listeners += " " + url;
+            listeners += " " + without_url_paths(url);
         if (const HostPort at = broker.console_address(); !at.empty())
             listeners += " console=" + at.text();
         logger.flush();

@@ -37,7 +37,19 @@ namespace quorate {
     return out.append("/").append(mark);
 }
 
-// The same for every URL of a network service within a text, such as the error of a library.
+// For an option that takes a file or a URL, when no such file exists. Unless it is plainly a path,
+// it may be a URL with a mistyped scheme, so only its first part stays.
+[[nodiscard]] inline std::string shown_file_or_url(std::string_view text) {
+    if (text.starts_with("./") || text.starts_with("../") ||
+        (text.starts_with('/') && !text.starts_with("//")))
+        return std::string(text);
+    std::string_view first =
+        text.substr(0, text.find_first_of("/\\?#", text.find_first_not_of('/')));
+    if (text.contains('@')) first = first.substr(0, first.find_first_of(":@"));
+    return std::string(first).append(first.size() < text.size() ? "/..." : "");
+}
+
+// The same as shown_url() for every URL of a network service within a text, such as an error.
 [[nodiscard]] inline std::string without_url_paths(std::string_view text,
                                                    std::string_view mark = "...") {
     constexpr std::array<std::string_view, 7> kSchemes{"http",    "https",    "ws",        "wss",

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from lib.broker import Broker
 from lib.case import quorate_only
+from lib.ports import free_port
 from lib.users import CTL, ctl
 from lib.wait import wait_until
 from lib.webhook import Webhook, reply
@@ -71,6 +72,29 @@ class UrlSecrets(unittest.TestCase):
             self.assertEqual([line for line in text.splitlines() if "hush" in line], [], place)
         self.assertIn(server.url + "/(secret)", seen["options"])
         self.assertIn(url, admin("connector", "show", "plain", "-o", "json"))
+
+    def test_of_a_mistyped_url_and_of_a_listener(self) -> None:
+        broker = Broker({}, arguments=["--config", "etc/quorate.yaml"])
+        self.addCleanup(broker.stop)
+        listener = f"ws://127.0.0.1:{free_port()}/hush"
+        broker.options["listeners"] = [f"tcp://127.0.0.1:{broker.ports['tcp']}", listener]
+        Path(broker.home, "etc").mkdir()
+        broker.write_file("etc/quorate.yaml", "{}")
+        broker.start()
+        for start in "localhost:1", "http:/localhost", "//localhost", "ann:hush@localhost":
+            broker.write_file("etc/quorate.yaml", json.dumps(
+                {"auth": {"jwt": {"keys": start + SECRET, "audience": "devices"}}}))
+            code, out, said = ctl(broker, "config", "reload")
+            self.assertNotEqual(code, 0)
+            self.assertNotIn("hush", out + said)
+        wait_until(lambda: "it must begin with https://" in broker.output(), "the remedy")
+        self.assertIn(listener, ctl(broker, "listener", "list")[1])
+        self.assertEqual(ctl(broker, "listener", "disable", listener)[0], 0)
+        self.assertEqual(ctl(broker, "debug", "bundle", f"{broker.home}/bundle.tar")[0], 0)
+        broker.terminate()
+        for text in (broker.output(), Path(broker.data_dir, "audit.log").read_text("utf-8"),
+                     Path(broker.home, "bundle.tar").read_text("utf-8", "replace")):
+            self.assertEqual([line for line in text.splitlines() if "hush" in line], [])
 
 
 if __name__ == "__main__":

@@ -15,6 +15,16 @@ TEST_CASE("A URL is shown with its scheme, host and port alone") {
         CHECK(shown_url(same) == same);
 }
 
+TEST_CASE("What may be a mistyped URL is shown with its first part alone") {
+    CHECK(shown_file_or_url("h:8/a?k=1") == "h:8/...");
+    CHECK(shown_file_or_url("h?k=1") == "h/...");
+    CHECK(shown_file_or_url("http:/h/a") == "http:/...");
+    CHECK(shown_file_or_url("//h/a") == "//h/...");
+    CHECK(shown_file_or_url("u:pass/word@h/a") == "u/...");
+    for (const char* same : {"", "//", "keys.json", "./a/keys", "../keys", "/etc/keys"})
+        CHECK(shown_file_or_url(same) == same);
+}
+
 TEST_CASE("The URLs within a text lose their paths, and the rest stays") {
     CHECK(without_url_paths("HTTPS://a/k (redirected to http://b:1/k?x): refused") ==
           "HTTPS://a/... (redirected to http://b:1/...): refused");
