@@ -102,16 +102,19 @@ void LiftedDenies::compare_groups(std::span<const AccessRule* const> denies, std
 }
 
 void LiftedDenies::add(const AccessRule& rule, std::string_view whom) {
+    std::string what =
+        rule.text.starts_with("deny ") ? rule.text.substr(rule.text.find(' ') + 1) : rule.text;
+    if (what.starts_with("all ")) what.replace(0, what.find(' '), "publish and subscribe");
+    std::string line =
+        fmt::format("{} for {} (was denied by {}:{})", mqtt::cut_text(what, kLiftedPartBytesMax),
+                    mqtt::cut_text(whom, kLiftedPartBytesMax), rule.file, rule.line);
+    // Listeners with files of their own still share the cluster's lists.
+    if (std::ranges::contains(lines_, line)) return;
     if (lines_.size() == kLiftedLinesMax) {
         ++left_out_;
         return;
     }
-    std::string what =
-        rule.text.starts_with("deny ") ? rule.text.substr(rule.text.find(' ') + 1) : rule.text;
-    if (what.starts_with("all ")) what.replace(0, what.find(' '), "publish and subscribe");
-    lines_.push_back(fmt::format("{} for {} (was denied by {}:{})",
-                                 mqtt::cut_text(what, kLiftedPartBytesMax),
-                                 mqtt::cut_text(whom, kLiftedPartBytesMax), rule.file, rule.line));
+    lines_.push_back(std::move(line));
 }
 
 std::vector<std::string> LiftedDenies::lines() const {

@@ -4,8 +4,8 @@
 //     a certificate         of admin.tls.ca: everything
 //     a token               what its role says; "authorization: Bearer TOKEN"
 //     a JWT, sent likewise  what admin.jwt.roles gives its groups
-//     loopback, else        everything; once a login method is set, only for root and the broker's
-//                           own account; nothing with admin.tokens_file or admin.jwt.keys
+//     loopback, else        everything; once any node has a login method, only for root and the
+//                           broker's own account; nothing with admin.tokens_file or admin.jwt.keys
 //
 // A file of tokens has lines such as name:role:HASH, as `quorate --hash-token` makes them. A token
 // is random and long, so a fast hash will do. Those that `quoratectl token issue` has made count

@@ -177,6 +177,10 @@ class AuthChain {
     [[nodiscard]] const char* refusal(std::string_view name, Login login) const;
     [[nodiscard]] bool was_removed(std::string_view name) const;
     [[nodiscard]] bool in_password_file(std::string_view name) const;
+    // Of the listener at this position; null: it has none.
+    [[nodiscard]] const PasswordFile* password_file(std::size_t listener) const {
+        return listener < listeners_.size() ? listeners_[listener].passwords.get() : nullptr;
+    }
     // Whether the cluster or a password file has a user of this name.
     [[nodiscard]] bool knows(std::string_view name) const;
     // The names of the password files that another method could use more freely without their

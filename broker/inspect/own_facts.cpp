@@ -119,6 +119,8 @@ Result<std::string> reload(const OwnFacts& facts, ReloadScope scope, uint32_t se
         out.add_changed(option);
     for (const std::string& problem : outcome->problems)
         out.add_problems(readable(without_url_paths(problem)));
+    for (const std::string& opened : outcome->opens)
+        out.add_opens(readable(without_url_paths(opened)));
     return reply.SerializeAsString();
 }
 

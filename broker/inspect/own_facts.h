@@ -33,6 +33,7 @@ enum class ReloadScope : uint8_t { Everything, Certificates };
 struct ReloadOutcome {
     std::vector<std::string> changed;   // options
     std::vector<std::string> problems;  // what stays as it was, for people
+    std::vector<std::string> opens{};   // see LiftedDenies
 };
 
 // The configuration in force.

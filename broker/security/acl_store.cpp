@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <set>
-#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -181,15 +179,7 @@ std::vector<std::string> AclStore::opened_by_groups(const std::vector<GroupChang
     std::unique_lock lock(rules_mutex_);
     const auto rules = rules_;
     lock.unlock();
-    std::vector<const AccessRule*> denies;
-    std::set<std::tuple<std::string_view, uint32_t, std::string_view>> seen;
-    for (const AccessRules* own : rules_of_listeners(rules.get())) {
-        for (const AccessRule& rule : own->in_order()) {
-            if (!rule.allow && !rule.groups.empty() &&
-                seen.emplace(rule.file, rule.line, rule.text).second)
-                denies.push_back(&rule);
-        }
-    }
+    const std::vector<const AccessRule*> denies = denies_of_groups(rules.get());
     LiftedDenies lifted;
     for (const GroupChange& each : changes) {
         if (each.before != each.after)

@@ -46,6 +46,7 @@ bool CredentialStore::refresh(const cluster::BrokerRecords& records) {
     if (records.rules != nullptr) taken_users_ = records.users;
     const bool users = use_cluster_users();
     lines_.follow(auth_.files.chain);
+    login_mark_.follow(parts_.config);
     const bool bans = use_cluster_bans();
     const bool tenants = use_tenants();
     const auto queues = queues_;
@@ -66,6 +67,7 @@ void CredentialStore::stop() {
     if (passwords_ != nullptr) passwords_->stop();
     if (rehashes_ != nullptr) rehashes_->stop();
     lines_.stop();
+    login_mark_.stop();
     if (hook_ != nullptr) hook_->stop();
 }
 

@@ -16,6 +16,7 @@
 #include "broker/security/audit_trail.h"
 #include "broker/security/cluster_users.h"
 #include "broker/security/line_tombstones.h"
+#include "broker/security/login_mark.h"
 #include "broker/security/settings_auth.h"
 #include "broker/tenants/tenant_table.h"
 #include "cluster/meta/queue_table.h"
@@ -109,6 +110,7 @@ class CredentialStore {
     std::unique_ptr<WorkPool> passwords_;
     std::unique_ptr<WorkPool> rehashes_;  // apart, since it waits for `meta`; may be null
     LineTombstones lines_;
+    LoginMark login_mark_{parts_.cluster};
 };
 
 }  // namespace quorate::broker

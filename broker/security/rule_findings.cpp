@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -70,6 +71,19 @@ std::vector<const AccessRules*> rules_of_listeners(const AccessRules* rules) {
         if (own != nullptr && !std::ranges::contains(all, own)) all.push_back(own);
     }
     return all;
+}
+
+std::vector<const AccessRule*> denies_of_groups(const AccessRules* rules) {
+    std::vector<const AccessRule*> denies;
+    std::set<std::tuple<std::string_view, uint32_t, std::string_view>> seen;
+    for (const AccessRules* own : rules_of_listeners(rules)) {
+        for (const AccessRule& rule : own->in_order()) {
+            if (!rule.allow && !rule.groups.empty() &&
+                seen.emplace(rule.file, rule.line, rule.text).second)
+                denies.push_back(&rule);
+        }
+    }
+    return denies;
 }
 
 RuleFindings find_in_rules(const AccessRules* rules, const QueueRules* queues,

@@ -26,6 +26,8 @@ class QueueRules;
 
 // The distinct sets of rules of all listeners. `rules` may be null.
 [[nodiscard]] std::vector<const AccessRules*> rules_of_listeners(const AccessRules* rules);
+// The rules of all listeners that deny something to a group, each once. `rules` may be null.
+[[nodiscard]] std::vector<const AccessRule*> denies_of_groups(const AccessRules* rules);
 
 // Each pointer may be null. `unsettled` are the URLs of the listeners with free client IDs.
 [[nodiscard]] RuleFindings find_in_rules(const AccessRules* rules, const QueueRules* queues,

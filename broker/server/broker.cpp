@@ -573,7 +573,7 @@ Status Broker::open_admin() {
     } else {
         options.socket = admin.socket;
     }
-    options.has_logins = node_.config.has_logins();
+    options.has_logins = may_have_logins(node_.config, *cluster_);
     options.tokens_file = admin.tokens_file;
     if (const auto& files = carried_.certificates->admin_files()) {
         options.tls = AdminTls{files->cert, files->key, files->ca,

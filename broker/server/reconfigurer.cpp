@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "broker/config/reload.h"
+#include "broker/security/reload_opens.h"
 
 namespace quorate::broker {
 namespace {
@@ -151,7 +152,7 @@ ReloadOutcome Reconfigurer::reload() {
     for (const ReloadChange& change : merged.applied)
         node_.log.info(kOptionChanged, {{"option", change.option}, {"at", change.place}});
     const Config before = std::exchange(node_.config, std::move(merged.config));
-    if (parts_.admin != nullptr) parts_.admin->set_has_logins(node_.config.has_logins());
+    follow_logins();
     apply_limits();
     const bool complete = outcome.problems.empty();
     node_.own_metrics.add<Metric::ConfigReload>(complete ? ResultLabel::Ok : ResultLabel::Failed);
@@ -175,9 +176,19 @@ ReloadOutcome Reconfigurer::reload_files(Config& config) {
         if (!good) outcome.problems.push_back("failed to reload " + what + "; see the node's log");
     };
     parts_.listeners.reload_certificates(config, outcome);
+    const auto rules_before = parts_.acl.rules();
+    const auto users_before = parts_.credentials.credentials().files.chain;
     parts_.acl.reload_file(config);
     note(use_rules() && !parts_.acl.file().stale, "the ACL rules");
     note(parts_.credentials.reload_auth(config), "the users, JWT keys or bans");
+    outcome.opens = opened_by_reload(
+        config, {rules_before.get(), users_before.get()},
+        {parts_.acl.rules().get(), parts_.credentials.credentials().files.chain.get()});
+    // After a signal the log is the only answer, so its rate limit must not drop these.
+    for (const std::string& each : outcome.opens) {
+        node_.logger.record("broker", {"reload_opens", "the reload opens what was denied"},
+                            {{"opens", each}});
+    }
     note(reload_admin(), "the admin tokens");
     note(parts_.admin_jwt == nullptr || parts_.admin_jwt->reload(config).ok(), "admin.jwt.keys");
     const bool content = parts_.messages.reload_content(config, node_.config, node_.log);
@@ -192,6 +203,11 @@ ReloadOutcome Reconfigurer::reload_files(Config& config) {
         config.connectors = node_.config.connectors;
     }
     return outcome;
+}
+
+void Reconfigurer::follow_logins() const {
+    if (parts_.admin != nullptr)
+        parts_.admin->set_has_logins(may_have_logins(node_.config, parts_.cluster));
 }
 
 bool Reconfigurer::reload_admin() {
@@ -241,6 +257,7 @@ void Reconfigurer::follow_rights() {
     const auto& [users, rules, connectors, staging] = records;
     const uint64_t version = parts_.acl.version();
     if (take_rights(records)) apply_limits();
+    follow_logins();
     parts_.credentials.resume_clients();
     if (node_.config.auth.hook.checks_access()) {
         parts_.cluster.set_queues(parts_.credentials.queues(),

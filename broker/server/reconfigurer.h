@@ -67,6 +67,8 @@ class Reconfigurer {
     // What cannot be read stays as it is, also in `config`.
     [[nodiscard]] ReloadOutcome reload_files(Config& config);
     [[nodiscard]] bool reload_admin();
+    // Tells the admin port whether every local account may use it.
+    void follow_logins() const;
     // On all loops; false when the old ones stay, or some loop does not have them yet.
     [[nodiscard]] bool use_rules();
     // Waits for them, and logs a stalled one.

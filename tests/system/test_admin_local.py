@@ -180,6 +180,25 @@ class OtherAccounts(LocalCase):
             self.assertEqual(self.reached(*port, "--token", token, prefix=account(4002)), "a")
             node.terminate()
 
+    def test_a_login_method_of_one_node_closes_the_ports_of_all(self) -> None:
+        nodes = Nodes(3, {})
+        self.addCleanup(nodes.stop)
+        nodes.start()
+
+        def code(node: Broker, prefix: list[str] | None) -> int:
+            return ctl("--server", f"127.0.0.1:{node.admin_port}", "token", "list",
+                       prefix=prefix).returncode
+        other = account(4002)
+        wait_until(lambda: code(nodes[2], other) == 0, "the open port")
+        nodes[0].terminate()
+        nodes[0].options = {**nodes[0].options, **LOGINS}
+        nodes[0].start()
+        wait_until(lambda: code(nodes[2], other) == DENIED, "the refusal")
+        nodes[0].terminate()
+        nodes[2].restart_after_kill()
+        for node in nodes[1], nodes[2]:
+            self.assertEqual((code(node, other), code(node, None)), (DENIED, 0))
+
     def test_a_reload_that_adds_the_first_login_method_closes_the_port(self) -> None:
         node = self.node({**DEFAULT_PORT, "node.name": "a"})
         node.arguments = ["--config", "quorate.yaml"]

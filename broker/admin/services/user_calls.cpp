@@ -161,6 +161,11 @@ grpc::Status UserCalls::forget(const grpc::ServerContext& context,
                 return not_found("removed user", name);
             describe_removed(name, *text, *reply.add_users());
         }
+        std::vector<GroupChange> left;
+        for (const v1::User& user : reply.users())
+            left.push_back({user.name(), user.groups(), ""});
+        for (const std::string& each : target_.acl.opened_by_groups(left))
+            reply.add_opens(each);
         audited = {names.size() == 1 ? "a tombstone" : fmt::format("{} tombstones", names.size()),
                    "none"};
         if (request.dry_run()) return grpc::Status::OK;

@@ -15,6 +15,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/programs.h"
+#include "broker/ctl/rights_output.h"
 #include "broker/ctl/traffic_rows.h"
 #include "proto/base/text_file.h"
 #include "proto/mqtt/utf8.h"
@@ -197,11 +198,16 @@ Answer<ExitCode> reload_nodes(AdminClient& client, const Request& request) {
     if (auto refusal = client.call({method}, node_request(request), reply)) return *refusal;
     bool all = true;
     bool some = false;
+    std::vector<std::string> opens;  // Nodes with the same files say the same.
     for (const v1::Reloaded& node : reply.nodes()) {
+        for (const std::string& line : node.opens()) {
+            if (!std::ranges::contains(opens, line)) opens.push_back(line);
+        }
         all = all && node.complete();
         some = some || node.complete() || node.changed_size() > 0;
     }
     const ExitCode code = tell_list(request, reply, {"node", "complete", "changed", "problems"});
+    tell_opens(opens);
     if (reply.nodes().empty()) return ExitCode::Unavailable;
     return all ? code : some ? ExitCode::Partial : ExitCode::Failure;
 }

@@ -391,6 +391,7 @@ Answer<ExitCode> forget_users(std::span<const std::string> names, AdminClient& c
                             request.dry_run ? "could" : "can", user.name(),
                             user.groups().empty() ? "" : ", without the groups ", user.groups()));
         }
+        tell_opens(reply.opens());
     }
     return ExitCode::Ok;
 }

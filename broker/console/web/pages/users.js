@@ -149,10 +149,11 @@ function forgetUser({ name, groups }) {
     danger: true,
     command: () => quoratectl("user forget", [name]),
     preview: async () => {
-      await call("Admin/UserForget", { name, dry_run: true });
+      const { opens } = await call("Admin/UserForget", { name, dry_run: true });
       return [notice("warning", "A certificate, key, token, authentication hook or password file " +
         "could then log in with this name again",
-        groups ? [", without the groups ", literal(groups)] : "", ".")];
+        groups ? [", without the groups ", literal(groups)] : "", "."),
+      ...opens.map((line) => notice("warning", ["This opens ", literal(line), "."]))];
     },
     run: async () => {
       await call("Admin/UserForget", { name });
