@@ -76,9 +76,8 @@ QueueLimits widest(const QueueLimits& one, const QueueLimits& other) {
 }
 
 void SharedGroup::sum_up() {
-    terms = {members.empty() ? 0 : members.front().terms.user};
+    terms = {members.empty() ? 0 : members.front().terms.user, std::nullopt, mqtt::TenantGrant()};
     all_have_rules = !members.empty();
-    terms.grant.emplace();
     for (const GroupMember& member : members) {
         const auto& [user, limits, granted] = member.terms;
         terms.grant->add(granted ? *granted : mqtt::TenantGrant::for_all());
