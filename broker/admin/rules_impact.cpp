@@ -43,6 +43,9 @@ void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
         out.set_clients_losing(out.clients_losing() + part.counts().clients_losing());
         for (const v1::ChangedRights& each : part.counts().rights())
             list_changed_rights(each, out);
+        for (const std::string& each : part.counts().warnings()) {
+            if (!std::ranges::contains(out.warnings(), each)) out.add_warnings(each);
+        }
         durable.mutable_client_ids()->MergeFrom(part.durable_clients());
     }
 }

@@ -4,7 +4,10 @@
 #include <cctype>
 #include <set>
 #include <string_view>
+#include <utility>
 
+#include "broker/ctl/replies.h"
+#include "broker/ctl/rights_output.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::ctl {
@@ -27,6 +30,18 @@ std::set<std::string_view> words_of_lists(const v1::AclApplyRequest& trial) {
     return words;
 }
 
+void try_and_tell(AdminClient& client, const Request& request, v1::AclApplyRequest trial,
+                  bool whole) {
+    if (!request.dry_run || trial.context().ByteSizeLong() == 0) return;
+    trial.set_dry_run(true);
+    v1::AclReply reply;
+    if (const auto refusal = client.call({"Admin.AclApply"}, trial, reply))
+        return remark("warning: cannot tell whose rights would change: " + refusal->text);
+    if (!whole) reply.set_counted_all(false);
+    if (reply.clients_gaining() + reply.clients_losing() > 0 || !reply.counted_all())
+        tell_changed_rights(request, reply, false);
+}
+
 }  // namespace
 
 bool add_acl_context(std::span<const TenantChange> tenants, std::span<const ImportedUser> users,
@@ -36,14 +51,14 @@ bool add_acl_context(std::span<const TenantChange> tenants, std::span<const Impo
     std::size_t bytes = 0;
     const auto has_room = [&](std::size_t more) {
         bytes += more + kEntryBytes;
-        return for_rights && bytes <= kContextBytesMax;
+        return bytes <= kContextBytesMax;
     };
     const std::set<std::string_view> named = words_of_lists(trial);
     for (const TenantChange& each : tenants) {
         const bool open = each.after.contains("\nopen: true\n");
         const bool remarked = each.before.contains("\nopen: true\n") != open;
         if (each.after.empty()) {
-            if (named.contains(each.name) || has_room(each.name.size()))
+            if (named.contains(each.name) || (for_rights && has_room(each.name.size())))
                 trial.mutable_context()->add_removed_tenants(each.name);
         } else if (each.before.empty() ? named.contains(each.name)
                                        : remarked && has_room(each.name.size())) {
@@ -52,7 +67,8 @@ bool add_acl_context(std::span<const TenantChange> tenants, std::span<const Impo
     }
     for (const ImportedUser& user : users) {
         const std::string_view groups = user.entry ? groups_of_entry(*user.entry) : "";
-        if (user.change == "created" || (user.entry && groups == user.groups_before) ||
+        if (!for_rights || user.change == "created" ||
+            (user.entry && groups == user.groups_before) ||
             !has_room(user.name.size() + groups.size()))
             continue;
         // A client whose user moves to another tenant has to log in anew.
@@ -62,7 +78,27 @@ bool add_acl_context(std::span<const TenantChange> tenants, std::span<const Impo
             (*trial.mutable_context()->mutable_groups())[user.name] = groups;
         }
     }
-    return bytes <= kContextBytesMax;
+    const bool whole = bytes <= kContextBytesMax;
+    // These have no clients yet, but the trial says if they lack a rule.
+    for (const TenantChange& each : tenants) {
+        if (each.before.empty() && !each.after.contains("\nopen: true\n") &&
+            has_room(each.name.size()))
+            (*trial.mutable_context()->mutable_tenants())[each.name] = "closed";
+    }
+    return whole;
+}
+
+void foretell_rights(AdminClient& client, const Request& request, const v1::AclContext& change) {
+    v1::AclApplyRequest trial;
+    *trial.mutable_context() = change;
+    try_and_tell(client, request, std::move(trial), true);
+}
+
+void foretell_rights(AdminClient& client, const Request& request,
+                     std::span<const ImportedUser> users) {
+    v1::AclApplyRequest trial;
+    const bool whole = add_acl_context({}, users, request.dry_run, trial);
+    try_and_tell(client, request, std::move(trial), whole);
 }
 
 }  // namespace quorate::ctl

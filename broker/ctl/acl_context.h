@@ -1,6 +1,6 @@
-// Tells the dry run of an apply's ACL lists what else the same step changes.
+// Tells the trial of ACL rules what a command changes in tenants and users.
 //
-// Pure. Thread: any. Errors: none. Bounded: 256 KiB, beside the new tenants that the lists name.
+// Thread: main. Errors: none. Bounded: 256 KiB, beside the new tenants that the lists name.
 #pragma once
 
 #include <span>
@@ -12,10 +12,16 @@
 
 namespace quorate::ctl {
 
-// Adds the new tenants that the lists of `trial` may name. With `for_rights`, it also adds what
-// changes the rights of connected clients, and returns false if some of that is left out.
+// Adds the tenants that are created or get another mark. With `for_rights`, it also adds all else
+// that changes the rights of connected clients, and returns false if some of that is left out.
 [[nodiscard]] bool add_acl_context(std::span<const TenantChange> tenants,
                                    std::span<const ImportedUser> users, bool for_rights,
                                    v1::AclApplyRequest& trial);
+
+// In a dry run, these name the connected clients that would gain or lose rights. If the trial
+// fails, they only warn, since the dry run itself has been answered.
+void foretell_rights(AdminClient& client, const Request& request, const v1::AclContext& change);
+void foretell_rights(AdminClient& client, const Request& request,
+                     std::span<const ImportedUser> users);
 
 }  // namespace quorate::ctl

@@ -19,12 +19,16 @@ void tell_opened(const std::string& what) {
     std::fputs(("opens: " + escaped(what) + "\n").c_str(), stderr);
 }
 
-void tell_changed_rights(const Request& request, const v1::AclReply& reply) {
+std::string opened_tenant(const std::string& name) {
+    return fmt::format("all that no rule denies inside tenant {}, for its clients", name);
+}
+
+void tell_changed_rights(const Request& request, const v1::AclReply& reply, bool in_output) {
     constexpr int kClientsToldMax = 100;
     int told = 0;
     for (const v1::ChangedRights& each : reply.rights()) {
-        if (request.output.whole()) break;
-        if (++told > kClientsToldMax) {
+        if (request.output.whole() && in_output) break;
+        if (++told > kClientsToldMax && !request.output.whole()) {
             remark("further clients are left out; -o json lists the first 1,000");
             break;
         }

@@ -21,8 +21,11 @@ void tell_opens(const auto& opens) {
     for (const std::string& each : opens)
         tell_opened(each);
 }
-// The connected clients that would gain or lose rights, from the reply to a dry run.
-void tell_changed_rights(const Request& request, const v1::AclReply& reply);
+// What the mark `open` opens.
+[[nodiscard]] std::string opened_tenant(const std::string& name);
+// The connected clients that would gain or lose rights, from the reply to a dry run. `in_output`:
+// the command's JSON or YAML has them, so they are only counted here in those forms.
+void tell_changed_rights(const Request& request, const v1::AclReply& reply, bool in_output = true);
 // The same as a list for -o json.
 [[nodiscard]] Json changed_rights_json(const v1::AclReply& reply);
 

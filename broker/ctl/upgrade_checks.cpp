@@ -519,10 +519,11 @@ void find_unruled_tenants(const UpgradeFacts& facts, const UpgradeReport& out) {
     constexpr std::size_t kTenantsNamedMax = 10;
     out.add(
         counted(unruled.size(), "tenant"),
-        fmt::format("No stored rule selects {}{}. Unless an ACL file does, such a tenant will be "
-                    "marked open: its clients keep all that no rule denies, also when it gets "
-                    "rules later. A deny that names their user or group will bind them, "
-                    "whatever their login.",
+        fmt::format("No stored rule selects {}{}. This command cannot read ACL files: if one of "
+                    "any node selects such a tenant, it will be marked closed on all listeners. "
+                    "Otherwise it will be marked open: its clients keep all that no rule denies, "
+                    "also when it gets rules later. A deny that names their user or group will "
+                    "bind them, whatever their login.",
                     fmt::join(unruled | std::views::take(kTenantsNamedMax), ", "),
                     unruled.size() > kTenantsNamedMax ? " and others" : ""),
         "Where an ACL applies, give each tenant that you create after the upgrade a rule or "
@@ -578,9 +579,10 @@ void find_acl_files(const UpgradeFacts& facts, const UpgradeReport& out) {
         "auth.acl",
         "This command cannot read ACL files. A YAML file that allows topics by ${clientid} will "
         "end the start unless auth.client_ids is set, and a deny that names a user or group "
-        "will bind it inside tenants.",
+        "will bind it inside tenants. A tenant that one file selects will be closed on every "
+        "listener of every node, and lose its rights on those whose ACL does not select it.",
         "On each node, run the new `quorate --config FILE --set cluster.feature_level=17 "
-        "--check-config`.");
+        "--check-config`, and compare which tenants the files of different nodes select.");
 }
 
 void find_removed_acl(const UpgradeFacts& facts, const UpgradeReport& out) {

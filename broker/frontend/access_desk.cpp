@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/access/denial_text.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/outcome_tracer.h"
 #include "broker/frontend/session_desk.h"
@@ -308,10 +309,7 @@ std::string AccessDesk::denial(const Client& client, const AccessVerdict& verdic
     if (rule == nullptr && crosses(client, topic)) return crossing_fault(client.principal(), topic);
     const bool by_hook = asks_hook(client) && (rule == nullptr || rule->yields);
     if (by_hook) return "the auth hook does not allow it";
-    if (rule == nullptr)
-        return client.tenant() != nullptr && client.principal().access == nullptr
-                   ? kTenantIsClosed
-                   : "no rule allows it";
+    if (rule == nullptr) return why_not_allowed(rules(client), client.principal());
     return fmt::format("{}:{}: {}", rule->file, rule->line, rule->text);
 }
 

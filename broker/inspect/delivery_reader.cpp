@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/access/denial_text.h"
 #include "broker/admin/clients/near_miss.h"
 #include "broker/inspect/client_history_reader.h"
 #include "broker/inspect/client_scan.h"
@@ -58,11 +59,10 @@ void keep_relevant_filters(const std::string& topic, DeliveryFilters& filters) {
     filters.Swap(matches.empty() ? &misses : &matches);
 }
 
-std::string deciding_rule(const AccessVerdict& verdict, const Principal& who) {
+std::string deciding_rule(const AccessRules& rules, const AccessVerdict& verdict,
+                          const Principal& who) {
     constexpr std::size_t kRuleBytesMax = 512;
-    if (verdict.rule == nullptr && !verdict.allowed)
-        return who.tenant != nullptr && who.access == nullptr ? kTenantIsClosed
-                                                              : "no rule allows it";
+    if (verdict.rule == nullptr && !verdict.allowed) return why_not_allowed(rules, who);
     if (verdict.rule == nullptr && who.allow_undecided)
         return "no rule denies it; the auth hook decides";
     if (verdict.rule == nullptr) return "no rule limits it";
@@ -84,7 +84,7 @@ void judge_access(const AccessDesk& desk, const AccessRules& rules, const Princi
         verdict = birth.empty() ? AccessVerdict() : rules.decide(who, birth, kAllSubscribe);
     }
     out.set_may_receive(verdict.allowed);
-    out.set_receive_rule(deciding_rule(verdict, who));
+    out.set_receive_rule(deciding_rule(rules, verdict, who));
     // A refused subscription leaves no trace, so the likely ones are tried.
     const std::string siblings = topic.substr(0, topic.rfind('/') + 1) + "#";
     for (const std::string& filter : {topic, siblings}) {
@@ -94,7 +94,7 @@ void judge_access(const AccessDesk& desk, const AccessRules& rules, const Princi
             if (tried.allowed) continue;
             out.set_refused_filter(filter);
             out.set_refused_qos(qos);
-            return out.set_refused_rule(deciding_rule(tried, who));
+            return out.set_refused_rule(deciding_rule(rules, tried, who));
         }
     }
 }

@@ -9,6 +9,8 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include <fmt/format.h>
+
 #include "broker/admin/rules_impact.h"
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/loop_visit.h"
@@ -47,6 +49,29 @@ std::shared_ptr<const TenantTable> tenants_after(const TenantTable* now,
     std::ranges::sort(records, {}, &mqtt::TenantRecord::name);
     // style-exempt(shared_ptr): see OwnFacts.
     return std::make_shared<const TenantTable>(std::move(records), now);
+}
+
+// Names the first of the tenants that the change creates or closes in which nothing is allowed.
+void warn_of_unruled(const AccessRules* rules, const v1::AclContext& context, v1::AclReply& out) {
+    if (rules == nullptr || context.tenants().empty()) return;
+    std::set<std::string_view> ruled;
+    for (const AccessRules* own : rules_of_listeners(rules)) {
+        for (const AccessRule& rule : own->in_order()) {
+            if (rule.allow) ruled.insert(rule.tenants.begin(), rule.tenants.end());
+        }
+    }
+    std::set<std::string_view> unruled;
+    for (const auto& tenant : context.tenants()) {
+        if (tenant.second == "closed" && !ruled.contains(tenant.first))
+            unruled.insert(tenant.first);
+    }
+    if (unruled.empty() || ruled.contains(kEveryTenant)) return;
+    out.add_warnings(fmt::format(
+        "an ACL applies and no rule allows anything in tenant {0}, so its clients can do nothing "
+        "yet; add rules with `tenant: {0}`, or allow what no rule denies with `open: true` in its "
+        "entry{1}",
+        *unruled.begin(),
+        unruled.size() > 1 ? fmt::format(". Likewise for {} more", unruled.size() - 1) : ""));
 }
 
 // Gives the client the stored groups of `text`, which `groups` then holds.
@@ -215,6 +240,7 @@ Result<std::string> try_rules(const std::vector<FrontEnd*>& loops, const OwnFact
     auto trial = std::make_unique<RulesTrial>(*rules, question);
     trial->part().mutable_counts()->set_opens_all_topics(!changes.empty() &&
                                                          leaves_open(rules->get()));
+    warn_of_unruled(rules->get(), question.context(), *trial->part().mutable_counts());
     const auto deadline = std::chrono::steady_clock::now() + kTrialWithin;
     for (std::size_t at = 0; at < loops.size();) {
         if (std::chrono::steady_clock::now() >= deadline) {

@@ -85,6 +85,46 @@ std::vector<std::string> warnings_of(const Config& config, const std::string& fi
     return warnings;
 }
 
+bool awaits_closed_rights(const Config& config) {
+    const uint32_t level = config.cluster.feature_level;
+    return level != 0 && !cluster::allows(level, cluster::Feature::ClosedRights);
+}
+
+// A mark holds on all listeners, while below level 18 a tenant is free on each one whose rules do
+// not select it. `files` has the rules of each ACL file.
+void warn_of_closed_listeners(const Config& config, const std::map<std::string, SharedRules>& files,
+                              std::vector<ConfigProblem>& problems) {
+    std::map<std::string_view, std::string_view> selecting;  // a file for each tenant
+    for (const ListenerConfig& listener : config.listeners) {
+        const auto file = files.find(acl_file_of(config, listener));
+        if (file == files.end()) continue;
+        for (const std::string& tenant : file->second->selected())
+            selecting.emplace(tenant, file->first);
+    }
+    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+        const ListenerConfig& listener = config.listeners[i];
+        const auto own = files.find(acl_file_of(config, listener));
+        Warnings warnings;
+        for (const auto& [tenant, file] : selecting) {
+            const bool every = tenant == kEveryTenant;
+            const std::string_view name =
+                every && !listener.tenant.empty() ? std::string_view(listener.tenant) : tenant;
+            if ((!listener.tenant.empty() && listener.tenant != name) ||
+                (own != files.end() && own->second->selects(name)))
+                continue;
+            warnings.add(fmt::format(
+                "{} selects {}, which feature level 18 therefore marks closed on all listeners. "
+                "{} clients will lose their rights on {}, unless a stored list selects it; "
+                "if they connect there, give it rules in an ACL file of that listener first",
+                file, name == kEveryTenant ? "each tenant" : fmt::format("the tenant {}", name),
+                own == files.end() ? "If the cluster has an ACL list, its" : "Its",
+                listener.url.text()));
+        }
+        for (const std::string& warning : warnings.list())
+            problems.push_back({fmt::format("listeners[{}].auth.acl", i), warning, "", true});
+    }
+}
+
 // What the configuration shows of the tenants that these rules close or bind.
 void warn_of_tenants(const Config& config, const std::string& file, const AccessRules& rules,
                      std::vector<std::string>& warnings) {
@@ -98,8 +138,7 @@ void warn_of_tenants(const Config& config, const std::string& file, const Access
             file, listener.tenant, listener.url.text()));
     }
     // Once the level has risen, this is how such a rule is meant to work.
-    const uint32_t level = config.cluster.feature_level;
-    if (level == 0 || cluster::allows(level, cluster::Feature::ClosedRights)) return;
+    if (!awaits_closed_rights(config)) return;
     const auto binding = std::ranges::find_if(rules.in_order(), &AccessRule::binds_in_every_tenant);
     if (binding == rules.in_order().end()) return;
     warnings.push_back(fmt::format(
@@ -199,6 +238,7 @@ Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& confi
 
 void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems) {
     std::set<std::string> seen;
+    std::map<std::string, SharedRules> files;
     const auto check = [&](const std::string& file, const std::string& option) {
         if (file.empty() || !seen.insert(file).second) return;
         const Result<SharedRules> rules = load_acl_file(config, file);
@@ -206,6 +246,7 @@ void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems)
             problems.push_back({option, "invalid ACL file: " + rules.error().message});
             return;
         }
+        files.emplace(file, *rules);
         std::vector<std::string> warnings = warnings_of(config, file, **rules);
         warn_of_tenants(config, file, **rules, warnings);
         for (const std::string& warning : warnings)
@@ -214,6 +255,8 @@ void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems)
     check(config.auth.acl, "auth.acl");
     for (std::size_t i = 0; i < config.listeners.size(); ++i)
         check(config.listeners[i].auth.acl, "listeners[" + std::to_string(i) + "].auth.acl");
+    if (awaits_closed_rights(config) && files.size() == seen.size())
+        warn_of_closed_listeners(config, files, problems);
 }
 
 Result<std::shared_ptr<const AccessRules>> join_access_rules(

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/access/denial_text.h"
 #include "broker/mqtt/bridge_state.h"
 #include "broker/security/access_file.h"
 #include "broker/security/settings_auth.h"
@@ -147,7 +148,7 @@ Result<AccessAnswer> judge_question(std::span<const std::string> listeners,
     }
     const std::string reason =
         verdict.rule == nullptr
-            ? std::string(who->tenant != nullptr ? kTenantIsClosed : "no rule allows it")
+            ? why_not_allowed(*rules, *who)
             : fmt::format("{}:{}: {}", verdict.rule->file, verdict.rule->line, verdict.rule->text);
     const char* const word = verdict.partly
                                  ? "allowed, but only messages on readable topics are delivered"
@@ -168,11 +169,17 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
     if (placed.tenant.empty()) placed.tenant = tenant_of_identity(identity);
     Result<AccessAnswer> answer = judge_question(listeners, rules, placed, identity);
     if (!answer.ok()) return answer;
+    const char* const refused = users != nullptr && identity.login && !question.user.empty()
+                                    ? users->refusal(question.user, *identity.login)
+                                    : nullptr;
+    if (refused != nullptr && users->was_removed(question.user))
+        return AccessAnswer{false, fmt::format("denied: {}", refused)};
     if (rules != nullptr && identity.login && identity.stored.count > 0) {
         answer->text +=
             fmt::format(" (with login={}, the stored groups count {})", login_name(*identity.login),
                         identity.stored.allow ? "for all rules" : "only for deny rules");
     }
+    if (refused != nullptr && question.login) answer->text += fmt::format("; but {}", refused);
     answer->groups = std::move(identity.groups);
     return answer;
 }

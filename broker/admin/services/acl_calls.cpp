@@ -11,6 +11,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/rules_impact.h"
 #include "broker/admin/rules_write.h"
+#include "proto/base/closed_acl_text.h"
 
 namespace quorate::broker {
 namespace {
@@ -19,6 +20,17 @@ v1::RulesTrialQuestion trial_of(bool dry_run) {
     v1::RulesTrialQuestion trial;
     trial.set_rights(dry_run);
     return trial;
+}
+
+bool is_closed_without_lists(const AdminTarget& target) {
+    return target.rules().empty() && target.users()->contains(kAclClosedKey);
+}
+
+grpc::Status no_such_list(const AdminTarget& target, const std::string& name) {
+    grpc::Status status = not_found("ACL", name);
+    if (!is_closed_without_lists(target)) return status;
+    return {status.error_code(),
+            fmt::format("{}; {}", status.error_message(), kClosedWithoutLists)};
 }
 
 }  // namespace
@@ -40,7 +52,7 @@ grpc::Status AclCalls::get(const grpc::ServerContext& context, const v1::AclGetR
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
     const cluster::MetaRules rules = target_.rules();
     const auto found = rules.find(request.name());
-    if (found == rules.end()) return not_found("ACL", request.name());
+    if (found == rules.end()) return no_such_list(target_, request.name());
     reply.set_text(found->second);
     return grpc::Status::OK;
 }
@@ -77,6 +89,15 @@ grpc::Status AclCalls::remove(const grpc::ServerContext& context,
         audited = {rules_now(request.name()), "none"};
         v1::RulesTrialQuestion trial = trial_of(request.dry_run());
         trial.set_open(request.open());
+        if (is_closed_without_lists(target_)) {
+            if (!request.open()) return no_such_list(target_, request.name());
+            audited = {"closed without a list", "open"};
+            return reopen(trial, reply);
+        }
+        if (request.name().empty())
+            return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT,
+                                "expected the name of a list; only a cluster that is closed "
+                                "without any list needs none");
         if (request.open()) audited.after += ", and open if it was the last";
         return change({{request.name(), ""}}, trial, reply);
     };
@@ -96,6 +117,11 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
         }
         v1::RulesTrialQuestion trial = trial_of(request.dry_run());
         if (request.dry_run()) *trial.mutable_context() = request.context();
+        // Until then, a new tenant gets no mark and needs no rule.
+        if (trial.has_context() && !target_.has(cluster::Feature::ClosedRights)) {
+            for (auto& tenant : *trial.mutable_context()->mutable_tenants())
+                tenant.second.clear();
+        }
         if (!changes.empty()) return change(changes, trial, reply);
         if (trial.context().ByteSizeLong() > 0)
             try_rules_on_nodes(NodeAsker(target_.nodes), changes, trial, reply);
@@ -161,6 +187,23 @@ grpc::Status AclCalls::check(const std::string& name, const std::string& text,
     return grpc::Status::OK;
 }
 
+grpc::Status AclCalls::reopen(const v1::RulesTrialQuestion& trial, v1::AclReply& reply) const {
+    // The nodes heed `open` only with a change, so they try the removal of a list that is absent.
+    try_rules_on_nodes(NodeAsker(target_.nodes), {{"none", ""}}, trial, reply);
+    reply.set_opens_all_topics(reply.opens_all_topics() || !reply.counted_all());
+    if (reply.opens_all_topics())
+        reply.add_opens(
+            "every topic for all clients, unless an ACL file, a token or the auth hook limits "
+            "them");
+    if (trial.rights()) return grpc::Status::OK;
+    grpc::Status status = change_status(
+        "ACL", "", target_.change_records({{kAclRemovedKey, "1"}, {kAclClosedKey, std::nullopt}}));
+    if (status.ok() && reply.opens_all_topics())
+        log_.warn({"acl_last_list_removed", "the last ACL list was removed; every topic is open"},
+                  {{"list", ""}});
+    return status;
+}
+
 grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQuestion& trial,
                               v1::AclReply& reply) const {
     const std::string& name = changes.begin()->first;
@@ -177,7 +220,8 @@ grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQ
     } else if (none_left && !opens) {
         reply.add_warnings(
             "without the last ACL list the cluster stays closed: a client may do only what an ACL "
-            "file, a token, the auth hook or an open tenant allows");
+            "file, a token, the auth hook or an open tenant allows; `quoratectl acl remove --open` "
+            "opens every topic");
     }
     for (const std::string& line : target_.acl.opened_by_lists(changes, opens))
         reply.add_opens(line);

@@ -54,7 +54,10 @@ class AclCalls {
     [[nodiscard]] grpc::Status check(const v1::AclApplyRequest& request, RulesChanges& changes,
                                      v1::AclReply& reply) const;
     void check_joined(const RulesChanges& changes, v1::AclReply& reply) const;
-    // `trial.rights()` says that it is a dry run.
+    // In these two, `trial.rights()` says that it is a dry run. The first opens a cluster that has
+    // stayed closed without a list.
+    [[nodiscard]] grpc::Status reopen(const v1::RulesTrialQuestion& trial,
+                                      v1::AclReply& reply) const;
     [[nodiscard]] grpc::Status change(const RulesChanges& changes,
                                       const v1::RulesTrialQuestion& trial,
                                       v1::AclReply& reply) const;

@@ -11,6 +11,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/rights_output.h"
+#include "proto/base/closed_acl_text.h"
 
 namespace quorate::ctl {
 namespace {
@@ -64,6 +65,8 @@ Answer<ExitCode> put_acl(AdminClient& client, const Request& request) {
 }
 
 Answer<ExitCode> remove_acl(bool open, AdminClient& client, const Request& request) {
+    if (request.name.empty() && !open)
+        return Refusal{ExitCode::Usage, "expected the NAME of an ACL"};
     v1::AclRemoveRequest asked;
     asked.set_open(open);
     if (!request.yes && !request.dry_run && ::isatty(STDIN_FILENO) != 0) {
@@ -80,6 +83,11 @@ Answer<ExitCode> remove_acl(bool open, AdminClient& client, const Request& reque
 Answer<ExitCode> list_acls(AdminClient& client, const Request& request) {
     v1::AclListReply reply;
     if (auto refusal = client.call({"Admin.AclList"}, reply)) return *refusal;
+    if (reply.lists().empty()) {
+        v1::AclGetReply none;
+        const auto absent = client.call({"Admin.AclGet"}, v1::AclGetRequest(), none);
+        if (absent && absent->text.contains(kClosedWithoutLists)) remark(kClosedWithoutLists);
+    }
     std::vector<std::string> columns{"name", "bytes"};
     const auto owned = [](const v1::AclSummary& list) { return !list.owner().empty(); };
     if (request.output.for_people() && std::ranges::any_of(reply.lists(), owned))
@@ -140,7 +148,9 @@ void add_acl_commands(CommandTable& table) {
                 return remove_acl(*open, client, request);
             },
             "Remove an ACL. After the last one, what nothing else allows stays denied.",
-            "plant --dry-run", name,
+            "plant --dry-run",
+            Flag{"[NAME]", &to.name, "",
+                 "Name of the ACL; --open needs none once the last one is gone"},
             Flag{"--open", open.get(), "",
                  "If it is the last one, open every topic on listeners without an ACL file. A "
                  "terminal asks first"},

@@ -98,12 +98,20 @@ class Reconciler {
     [[nodiscard]] bool drifts() const { return !changes_.empty(); }
 
     [[nodiscard]] ExitCode report(const StagedApply& staged) const {
-        tell_opens(staged.opens());
+        std::vector<std::string> opens = staged.opens();
+        for (const TenantChange& each : tenants_) {
+            const auto is_open = [](const std::string& text) {
+                return text.contains("\nopen: true\n");
+            };
+            if (!each.before.empty() && !is_open(each.before) && is_open(each.after))
+                opens.push_back(opened_tenant(each.name));
+        }
+        tell_opens(opens);
         const bool people = request_.output.for_people();
         std::string text = changes_.empty() ? "no changes\n" : "";
         Rows rows{{"KIND", "NAME", "CHANGE"}, {}, {}};
         Json json{{"changes", Json::array()}, {"dry_run", request_.dry_run}};
-        json["opens"] = staged.opens();
+        json["opens"] = opens;
         if (request_.dry_run) json["rights"] = changed_rights_json(trial_);
         for (const Change& each : changes_) {
             if (people) {

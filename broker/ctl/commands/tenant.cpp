@@ -6,7 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/ctl/acl_context.h"
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/rights_output.h"
 #include "broker/ctl/tenant_file.h"
 #include "broker/ctl/tenant_plan.h"
 #include "broker/ctl/text.h"
@@ -157,6 +159,14 @@ Answer<ExitCode> show_tenant(const TenantFlags& flags, AdminClient& client,
     return tell(request, reply, std::move(out));
 }
 
+// If the tenant cannot be read, the change itself says why.
+bool is_open(AdminClient& client, const std::string& name) {
+    v1::TenantShowRequest asked;
+    asked.set_name(name);
+    v1::TenantReply reply;
+    return !client.call({"Tenants.TenantShow"}, asked, reply) && reply.tenant().access() == "open";
+}
+
 Answer<ExitCode> put_tenant(const TenantFlags& flags, AdminClient& client, const Request& request) {
     const bool creates = request.command == "tenant create";
     v1::TenantPutRequest asked;
@@ -176,11 +186,18 @@ Answer<ExitCode> put_tenant(const TenantFlags& flags, AdminClient& client, const
         return Refusal{
             ExitCode::Usage,
             "expected --open, --closed or a quota to set, such as --max-connections 100"};
+    const bool opens = !creates && flags.open && !is_open(client, request.name);
     v1::TenantReply reply;
     if (auto refusal =
             client.call({creates ? "Tenants.TenantCreate" : "Tenants.TenantUpdate"}, asked, reply))
         return *refusal;
     tell_tenant_warnings(reply);
+    if (opens) tell_opened(opened_tenant(request.name));
+    if (!creates && asked.has_open()) {
+        v1::AclContext change;
+        (*change.mutable_tenants())[request.name] = flags.open ? "open" : "closed";
+        foretell_rights(client, request, change);
+    }
     const std::string done =
         creates ? "created with the prefix " + reply.tenant().prefix() : "changed";
     return tell_line(
@@ -201,6 +218,9 @@ Answer<ExitCode> remove_tenant(const TenantFlags& flags, AdminClient& client,
             client.call({.method = "Tenants.TenantRemove", .progress = &progress}, asked, reply))
         return *refusal;
     tell_tenant_warnings(reply);
+    v1::AclContext change;
+    change.add_removed_tenants(request.name);
+    foretell_rights(client, request, change);
     for (const std::string& line : leftover_lines(reply.holdings()))
         remark("its messages stay, guarded, in " + escaped(line));
     const std::string held = deleted_text(reply.holdings());

@@ -14,6 +14,7 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/config/mosquitto/dynamic_security.h"
+#include "broker/ctl/acl_context.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/rights_output.h"
@@ -101,6 +102,19 @@ struct PutFlags {
     std::vector<std::string> logins;
 };
 
+// For a request that gives an existing user other groups.
+void foretell_groups(AdminClient& client, const Request& request, const std::string& groups) {
+    v1::UserShowRequest asked;
+    asked.set_name(request.name);
+    v1::User before;
+    if (!request.dry_run || client.call({"Admin.UserShow"}, asked, before)) return;
+    const std::string given = fmt::to_string(fmt::join(group_names(groups), ","));
+    const ImportedUser user{.name = request.name,
+                            .entry = "!:" + keeping_client_ids(given, before.groups()),
+                            .groups_before = before.groups()};
+    foretell_rights(client, request, std::span(&user, 1));
+}
+
 Answer<ExitCode> put_without_password(const PutFlags& flags, AdminClient& client,
                                       const Request& request) {
     v1::UserShowRequest shown;
@@ -120,6 +134,7 @@ Answer<ExitCode> put_without_password(const PutFlags& flags, AdminClient& client
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
     tell_opens(reply.opens());
+    foretell_groups(client, request, asked.groups());
     if (!before.name().empty() && !before.no_password())
         remark(fmt::format("warning: the password of user \"{}\" {} removed", request.name,
                            request.dry_run ? "would be" : "was"));
@@ -158,6 +173,7 @@ Answer<ExitCode> put_users(const PutFlags& flags, AdminClient& client, const Req
         return *refusal;
     for (const ImportedUser& user : users)
         warn_of_removed_groups(request, user);
+    foretell_rights(client, request, users);
     if (!users.empty()) return ExitCode::Ok;
     return Refusal{ExitCode::Usage,
                    "the input has no users; expected lines such as name:HASH, from `quorate "
@@ -306,6 +322,7 @@ Answer<ExitCode> generate_users(const GenerateFlags& flags, AdminClient& client,
     const UniqueFd lock = edits ? lock_directory_of(flags.hashes) : UniqueFd();
     const Result<std::string> edited = edits ? with_new_hashes(flags, users) : std::string();
     if (!edited) return Refusal{ExitCode::Usage, edited.error().message};
+    if (stores) foretell_rights(client, request, users);
     if (request.dry_run) return ExitCode::Ok;
     if (auto refusal = stores || edits ? std::nullopt : write_hashes(flags.hashes, users))
         return *refusal;
@@ -330,6 +347,7 @@ Answer<ExitCode> set_user_groups(AdminClient& client, const Request& request) {
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
     tell_opens(reply.opens());
+    foretell_groups(client, request, asked.groups());
     return ExitCode::Ok;
 }
 
@@ -363,6 +381,9 @@ Answer<ExitCode> remove_user(bool with_sessions, AdminClient& client, const Requ
     if (absent && (absent->code != ExitCode::NotFound || !with_sessions || request.name.empty() ||
                    !may_have_sessions(client, request.name)))
         return *absent;
+    v1::AclContext change;
+    if (!absent) change.add_removed_users(request.name);
+    foretell_rights(client, request, change);
     if (reply.no_tombstone())
         remark(
             "warning: below feature level 18 a removal leaves no tombstone, so a certificate, key "

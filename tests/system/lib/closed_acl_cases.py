@@ -132,6 +132,40 @@ class ClosedCases(AclCase):
         self.ctl("backup", "create", backup)
         self.assertEqual(ctl(self.restored(backup), "acl", "test", "publish", "a")[0], 1)
 
+    def test_a_cluster_that_is_closed_without_a_list_says_so_and_can_be_opened(self):
+        self.begin()
+        self.ctl("user", "put", given=fast_line("ann"))
+        self.put("a", {"allow": "all"})
+        self.ctl("acl", "remove", "--open", code=USAGE)
+        way_back = "`quoratectl acl remove --open`"
+        self.assertIn(way_back, self.ctl("acl", "remove", "a"))
+        self.assertIn(way_back, self.ctl("acl", "list"))
+        self.assertIn(way_back, self.ctl("acl", "remove", "a", code=3))
+        self.assertIn("the ACL is empty", self.ctl("acl", "test", "publish", "a", code=1))
+        client = self.attempt("ann")
+        wait_until(lambda: "ann would gain" in self.ctl("acl", "remove", "--open", "--dry-run"),
+                   "the client is judged")
+        self.assertFalse(publishes(client, "a"))
+        self.assertIn("the ACL is empty", self.ctl("client", "show", "ann"))
+        self.assertEqual(len(opened(self.ctl("acl", "remove", "--open"))), 1)
+        self.assertTrue(publishes(client, "a"))
+        self.assertNotIn(way_back, self.ctl("acl", "list"))
+        self.assertIn("acl_removed", self.problems())
+        self.ctl("user", "remove", "ann")
+        self.assertIn("denied: the user was removed",
+                      self.ctl("acl", "test", "publish", "a", "user=ann", code=1))
+
+    def test_apply_says_which_new_tenants_lack_a_rule(self):
+        self.begin()
+        entries = [{"name": "acme"}, {"name": "bolt"}, {"name": "cork", "open": True}]
+        files = {"t.yaml": json.dumps({"tenants": entries})}
+        self.assertNotIn("can do nothing", self.apply(files, "--dry-run"))
+        files["a.yaml"] = rules({"allow": "all", "tenant": "acme"})
+        for flags in ["--dry-run"], []:
+            self.assertRegex(self.apply(files, *flags),
+                             r"anything in tenant bolt, .*`open: true` in its entry\n")
+        self.assertNotIn("can do nothing", self.apply(files))
+
     def test_a_rule_for_an_unknown_tenant_is_refused_or_reported(self):
         self.begin(acl=[{"allow": "all", "tenant": "late"}])
         self.assertEqual(self.problems().count("rule_tenant_unknown"), 1)
@@ -186,13 +220,24 @@ class ClosedCases(AclCase):
 
         left = ["opens: publish cmd/# for user ann, who leaves the group viewers "
                 "(was denied by a:3)"]
-        self.assertEqual(opened(text), left)
+        tenant = ["opens: all that no rule denies inside tenant acme, for its clients"]
+        self.assertEqual(opened(text), left + tenant)
+        self.assertEqual(opened(dry_run("tenant", "set", "acme", "--open")), tenant)
+        for words, given, line in (
+                ("tenant set acme --open", "", "acme would gain: publish #, subscribe #"),
+                ("tenant remove acme --delete-data", "", "acme would lose: its login"),
+                ("user set-groups ann other", "", "ann would gain: publish cmd/#"),
+                ("user set-groups bob $tenant:acme -o json", "", "bob would lose: its login"),
+                ("user put", fast_line("bob", groups="viewers"), "bob would lose: publish cmd/#"),
+                ("user remove bob", "", "bob would lose: its login")):
+            self.assertIn(line, dry_run(*words.split(), given=given))
         for words, given in ((("user", "set-groups", "ann", "other"), ""),
                              (("user", "put"), fast_line("ann")),
                              (("user", "put", "ann", "--no-password"), "")):
             self.assertEqual(opened(self.ctl(*words, given=given)), left, words)
             self.assertEqual(opened(self.ctl("user", "put", given=users)), [])
-        self.assertEqual(opened(self.apply(files)), left)
+        self.assertEqual(opened(self.apply(files)), left + tenant)
+        self.assertIn("acme would lose: publish #", dry_run("tenant", "set", "acme", "--closed"))
         self.assertEqual(len(opened(self.put("a", deny | {"group": "viewer"}))), 1)
         self.assertEqual(len(opened(self.apply({"a.yaml": rules(rest)}))), 1)
 

@@ -167,7 +167,9 @@ class AclPage {
       card({ title: "Access control lists", actions: this.#actions },
         h("p", { class: "muted" }, "A node checks its own ACL file (", h("code", {}, "auth.acl"),
           ", not shown here) and then these lists, from the top. The first matching rule " +
-          "decides. Once there are rules, whatever no rule allows is denied."), this.#lists),
+          "decides. Once there are rules, whatever no rule allows is denied, also after the " +
+          "last list is removed, until ", h("code", {}, "quoratectl acl remove --open"), "."),
+        this.#lists),
       aclTestCard(page));
     /** @type {() => void} */
     this.reload = page.poll((signal) => this.#load(signal), EVERY_MS);
