@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include <nlohmann/json.hpp>
@@ -14,6 +13,7 @@
 #include "broker/access/client_rules.h"
 #include "proto/base/base64.h"
 #include "proto/base/hash.h"
+#include "proto/base/json_keys.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
@@ -67,20 +67,8 @@ json object_of(std::string_view part, const char*& why) {
         if (check_json(*text, {}, SIZE_MAX).ok()) why = kTooDeep;
         return nullptr;
     }
-    std::vector<std::set<std::string>> names;
-    bool twice = false;
-    json parsed = json::parse(
-        *text,
-        [&](int, json::parse_event_t event, json& at) {
-            if (event == json::parse_event_t::object_start) names.emplace_back();
-            if (event == json::parse_event_t::object_end) names.pop_back();
-            if (event == json::parse_event_t::key) {
-                twice = !names.back().insert(at.get<std::string>()).second || twice;
-            }
-            return true;
-        },
-        false);
-    if (twice || !parsed.is_object()) return nullptr;
+    json parsed = json::parse(*text, nullptr, false);
+    if (!parsed.is_object() || repeated_json_key(*text)) return nullptr;
     return parsed;
 }
 

@@ -10,6 +10,8 @@
 
 #include "broker/access/client_rules.h"
 #include "proto/base/ascii.h"
+#include "proto/base/json_keys.h"
+#include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
@@ -32,6 +34,12 @@ Error wrong_member(std::string_view name, std::string_view expected) {
     return invalid_reply(fmt::format("expected {} for \"{}\" in the response", expected, name));
 }
 
+Error repeated_member(std::string_view name) {
+    constexpr std::size_t kShownMax = 31;  // shorter than any token
+    return invalid_reply(fmt::format("the response has the member {} twice",
+                                     json_string(name.substr(0, kShownMax))));
+}
+
 // True for 2xx, false for a status that refuses.
 Result<bool> read_status(long status) {
     if (status / 100 == 2) return true;
@@ -46,6 +54,7 @@ Result<json> reply_object(const HookReply& reply, std::vector<std::string>* null
     json object =
         check_json(reply.body, {}).ok() ? json::parse(reply.body, nullptr, false) : json();
     if (!object.is_object()) return invalid_reply("the response is not a JSON object");
+    if (const auto name = repeated_json_key(reply.body)) return repeated_member(*name);
     for (auto each = object.begin(); each != object.end();) {
         if (each->is_null() && nulls != nullptr) nulls->push_back(each.key());
         each = each->is_null() ? object.erase(each) : std::next(each);
@@ -116,6 +125,7 @@ std::vector<std::string> unknown_members(const json& answer) {
 // Of an answer that lets its client in. `nulls` are the members that were null.
 Status check_members(const HookEndpoint& endpoint, const json& answer,
                      std::vector<std::string> nulls) {
+    if (answer.contains("valid_s") && answer.contains("validS")) return repeated_member("valid_s");
     const std::string& tenant = endpoint.tenant_member;
     const auto is_meant = [&](const std::string& name) {
         return std::ranges::count(endpoint.ignored_members, name) > 0 ||
@@ -190,14 +200,15 @@ void read_tenant(const json& answer, std::string_view member, Proof& proof) {
 }
 
 // Of a form, EMQX reads these two fields, whose values need no decoding.
-json emqx_form(std::string_view body) {
+Result<json> emqx_form(std::string_view body) {
     json out = json::object();
     for (const std::string_view field : split_fields(body, '&')) {
         const std::string_view name = field.substr(0, field.find('='));
-        if (name != field && (name == "result" || name == "is_superuser"))
-            out[std::string(name)] = field.substr(name.size() + 1);
+        if (name == field || (name != "result" && name != "is_superuser")) continue;
+        if (!out.emplace(std::string(name), field.substr(name.size() + 1)).second)
+            return repeated_member(name);
     }
-    return out;
+    return Result<json>(std::move(out));
 }
 
 // Null: it refuses. The hook is the last to be asked, so `ignore` refuses too.
@@ -208,7 +219,7 @@ Result<json> emqx_allowance(const HookReply& reply) {
     if (reply.status != 200) return invalid_reply(fmt::format("HTTP status {}", reply.status));
     const bool form =
         lower_case(reply.content_type).starts_with("application/x-www-form-urlencoded");
-    Result<json> answer = form ? Result<json>(emqx_form(reply.body)) : reply_object(reply);
+    Result<json> answer = form ? emqx_form(reply.body) : reply_object(reply);
     if (!answer.ok()) return answer;
     const json result = answer->value("result", json());
     if (result == "deny" || result == "ignore") return Result<json>(json());

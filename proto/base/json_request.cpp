@@ -1,26 +1,15 @@
 #include "proto/base/json_request.h"
 
-#include <set>
 #include <string>
-#include <vector>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "proto/base/json_keys.h"
 #include "proto/base/json_string.h"
 
 namespace quorate {
 namespace {
-
-std::string snake_case_field(std::string_view name) {
-    std::string out;
-    for (const char c : name) {
-        const bool upper = c >= 'A' && c <= 'Z';
-        if (upper) out += '_';
-        out += upper ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-    return out;
-}
 
 Error repeated_field(const std::string& name) {
     constexpr std::size_t kShownMax = 31;  // shorter than any token
@@ -32,20 +21,9 @@ Error repeated_field(const std::string& name) {
 
 Status check_json_request(std::string_view type, std::string_view text) {
     using Json = nlohmann::json;
-    using Event = Json::parse_event_t;
-    std::vector<std::set<std::string>> open_objects;
-    Status status;
-    const auto note = [&](int /*depth*/, Event event, const Json& at) {
-        if (event == Event::object_start) open_objects.emplace_back();
-        if (event == Event::object_end) open_objects.pop_back();
-        if (event != Event::key || !status.ok()) return true;
-        const auto& name = at.get_ref<const std::string&>();
-        if (!open_objects.back().insert(snake_case_field(name)).second)
-            status = repeated_field(name);
-        return true;
-    };
-    const Json root = Json::parse(text, note, false);
-    if (!status.ok() || !root.is_object()) return status;
+    if (const auto name = repeated_json_key(text, JsonKeys::Protobuf)) return repeated_field(*name);
+    const Json root = Json::parse(text, nullptr, false);
+    if (!root.is_object()) return {};
     const auto is = [&root](const char* name, Json::value_t kind) {
         return root.contains(name) && root[name].type() == kind;
     };
