@@ -36,6 +36,7 @@ struct UpgradeFacts {
     v1::MetricListReply denials;                   // quorate_acl_total
     v1::MetricListReply content_refusals;          // quorate_content_refused_total
     std::set<std::string> logins;  // the methods of connected clients, other than cluster_users
+    std::string password_user;     // some cluster user who has a password; empty: none
     // By login method, the cluster users with a password whose clients are connected by it.
     std::map<std::string, std::set<std::string>> password_users_by_login;
 };

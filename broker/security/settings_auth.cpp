@@ -193,6 +193,36 @@ std::set<std::string, std::less<>> key_identities(const Config& config) {
     return identities;
 }
 
+// Whether some listener checks a line's password before the cluster user of that name is asked.
+bool asks_file_first(const Config& config) {
+    return std::ranges::any_of(config.listeners, [&config](const ListenerConfig& listener) {
+        const std::vector<AuthMethodOption> methods = config.auth_methods(listener);
+        return std::ranges::find(methods, AuthMethodOption::PasswordFile) <
+               std::ranges::find(methods, AuthMethodOption::ClusterUsers);
+    });
+}
+
+// The cluster's users are not known before the start, so only the methods can be named.
+void note_cluster_passwords(const Config& config, std::vector<ConfigProblem>& problems) {
+    if (!config.auth.cluster_users) return;
+    const AuthOptions options = auth_options(config, 0);
+    std::vector<Login> logins = options.other_logins;
+    if (asks_file_first(config)) logins.push_back(Login::PasswordFile);
+    std::vector<std::string_view> methods;
+    for (const Login login : logins) {
+        if (login != Login::Configured &&
+            !std::ranges::contains(options.password_users_may_use, login_name(login)))
+            methods.push_back(login_name(login));
+    }
+    if (methods.empty()) return;
+    problems.push_back(
+        {"auth.password_users_may_use",
+         fmt::format("a cluster user who has a password cannot log in by {}; if one "
+                     "needs that, give it the group $login:{}",
+                     fmt::join(methods, " or "), methods.size() == 1 ? methods.front() : "METHOD"),
+         "", true});
+}
+
 Result<BanList> read_bans(const std::string& file) {
     const Result<std::string> text = read_file_bytes(file, kBanBytesMax);
     if (!text) return text.error();
@@ -230,6 +260,7 @@ AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
 
 void note_password_logins(const Config& config, std::vector<ConfigProblem>& problems) {
     constexpr std::size_t kNamedMax = 5;
+    note_cluster_passwords(config, problems);
     const std::vector<Login> logins = other_logins(config);
     if (logins.empty() || !checks_passwords(config)) return;
     std::vector<ConfigProblem> reported_elsewhere;

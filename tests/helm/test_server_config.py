@@ -69,7 +69,7 @@ class ServerConfig(chart.ChartCase):
                     self.assertEqual(done.returncode, 0, done.stdout + config)
                     if name in manual:
                         # That no device can take the name of the chart's user is what is meant.
-                        meant = r".*password_users_may_use: .* names: quorate;.*"
+                        meant = r".*password_users_may_use: (.* names: quorate;|a cluster user).*"
                         self.assertNotRegex(re.sub(meant, "", done.stdout), WARNING)
 
     def test_the_nodes_of_the_compose_file_pass_it_and_are_each_others_seeds(self):

@@ -160,10 +160,13 @@ class UpgradeSurvey {
         ask("logins", {"Admin.ClientList", {}, add}, v1::ClientListRequest(), clients);
         v1::UserListRequest asked;
         asked.set_limit(kUsersPerPage);
-        for (bool more = !logins.empty(); more; more = !asked.after().empty()) {
+        for (bool more = true; more;
+             more = !asked.after().empty() && (!logins.empty() || facts_.password_user.empty())) {
             v1::UserListReply page;
             if (!ask("users", {"Admin.UserList"}, asked, page)) return;
             for (const v1::User& user : page.users()) {
+                if (!user.no_password() && facts_.password_user.empty())
+                    facts_.password_user = user.name();
                 const auto found = logins.find(user.name());
                 if (found == logins.end() || user.no_password()) continue;
                 const auto groups = split_fields(user.groups(), ',');
