@@ -81,8 +81,9 @@ struct AdminTarget {
                                             std::optional<std::chrono::milliseconds>)>
         change_ban;
     std::function<std::shared_ptr<const cluster::MetaUsers>()> users;
-    // Whether a password file of this node has a line for the name.
-    std::function<bool(std::string_view)> in_password_file = [](std::string_view) { return false; };
+    // Whether the tombstone of a name refuses it on some node: see LineTombstones::is_in_force().
+    std::function<bool(std::string_view name, std::string_view tombstone)> tombstone_in_force =
+        [](std::string_view, std::string_view) { return true; };
     // These two write what `meta` keeps beside the users, unchecked: see Cluster::change_users.
     std::function<Result<cluster::MetaCode>(std::vector<cluster::TextChange>)> change_records;
     std::function<Result<cluster::MetaCode>(const cluster::ReplaceUser&)> replace_record;

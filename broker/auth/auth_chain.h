@@ -199,7 +199,8 @@ class AuthChain {
     // proved.
     [[nodiscard]] std::unique_ptr<const Proof> renewed(const Proof& proof, uint16_t listener) const;
     // The groups of a name, for every login, will and preview: `own`, which the method gave, and
-    // those of its stored user. That is the cluster's, or else that of the listener's file.
+    // those of its stored user. That is the cluster's, or else that of the listener's file. If both
+    // exist, the limits of the line stay.
     [[nodiscard]] Identity identify(std::string_view name, std::optional<Login> login,
                                     std::span<const std::string> own,
                                     std::string_view listener_url) const;
@@ -227,6 +228,12 @@ class AuthChain {
     [[nodiscard]] bool has_no_password(std::string_view name) const;
     [[nodiscard]] std::vector<std::string> stored_groups(std::string_view name,
                                                          std::string_view listener_url) const;
+    [[nodiscard]] std::optional<PasswordUser> line_of(std::string_view name,
+                                                      std::string_view listener_url,
+                                                      uint64_t mark = 0) const;
+    // The groups of a line that limit its name, and that the cluster user of this name lacks.
+    [[nodiscard]] std::vector<std::string> limits_of_line(std::string_view name,
+                                                          std::string_view listener_url) const;
     [[nodiscard]] bool groups_allow(Login login, std::span<const std::string> stored) const;
     [[nodiscard]] bool open_to_password_users(Login login) const;
     [[nodiscard]] Login likeliest_login(std::string_view name, std::string_view listener_url) const;

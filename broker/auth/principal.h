@@ -33,12 +33,13 @@ enum class Login : uint8_t { ClusterUsers, PasswordFile, Certificate, Psk, Jwt, 
 
 // Which of a client's groups came from the stored user of its name; see AuthChain::identify().
 struct StoredGroups {
-    uint16_t count = 0;  // they are the last ones
-    bool allow = false;  // they also count for rules that allow
+    uint16_t count = 0;      // they are the last ones
+    bool allow = false;      // they also count for rules that allow
+    uint16_t only_deny = 0;  // so many at their end never do
 
     // Those of all `groups` that can give a right.
     [[nodiscard]] std::span<const std::string> allowing(std::span<const std::string> groups) const {
-        return allow ? groups : own(groups);
+        return allow ? groups.first(groups.size() - only_deny) : own(groups);
     }
     [[nodiscard]] std::span<const std::string> own(std::span<const std::string> groups) const {
         return groups.first(groups.size() - count);

@@ -1,13 +1,14 @@
 #include "broker/security/cluster_users.h"
 
+#include "cluster/meta/line_note.h"
 #include "proto/base/hash.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::broker {
 
 ClusterUsers::ClusterUsers(std::shared_ptr<const cluster::MetaUsers> table, uint64_t seed,
-                           const ClusterUsers* earlier, bool only_tombstones)
-    : table_(std::move(table)), seed_(seed), only_tombstones_(only_tombstones) {
+                           const ClusterUsers* earlier, bool only_tombstones, NodeId self)
+    : table_(std::move(table)), seed_(seed), only_tombstones_(only_tombstones), self_(self) {
     if (only_tombstones_) return;
     const auto counter = [this](int step) {
         return [this, step](const cluster::UserTable::Entry& entry) {
@@ -44,7 +45,9 @@ Tombstone ClusterUsers::tombstone(std::string_view name) const {
     if (table_->removed_count() == 0) return Tombstone::None;
     const std::string* const text = table_->find(cluster::removed_key(name));
     if (text == nullptr) return Tombstone::None;
-    return *text == cluster::kRemovedFromFile ? Tombstone::OfLine : Tombstone::OfUser;
+    const std::optional<cluster::LineNote> note = cluster::LineNote::read(*text);
+    if (!note) return Tombstone::OfUser;
+    return note->binds(self_) ? Tombstone::OfLine : Tombstone::None;
 }
 
 std::optional<std::vector<std::string>> ClusterUsers::groups_of(std::string_view name) const {

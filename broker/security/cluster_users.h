@@ -14,9 +14,9 @@ namespace quorate::broker {
 class ClusterUsers final : public UserDirectory {
   public:
     // `earlier` saves reading the pages that both share; it may be null. A node without
-    // auth.cluster_users knows no user, and yet obeys the tombstones.
+    // auth.cluster_users knows no user, and yet obeys the tombstones. `self` is this node.
     ClusterUsers(std::shared_ptr<const cluster::MetaUsers> table, uint64_t seed,
-                 const ClusterUsers* earlier, bool only_tombstones = false);
+                 const ClusterUsers* earlier, bool only_tombstones = false, NodeId self = {});
 
     [[nodiscard]] const cluster::MetaUsers* table() const { return table_.get(); }
     [[nodiscard]] std::optional<PasswordUser> lookup(std::string_view name) const override;
@@ -41,6 +41,7 @@ class ClusterUsers final : public UserDirectory {
     const std::shared_ptr<const cluster::MetaUsers> table_;
     const uint64_t seed_;
     const bool only_tombstones_;
+    const NodeId self_;
     std::array<int64_t, kScramHashes.size()> scram_users_{};
     int64_t without_password_ = 0;
     std::string with_password_;  // the name of some such user, if size() > 0

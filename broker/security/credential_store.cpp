@@ -125,7 +125,8 @@ bool CredentialStore::use_cluster_users() {
     if (users == nullptr || (cluster_users_ != nullptr && cluster_users_->table() == users.get()))
         return false;
     cluster_users_ = std::make_shared<const ClusterUsers>(users, parts_.seed, cluster_users_.get(),
-                                                          !parts_.config.auth.cluster_users);
+                                                          !parts_.config.auth.cluster_users,
+                                                          node_of(parts_.cluster.incarnation()));
     auth_.files.chain = auth_.files.chain->with_cluster_users(cluster_users_);
     return true;
 }

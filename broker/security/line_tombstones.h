@@ -1,6 +1,6 @@
 // Gives the lines of this node's password files their tombstones ahead of time. A line can vanish
 // while no node runs, so the cluster notes its name while it is there: see
-// cluster::kRemovedFromFile.
+// cluster::LineNote. It also reports the lines that this node has lost.
 //
 // Thread: the main thread, unless a method says otherwise; it writes on a thread of its own. Owner:
 // the CredentialStore. Errors: a write that fails is repeated. Bounded: it stops when half of the
@@ -11,7 +11,11 @@
 #include <chrono>
 #include <memory>
 #include <mutex>
+#include <set>
+#include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "broker/auth/auth_chain.h"
 #include "broker/auth/work_pool.h"
@@ -29,14 +33,21 @@ class LineTombstones {
     // Several times a second, and after a reload. `chain` may be null.
     void follow(const std::shared_ptr<const AuthChain>& chain);
     void stop();
-    // Thread: any.
-    [[nodiscard]] bool in_password_file(std::string_view name) const;
+    // Whether some node refuses the name. The tombstone of a line that is still where it was
+    // refuses nobody, so nobody is told of it. Thread: any.
+    [[nodiscard]] bool is_in_force(std::string_view name, std::string_view tombstone) const;
 
   private:
     using Clock = std::chrono::steady_clock;
 
-    // False: it has to be repeated. Thread: its own.
-    [[nodiscard]] bool write(const AuthChain& chain);
+    using Notes = std::vector<std::pair<std::string, std::string>>;  // keys and texts
+
+    // These run on its own thread. False: it has to be repeated.
+    [[nodiscard]] bool update(const std::shared_ptr<const AuthChain>& chain);
+    [[nodiscard]] Notes new_notes(const AuthChain& chain, const cluster::MetaUsers& users);
+    [[nodiscard]] Notes changed_notes(const AuthChain& chain, const cluster::MetaUsers& users,
+                                      const std::set<NodeId>& members) const;
+    [[nodiscard]] bool write(const Notes& notes);
 
     cluster::Cluster& cluster_;
     const std::atomic<uint64_t>& memory_limit_;
@@ -44,9 +55,11 @@ class LineTombstones {
     mutable std::mutex mutex_;
     std::shared_ptr<const AuthChain> chain_;  // guarded by mutex_
     std::atomic<bool> stopped_{false};
-    std::atomic<bool> busy_{false};  // while it is set, the next three belong to the own thread
+    std::atomic<bool> busy_{false};  // while it is set, the next five belong to the own thread
     std::weak_ptr<const AuthChain> written_;  // a change of the cluster's users makes a new chain
+    std::set<NodeId> members_;                // when `written_` was
     Clock::time_point next_run_;
+    Clock::time_point next_look_;  // at the members, whose change makes no new chain
     bool warned_ = false;
     std::unique_ptr<WorkPool> thread_;  // null: no line has needed it; last: its task uses the rest
 };

@@ -601,8 +601,8 @@ Status Broker::start_admin(const AdminOptions& options) {
     if (AdminJwt* const jwt = carried_.admin_jwt.get())
         target.jwt = std::bind_front(&AdminJwt::log_in, jwt);
     target.rebalancer = &*rebalancer_;
-    target.in_password_file =
-        std::bind_front(&LineTombstones::in_password_file, &credentials_->lines());
+    target.tombstone_in_force =
+        std::bind_front(&LineTombstones::is_in_force, &credentials_->lines());
     target.tenant_report = [this] { return tenant_accountant_->report(); };
     if (const auto& files = carried_.certificates->link_files()) {
         target.nodes.certificate_fault = std::bind_front(

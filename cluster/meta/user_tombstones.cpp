@@ -1,5 +1,7 @@
 #include "cluster/meta/user_tombstones.h"
 
+#include "cluster/meta/line_note.h"
+#include "cluster/meta/meta_state.h"
 #include "proto/base/user_line.h"
 
 namespace quorate::cluster {
@@ -12,6 +14,20 @@ std::string tombstone_of(std::string_view entry) {
     return std::string(kNoPassword).append(":").append(groups);
 }
 
+// The tombstone after a command has put `text`. Nothing: it stays as it is.
+std::optional<std::string> tombstone_after(std::optional<std::string_view> stored,
+                                           std::string_view text) {
+    const std::optional<LineNote> change = LineNote::read(text);
+    if (!change) return stored ? std::nullopt : std::optional<std::string>(text);
+    // Only a line that is there starts a note, or a late report would undo `user forget`.
+    if (!stored && !change->marks.empty() && !change->any(LineMark::Has)) return std::nullopt;
+    std::optional<LineNote> note = stored ? LineNote::read(*stored) : LineNote();
+    if (!note) return std::nullopt;
+    note->merge(*change);
+    std::string merged = note->text();
+    return merged.size() <= kMetaTextMax ? std::optional(std::move(merged)) : std::nullopt;
+}
+
 }  // namespace
 
 UserTombstones::UserTombstones(const UserTable& before, std::span<const TextChange> changes) {
@@ -21,17 +37,20 @@ UserTombstones::UserTombstones(const UserTable& before, std::span<const TextChan
         const std::string* const stored = before.find(name);
         return stored != nullptr ? std::optional<std::string_view>(*stored) : std::nullopt;
     };
-    const auto buried = [&](const std::string& key) {
-        const auto changed = tombstones_.find(key);
-        return changed != tombstones_.end() ? changed->second.has_value() : before.contains(key);
+    const auto buried = [&](const std::string& key) -> std::optional<std::string_view> {
+        if (const auto changed = tombstones_.find(key); changed != tombstones_.end())
+            return changed->second;
+        const std::string* const stored = before.find(key);
+        return stored != nullptr ? std::optional<std::string_view>(*stored) : std::nullopt;
     };
     for (const TextChange& change : changes) {
         if (change.name.starts_with(kRemovedKeyPrefix)) {
             const std::string key(change.name);
             if (!change.text) {
                 tombstones_[key] = std::nullopt;
-            } else if (!buried(key) && !user(change.name.substr(kRemovedKeyPrefix.size()))) {
-                tombstones_[key] = *change.text;
+            } else if (!user(change.name.substr(kRemovedKeyPrefix.size()))) {
+                if (auto text = tombstone_after(buried(key), *change.text))
+                    tombstones_[key] = std::move(text);
             }
             continue;
         }

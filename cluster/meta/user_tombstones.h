@@ -22,7 +22,7 @@ class UserTombstones {
     UserTombstones& operator=(const UserTombstones&) = delete;
 
     // To be applied in place of `changes`. A tombstone that a command puts itself is left out if
-    // the name has a user or a tombstone already.
+    // the name has a user or a tombstone already, but two of a line are merged: see LineNote.
     [[nodiscard]] std::span<const TextChange> all_changes() const { return all_; }
 
   private:

@@ -240,7 +240,7 @@ Stake stake_of(const NodeOptions& options, const MetaState& meta, NodeId self) {
     bool unused = meta.rules()->empty() && meta.connectors()->empty();
     meta.users()->scan("", [&unused](const UserTable::Entry& entry) {
         unused = unused && entry.first.starts_with(kRemovedKeyPrefix) &&
-                 entry.second == kRemovedFromFile;
+                 entry.second.starts_with(kRemovedFromFile);
         return unused;
     });
     return unused ? Stake::Nothing : Stake::Data;

@@ -6,9 +6,11 @@ import unittest
 
 from lib.broker import Broker
 from lib.case import quorate_only
-from lib.login_cases import METHODS, LoginCase
+from lib.login_cases import METHODS, SECRET, LoginCase
 from lib.login_fleet import fast_line
+from lib.nodes import Nodes
 from lib.rights_cases import DENIED, publishes
+from lib.tokens import jwt, key_set
 from lib.users import ctl
 from lib.wait import wait_until
 
@@ -23,6 +25,10 @@ class OneNode(LoginCase):
 
     def names(self, *flags):
         return self.ctl("user", "list", "-o", "name", *flags).split()
+
+    def code_of(self, method, user):
+        with self.open(method, user) as client:
+            return client.connect(user).code
 
     def write_lines(self, text):
         (self.folder / "users").write_text(text, "utf-8")
@@ -86,8 +92,8 @@ class OneNode(LoginCase):
             node.kill()
         self.write_lines(before)
         self.nodes.start()
-        self.log_in("certificate", "lined", DENIED)
-        self.assertIn("lined", self.names("--removed"))
+        wait_until(lambda: "lined" in self.names("--removed"), "the line is missed")
+        wait_until(lambda: self.code_of("certificate", "lined") == DENIED, "the name is refused")
         self.write_lines(before + line)
         self.ctl("config", "reload")
         client = self.log_in("certificate", "lined")
@@ -113,6 +119,30 @@ class OneNode(LoginCase):
         done = subprocess.run([*self.node.command(), "--check-config"], cwd=self.node.home,
                               capture_output=True, text=True, timeout=60, check=False)
         self.assertRegex(done.stderr, "login by certificate cannot use their names: .*filed")
+        self.assertRegex(done.stderr, "cluster user who has a password cannot .* or password_file;")
+
+    def test_a_cluster_user_lifts_no_limit_of_a_line_and_gets_no_right_from_it(self):
+        before = (self.folder / "users").read_text("utf-8")
+        self.ctl("tenant", "create", "walled", "--open")
+        self.write_lines(before + fast_line("inside", groups="$tenant:walled")
+                         + fast_line("denied", groups="acme"))
+        self.ctl("config", "reload")
+        operator = self.log_in("password", "bare")
+        operator.subscribe("open/#", qos=1)
+        for entry in ("!", "!:other,$login:jwt", fast_line("").strip()[1:] + ":$login:jwt"):
+            self.put(f"inside:{entry}\ndenied:{entry}")
+            self.assertTrue(publishes(self.log_in("jwt", "inside"), "open/inside"))
+            client = self.log_in("jwt", "denied")
+            self.assertEqual([publishes(client, each) for each in ("globex/a", "acme/a", "open/a")],
+                             [False, False, True])
+            self.assertEqual(operator.message().topic, "open/a")
+
+    def test_a_hook_that_answers_twice_lets_nobody_in(self):
+        # json.dumps writes both keys as "1".
+        self.answers["twice"] = lambda: {1: False, "1": True}
+        self.log_in("hook", "twice", 0x88)
+        wait_until(lambda: "twice" in "".join(each for each in self.node.lines
+                                              if "has the member" in each), "the cause is logged")
 
     def test_a_user_that_moves_or_goes_acts_no_more_where_it_was(self):
         for tenant in ("old", "new"):
@@ -148,6 +178,45 @@ class OneNode(LoginCase):
 
 class ThreeNodes(OneNode):
     count = 3
+
+
+@quorate_only
+class UnequalFiles(unittest.TestCase):
+    def test_a_line_is_removed_where_it_was_lost_and_elsewhere_once_no_node_has_it(self):
+        nodes = Nodes(3, {"auth.jwt.keys": "keys"})
+        self.addCleanup(nodes.stop)
+        line, other = fast_line("pump", groups="$login:jwt"), fast_line("other")
+        for node in nodes:
+            node.write_file("keys", key_set(SECRET))
+        for node in nodes[0], nodes[1]:
+            node.options = {**node.options, "auth.password_file": "users"}
+            node.write_file("users", other + (line if node is nodes[1] else ""))
+        nodes.start()
+
+        def code(node):
+            with node.client() as client:
+                token = jwt(SECRET, sub="pump", exp=4e9).encode()
+                return client.connect("", username="pump", password=token).code
+
+        def removed(node):
+            return json.loads(ctl(node, "-o", "json", "user", "list", "--removed")[1])
+
+        def rewrite(node, text):
+            node.write_file("users", text)
+            self.assertEqual(ctl(node, "config", "reload")[0], 0)
+        wait_until(lambda: removed(nodes[2]).get("total") == 2, "the lines are noted")
+        self.assertEqual([code(node) for node in nodes], [0, 0, 0])
+        self.assertFalse(removed(nodes[2]).get("users"))
+        rewrite(nodes[0], other + line)
+        rewrite(nodes[1], other)
+        wait_until(lambda: removed(nodes[2]).get("users"), "the loss is known")
+        wait_until(lambda: [code(node) for node in nodes] == [0, DENIED, 0], "one node refuses it")
+        wait_until(lambda: "line has left" in nodes[1].output(), "the cause is logged")
+        self.assertEqual(ctl(nodes[2], "user", "forget", "pump")[0], 0)
+        wait_until(lambda: removed(nodes[2]).get("total") == 2 and not any(map(code, nodes)),
+                   "the line is noted for the first node alone")
+        rewrite(nodes[0], other)
+        wait_until(lambda: all(code(node) == DENIED for node in nodes), "all refuse the name")
 
 
 @quorate_only

@@ -75,16 +75,11 @@ void describe_user(const AdminTarget& target, const std::string& name, std::stri
     out.set_owner(target.owner_of(cluster::RecordKind::User, name));
 }
 
-// The tombstone of a line that is still there refuses nobody, so nobody is told of it.
-bool is_in_force(const AdminTarget& target, std::string_view name, std::string_view tombstone) {
-    return tombstone != cluster::kRemovedFromFile || !target.in_password_file(name);
-}
-
 void describe_removed(std::string_view name, std::string_view tombstone, v1::User& out) {
     out.set_name(std::string(name));
     out.set_groups(std::string(groups_of_entry(tombstone)));
     out.set_tenant(std::string(tenant_of_groups(groups_of_entry(tombstone))));
-    out.set_from_file(tombstone == cluster::kRemovedFromFile);
+    out.set_from_file(tombstone.starts_with(cluster::kRemovedFromFile));
 }
 
 bool is_selected(const v1::UserListRequest& request, const std::string& lower_text,
@@ -132,7 +127,7 @@ grpc::Status UserCalls::list_removed(const grpc::ServerContext& context,
         if (!key.starts_with(cluster::kRemovedKeyPrefix)) return false;
         const std::string_view name =
             std::string_view(key).substr(cluster::kRemovedKeyPrefix.size());
-        if (!is_in_force(target_, name, text) ||
+        if (!target_.tombstone_in_force(name, text) ||
             !is_selected(request, wanted, name, groups_of_entry(text)))
             return true;
         if (!page_has_room(request, reply)) return false;
@@ -157,7 +152,7 @@ grpc::Status UserCalls::forget(const grpc::ServerContext& context,
         for (const std::string& name : names) {
             const std::string* const text =
                 users->find(keys.emplace_back(cluster::removed_key(name)));
-            if (text == nullptr || !is_in_force(target_, name, *text))
+            if (text == nullptr || !target_.tombstone_in_force(name, *text))
                 return not_found("removed user", name);
             describe_removed(name, *text, *reply.add_users());
         }

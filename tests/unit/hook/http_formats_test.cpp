@@ -131,6 +131,9 @@ TEST_CASE("an answer in Quorate's format is taken whole or not at all", "[hook]"
          {"", "true", R"({"allowed": "true"})", R"({"result": "allow"})", R"({"allowed": true} x)",
           R"({"allowed": true, "groups": "g"})", R"({"allowed": true, "valid_s": -1})",
           R"({"allowed": true, "username": "a\nb"})", R"({"allowed": true, "acl": []})",
+          R"({"allowed": false, "allowed": true})",
+          R"({"allowed": true, "valid_s": 1, "validS": 2})",
+          R"({"allowed": true, "access": {"publish": [], "publish": ["#"]}})",
           R"({"allowed": true, "access": {"deny": ["a"]}})",
           R"({"allowed": true, "access": {"publish": ["a#"]}})"}) {
         INFO(body);

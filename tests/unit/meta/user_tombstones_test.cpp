@@ -48,6 +48,25 @@ TEST_CASE("Every command that removes a user leaves its tombstone, and a put tak
     }
 }
 
+TEST_CASE("Each node marks the tombstone of a line for itself") {
+    Meta meta;
+    meta.found({"n1"}, 1, 1);
+    const auto after = [&meta](std::string_view text) {
+        REQUIRE(meta.code(ChangeUsers{{{"#removed a", text}}}) == MetaCode::Applied);
+        const std::string* const stored = meta.state.users()->find("#removed a");
+        return stored != nullptr ? *stored : "none";
+    };
+    CHECK(after("file -1") == "none");
+    CHECK(after("file +2") == "file +2");
+    CHECK(after("file +1") == "file +1 +2");
+    CHECK(after("file -2") == "file +1 -2");
+    CHECK(after("file x1 +3") == "file -2 +3");
+    CHECK(after("file x2 x3") == "file");
+    meta.ask(PutUser{"a", "hash"});
+    meta.ask(RemoveUser{"a"});
+    CHECK(after("file +1") == "!");
+}
+
 TEST_CASE("Tombstones take the room of users, and none of that of bans") {
     Meta meta;
     meta.found({"n1"}, 1, 1);
