@@ -344,6 +344,30 @@ bool has_text_option(const UpgradeFacts& facts, std::string_view option) {
     });
 }
 
+// The previous release shows neither a listener's own methods nor how an offline user logs in.
+void find_cluster_passwords(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (facts.password_user.empty()) return;
+    out.add(
+        "cluster users",
+        fmt::format("A cluster user with a password, such as {}, will be refused if it logs in "
+                    "by a certificate, key, token, auth hook or a line of a password file. This "
+                    "command cannot see offline users, or a listener's own methods.",
+                    facts.password_user),
+        "On each node, the new `quorate --check-config` names the methods that this concerns. "
+        "Give their users the group $login:METHOD, or set auth.password_users_may_use.");
+}
+
+void find_shadowed_lines(const UpgradeFacts& facts, const UpgradeReport& out) {
+    if (!has_text_option(facts, "auth.cluster_users") ||
+        !has_text_option(facts, "auth.password_file"))
+        return;
+    out.add("auth.password_file",
+            "If a cluster user also has a line in this file, the line's groups will count for deny "
+            "rules unless it logs in with the cluster's password. So will the line's tenant and "
+            "client IDs, if the user has none.",
+            "Delete the lines that cluster users have replaced.");
+}
+
 void find_shared_names(const UpgradeFacts& facts, const UpgradeReport& out) {
     const auto any = [&facts](std::initializer_list<std::string_view> options) {
         return std::ranges::any_of(options,
@@ -353,8 +377,13 @@ void find_shared_names(const UpgradeFacts& facts, const UpgradeReport& out) {
     const std::size_t by_file = facts.logins.count("password_file");
     const bool passwords =
         by_file > 0 || any({"auth.cluster_users", "auth.password_file", "auth.password_dir"});
+    const auto may_use_certificates = [](const std::string& listeners) {
+        constexpr std::array kSchemes{"tls://",     "wss://",   "quic://",
+                                      "mqttsns://", "https://", "grpcs://"};
+        return std::ranges::any_of(kSchemes, [&](auto each) { return listeners.contains(each); });
+    };
     const bool others =
-        facts.logins.size() > by_file ||
+        facts.logins.size() > by_file || has_option(facts, "listeners", may_use_certificates) ||
         any({"auth.certificate_name", "auth.jwt.keys", "auth.hook.url", "auth.hook.target"});
     if (!passwords || !others) return;
     out.add(
@@ -668,6 +697,8 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"admin_port_open", Severity::Notice, cluster::Feature::ClosedRights, find_open_admin_port},
     {"issued_tokens", Severity::Notice, cluster::Feature::ClosedRights, find_issued_tokens},
     {"password_user_login", Severity::Action, cluster::Feature::ClosedRights, find_password_users},
+    {"cluster_passwords", Severity::Notice, cluster::Feature::ClosedRights, find_cluster_passwords},
+    {"shadowed_lines", Severity::Notice, cluster::Feature::ClosedRights, find_shadowed_lines},
     {"shared_names", Severity::Notice, cluster::Feature::ClosedRights, find_shared_names},
     {"ignored_limit", Severity::Notice, cluster::Feature::ClosedRights, find_ignored_limits},
     {"public_issuer", Severity::Notice, cluster::Feature::ClosedRights, find_public_issuers},

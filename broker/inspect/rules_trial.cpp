@@ -87,10 +87,12 @@ void regroup(const Proof& proof, std::string_view text, Principal& who,
     }
     const std::string mark = std::string(kLoginGroup).append(login_name(login));
     if (!only_stored) {
+        // What a password file's line adds to the cluster user stays.
+        groups.append_range(who.groups.last(who.stored.only_deny));
         // An option may let them allow as well, which shows in what the client has now.
         const bool by_option = who.stored.allow && !std::ranges::contains(who.groups, mark);
         who.stored = {static_cast<uint16_t>(groups.size() - own_count),
-                      by_option || std::ranges::contains(groups, mark)};
+                      by_option || std::ranges::contains(groups, mark), who.stored.only_deny};
     }
     who.groups = groups;
 }

@@ -25,7 +25,7 @@ CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
                   "cluster/meta/features.h", "cluster/history/history_query.h",
                   "cluster/topics/tenant_meter.h", "cluster/meta/user_table.h",
                   "cluster/meta/queue_table.h", "cluster/sessions/queue_terms.h",
-                  "cluster/sessions/redriven_mark.h")
+                  "cluster/sessions/redriven_mark.h", "cluster/meta/line_note.h")
 CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/history",
                 "cluster/sessions", "cluster/topics", "cluster/shard",
                 "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
