@@ -79,7 +79,11 @@ bool names_login(std::span<const std::string> groups, Login login) {
 std::vector<std::string> tenants_among(std::span<const std::string> groups) {
     std::vector<std::string> tenants;
     for (const std::string& group : groups) {
-        if (group.starts_with(kTenantGroup)) tenants.push_back(group.substr(kTenantGroup.size()));
+        if (lacks_value(group)) {
+            tenants.push_back(group);  // no tenant has such a name, so the user gets in nowhere
+        } else if (group.starts_with(kTenantGroup)) {
+            tenants.push_back(group.substr(kTenantGroup.size()));
+        }
     }
     return tenants;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <utility>
@@ -83,6 +84,15 @@ Result<PasswordUser> parse_user(std::string_view name, std::string_view entry, c
     return user;
 }
 
+// A later line for the same name takes the user out of its tenant only if it says so.
+void inherit_tenant(const PasswordUser& earlier, PasswordUser& later) {
+    const auto places = [](const std::string& group) {
+        return group.starts_with(kTenantGroup) || group == kNoTenantGroup;
+    };
+    if (std::ranges::none_of(later.groups, places))
+        std::ranges::copy_if(earlier.groups, std::back_inserter(later.groups), places);
+}
+
 constexpr std::string_view kUserForm = "expected name:HASH or name:HASH:group,group";
 
 // Collects the users of a file that people edit.
@@ -100,6 +110,9 @@ class SavedUsers {
             parse_user(written->name, written->entry, line, UserSource::File);
         if (!user) return user.error();
         review_name(*user, written->entry, line);
+        // One such line must not keep a node from serving all other users.
+        if (const auto fault = missing_value_text(groups_of_entry(written->entry)); !fault.empty())
+            warn(line, "the user cannot log in: " + fault);
         return add(std::move(*user), line);
     }
 
@@ -170,6 +183,7 @@ class SavedUsers {
                            "this line replaces line {0}, which has the same user; remove line {0}",
                            listed.line));
         }
+        inherit_tenant(listed.user, user);
         listed = {std::move(user), line.number};
         return {};
     }
@@ -310,7 +324,8 @@ Result<PasswordFile> PasswordFile::load_directory(const std::string& directory,
                 fmt::format("{}: user \"{}\" has two passwords; only the last one read counts",
                             directory, user.name));
         // Losing a group by accident could lift a deny rule.
-        if (user.groups.empty()) user.groups = std::move(listed.groups);
+        if (user.groups.empty()) user.groups = listed.groups;
+        inherit_tenant(listed, user);
         listed = std::move(user);
     };
     if (base != nullptr) std::ranges::for_each(base->users_, add);

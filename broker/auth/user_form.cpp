@@ -25,6 +25,8 @@ Error invalid_field(std::string text) {
 Result<std::string> stored_groups(std::string_view text) {
     std::string out;
     if (trim_blanks(text).empty()) return out;
+    if (std::string fault = missing_value_text(text); !fault.empty())
+        return invalid_field(std::move(fault));
     for (std::size_t count = 1;; ++count) {
         const std::size_t comma = std::min(text.find(','), text.size());
         const std::string_view group = trim_blanks(text.substr(0, comma));

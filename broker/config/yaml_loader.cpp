@@ -409,7 +409,7 @@ class Reader {
                      } else if (key == "coalesce_packets") {
                          set_key(value, here, &out.coalesce_packets);
                      } else if (key == "tenant") {
-                         set_key(value, here, &out.tenant);
+                         read_tenant(value, here, out.tenant);
                      } else if (key == "mount_point") {
                          set_key(value, here, &out.mount_point);
                      } else if (key == "mqttsn") {
@@ -440,6 +440,16 @@ class Reader {
         if (digits.starts_with("0o")) digits.remove_prefix(2);
         if (!read_number(digits, out, 8) || out > 0777) {
             wrong_value(node, here, "octal permissions such as 0660, at most 0777");
+        }
+    }
+
+    // An unset variable of a template must not put the listener's clients outside all tenants.
+    void read_tenant(const YAML::Node& node, const std::string& here, std::string& out) {
+        if (node.IsScalar() && node.Scalar().empty()) {
+            wrong_value(node, here,
+                        "the name of a tenant; omit the key for a listener without one");
+        } else {
+            set_key(node, here, &out);
         }
     }
 

@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "proto/base/user_line.h"
+
 namespace quorate::broker {
 
 TenantChoice choose_tenant(const FrontEndOptions& options, const Proof* proof, uint16_t listener) {
@@ -14,6 +16,8 @@ TenantChoice choose_tenant(const FrontEndOptions& options, const Proof* proof, u
         const std::vector<std::string>& urls = options.listener_urls;
         named = options.auth->stored_tenants(*proof, listener < urls.size() ? urls[listener] : "");
     }
+    if (std::ranges::any_of(named, lacks_value))
+        return {nullptr, "the user has a group $tenant:, $login: or $client= without a value"};
     if (proof != nullptr && !proof->tenant.empty()) named.push_back(proof->tenant);
     if (listener < options.tenant_at.size() && !options.tenant_at[listener].empty())
         named.push_back(options.tenant_at[listener]);

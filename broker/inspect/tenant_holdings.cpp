@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
+#include <tuple>
 #include <utility>
 
 #include <quorate/v1/inspect.pb.h>
@@ -182,6 +184,42 @@ LoopFindings sweep_slots(FrontEnd& loop, const TenantTable& tenants, uint32_t fr
     return out;
 }
 
+// The listeners and the lines of password files that put clients into these tenants. They come as
+// leftovers, of which `other_queues` is the number.
+Result<std::string> sweep_options(FrontEnd& loop, const TenantTable& tenants,
+                                  std::chrono::milliseconds within) {
+    constexpr int kNamedMax = 3;  // for each tenant
+    const auto read = on_loop(loop, within, [&loop] {
+        const FrontEndOptions& options = loop.context().options;
+        return std::tuple(options.auth, options.tenant_at, options.listener_urls);
+    });
+    if (!read) return loop_is_busy();
+    const auto& [chain, tenant_at, urls] = *read;
+    v1::TenantSweepPart part;
+    const auto note = [&](const std::string& tenant, const char* kind, const std::string& name) {
+        if (tenants.find(tenant) == nullptr) return;
+        v1::TenantHoldings& held = (*part.mutable_found())[tenant];
+        held.set_other_queues(held.other_queues() + 1);
+        if (held.leftovers_size() == kNamedMax) return;
+        v1::TenantLeftover& added = *held.add_leftovers();
+        added.set_kind(kind);
+        added.set_name(readable(name.substr(0, 100)));
+    };
+    for (std::size_t at = 0; at < std::min(tenant_at.size(), urls.size()); ++at)
+        note(tenant_at[at], "listener", urls[at]);
+    if (chain == nullptr) return part.SerializeAsString();
+    std::set<const PasswordFile*> seen{nullptr};
+    for (std::size_t at = 0; at < urls.size(); ++at) {
+        const PasswordFile* const file = chain->password_file(at);
+        if (!seen.insert(file).second) continue;
+        for (const PasswordUser& user : file->all()) {
+            for (const std::string& tenant : tenants_among(user.groups))
+                note(tenant, "password file user", user.name);
+        }
+    }
+    return part.SerializeAsString();
+}
+
 }  // namespace
 
 Result<std::string> sweep_shard(const cluster::Cluster& cluster, const cluster::ShardLook& look,
@@ -204,6 +242,8 @@ Result<std::string> sweep_loops(const std::vector<FrontEnd*>& loops,
                                 std::chrono::milliseconds within) {
     const auto tenants = swept_tenants(question);
     if (tenants == nullptr) return no_swept_tenants();
+    if (question.leaving() && !loops.empty())
+        return sweep_options(*loops.front(), *tenants, within);
     v1::TenantSweepPart all;
     for (FrontEnd* const loop : loops) {
         uint32_t slot = 0;

@@ -23,6 +23,7 @@ namespace quorate::broker {
                                               const cluster::ShardLook& look,
                                               const v1::TenantSweepQuestion& question);
 // The subscriptions of clean sessions.
+// For tenants that are leaving, it finds the listeners and password files that name them instead.
 [[nodiscard]] Result<std::string> sweep_loops(const std::vector<FrontEnd*>& loops,
                                               const v1::TenantSweepQuestion& question,
                                               std::chrono::milliseconds within);

@@ -39,6 +39,8 @@ Status check_order(const UserOrder& order, const std::string& file) {
     const TextLine at{file, order.line, {}};
     if (!cluster::is_user(order.name)) return at.error("a user name must not start with \"#\"");
     if (!order.text) return {};
+    if (const auto fault = missing_value_text(groups_of_entry(*order.text)); !fault.empty())
+        return at.error(fault);
     if (has_password(*order.text)) {
         const auto read = PasswordFile::parse(order.name + ":" + *order.text, file, 0, order.line);
         if (!read) return read.error();
@@ -64,6 +66,9 @@ Status check_tenant(const cluster::UserTable* records, std::string_view groups) 
     if (tenant.empty()) return {};
     if (groups.find(kTenantGroup) != groups.rfind(kTenantGroup))
         return Error{ErrorCode::InvalidArgument, "a user belongs to one tenant at most"};
+    if (says_no_tenant(groups))
+        return Error{ErrorCode::InvalidArgument,
+                     "expected either a tenant or the group $no-tenant"};
     if (records == nullptr) return {};
     const std::string key = mqtt::tenant_key(tenant);
     const std::string* const text = records->find(key);
@@ -81,12 +86,30 @@ Status keep_tenant(UserOrder& order) {
     if (!order.text || !order.before) return {};
     const std::string_view had = tenant_of_groups(groups_of_entry(*order.before));
     const std::string_view named = tenant_of_groups(groups_of_entry(*order.text));
-    if (named.empty()) order.text = entry_in_tenant(*order.text, had);
-    if (named.empty() || named == had) return {};
+    const bool silent = named.empty() && !says_no_tenant(groups_of_entry(*order.text));
+    if (silent) order.text = entry_in_tenant(*order.text, had);
+    if (silent || named == had) return {};
     return Error{ErrorCode::InvalidArgument,
                  fmt::format("user \"{}\" exists {}{}, and user names are unique in the cluster; "
                              "`quoratectl user set-groups` moves a user",
                              order.name, had.empty() ? "without a tenant" : "in tenant ", had)};
+}
+
+// Outside all tenants a user reaches the operator's topics, so it goes there only if `groups` say
+// so. A tombstone's tenant is not filled in, since its name may be another customer's by now.
+Status check_not_leaving(const cluster::UserTable& records, const std::string& name,
+                         std::string_view groups) {
+    if (!tenant_of_groups(groups).empty() || says_no_tenant(groups)) return {};
+    const std::string* const stored = records.find(name);
+    const std::string* const last =
+        stored != nullptr ? stored : records.find(cluster::removed_key(name));
+    const std::string_view had = last != nullptr ? tenant_of_groups(groups_of_entry(*last)) : "";
+    if (had.empty()) return {};
+    return Error{ErrorCode::InvalidArgument,
+                 fmt::format("user \"{}\" {} tenant {} and would have none; give it the group "
+                             "$tenant:NAME{}, or $no-tenant to put it outside all tenants",
+                             name, stored != nullptr ? "is in" : "was removed from", had,
+                             stored != nullptr ? "" : " (or --tenant NAME)")};
 }
 
 // `wanted`, but with the hash of `stored` if that was made of the same one.
@@ -132,6 +155,8 @@ Result<cluster::MetaCode> UserEditor::change_users(UserBatch& batch) const {
         Status placed = check_tenant(batch.whole ? nullptr : users.get(),
                                      groups_of_entry(order.text.value_or("")));
         if (placed.ok() && !batch.whole) placed = keep_tenant(order);
+        if (placed.ok() && order.text)
+            placed = check_not_leaving(*users, order.name, groups_of_entry(*order.text));
         if (!placed.ok()) return TextLine{batch.file, order.line, {}}.error(placed.error().message);
         if (rehashes_ && order.text && order.before)
             order.text = keeping_upgrade(*order.text, *order.before);
@@ -169,6 +194,10 @@ Result<cluster::MetaCode> UserEditor::put_user(const UserForm& form) const {
                      "user \"" + form.name +
                          "\" does not exist, and a new user needs a password, or no_password"};
     }
+    if (const Status stays = check_not_leaving(
+            *users, form.name, keeping_client_ids(*groups, groups_of_entry(existing)));
+        !stays.ok())
+        return stays.error();
     const bool has_place = found != nullptr || users->contains(cluster::removed_key(form.name));
     if (const Status room = check_room(has_place ? 0 : 1); !room.ok()) return room.error();
     if (form.dry_run) return cluster::MetaCode::Applied;

@@ -46,6 +46,21 @@ bool is_group_name(std::string_view text) {
            text == "hook";
 }
 
+bool lacks_value(std::string_view group) {
+    if (group.ends_with(':')) group.remove_suffix(1);
+    return group == "$tenant" || group == "$login" || group == "$client=";
+}
+
+std::string missing_value_text(std::string_view groups) {
+    for (const std::string_view field : split_fields(groups, ',')) {
+        const std::string_view group = trim_blanks(field);
+        if (!lacks_value(group)) continue;
+        return fmt::format(
+            "the group {} has no value; expected $tenant:NAME, $login:METHOD or $client=ID", group);
+    }
+    return {};
+}
+
 std::string_view login_group_hint(std::string_view groups) {
     if (groups.find(kLoginGroup) == groups.npos) return "";
     return "; $login: takes certificate, psk, jwt, password_file or hook";
@@ -80,6 +95,10 @@ std::string_view tenant_of_groups(std::string_view groups) {
     return {};
 }
 
+bool says_no_tenant(std::string_view groups) {
+    return std::ranges::count(split_fields(groups, ','), kNoTenantGroup) > 0;
+}
+
 std::string groups_in_tenant(std::string_view groups, std::string_view tenant) {
     std::string out(groups);
     if (tenant.empty() || tenant_of_groups(groups) == tenant) return out;
@@ -96,6 +115,7 @@ std::string keeping_client_ids(std::string groups, std::string_view before) {
     for (const std::string& kind :
          {client_id_group(""), std::string(kLoginGroup), std::string(kTenantGroup)}) {
         if (groups.find(kind) != groups.npos) continue;
+        if (kind == kTenantGroup && says_no_tenant(groups)) continue;
         for (const std::string_view group : split_fields(before, ',')) {
             if (group.starts_with(kind)) groups.append(groups.empty() ? "" : ",").append(group);
         }

@@ -23,6 +23,8 @@ inline constexpr std::string_view kNoPassword = "!";
 inline constexpr std::string_view kLoginGroup = "$login:";
 // Begins the group that names its user's tenant.
 inline constexpr std::string_view kTenantGroup = "$tenant:";
+// The group that says that its user is meant to have no tenant. A user leaves one only with it.
+inline constexpr std::string_view kNoTenantGroup = "$no-tenant";
 
 struct UserLine {
     // As written. Spaces around it belong to it, since MQTT allows them; tabs, and the spaces next
@@ -40,6 +42,11 @@ struct UserLine {
 [[nodiscard]] bool has_password(std::string_view entry);
 // Whether a cluster user can have this group.
 [[nodiscard]] bool is_group_name(std::string_view text);
+// Whether it is `$tenant:`, `$login:` or `$client=` without a value, as an unset variable of a
+// template leaves it. A line loses its last colon when it is read, so that may be missing too.
+[[nodiscard]] bool lacks_value(std::string_view group);
+// Names the first such group among these, which have their commas. Empty: there is none.
+[[nodiscard]] std::string missing_value_text(std::string_view groups);
 // For the error about invalid groups: the known login methods, if `groups` names any.
 [[nodiscard]] std::string_view login_group_hint(std::string_view groups);
 // With %XX for what the name of a group cannot hold.
@@ -51,12 +58,13 @@ struct UserLine {
 
 // The tenant that these groups name, with their commas; empty if they name none.
 [[nodiscard]] std::string_view tenant_of_groups(std::string_view groups);
+[[nodiscard]] bool says_no_tenant(std::string_view groups);
 // Both add the group of that tenant, unless they have it or `tenant` is empty.
 [[nodiscard]] std::string groups_in_tenant(std::string_view groups, std::string_view tenant);
 [[nodiscard]] std::string entry_in_tenant(std::string_view entry, std::string_view tenant);
 
 // `groups`, with the client IDs of `before` unless it names some itself; login methods and the
-// tenant likewise.
+// tenant likewise, which `$no-tenant` also names.
 [[nodiscard]] std::string keeping_client_ids(std::string groups, std::string_view before);
 
 }  // namespace quorate

@@ -12,7 +12,7 @@ from lib.broker import Broker
 from lib.case import quorate_only
 from lib.feature_level import CURRENT_LEVEL, FLOOR_LEVEL
 from lib.tenant_removal_cases import CONFLICT, DENIED, MarkCases, RemovalCase, TombstoneCases
-from lib.tenants import USERS, TenantClients, create_tenant, told
+from lib.tenants import USERS, TenantClients, create_tenant, told, user_line
 from lib.users import ctl
 from lib.wait import wait_until
 
@@ -46,6 +46,39 @@ class OwnBroker(TenantClients, unittest.TestCase):
             self.assertEqual(self.client(None).subscribe("tenants/acme/#").codes, [DENIED])
             self.assertEqual(ctl(node, "tenant", "create", "acme")[0], CONFLICT)
             told(node, "tenant", "create", "acme", "--reuse")
+
+    def test_lines_and_listeners_that_name_a_tenant_keep_its_name_reserved(self):
+        broker = Broker({**USERS, "auth.password_file": "lines"},
+                        listener={"tcp": {"tenant": "door"}})
+        self.addCleanup(broker.stop)
+        broker.write_file("lines", user_line("old", "$tenant:acme") + user_line("old", "staff"))
+        self.nodes = [broker.start()]
+        for name, place in ("acme", "password file user old"), ("door", "listener tcp://"):
+            told(broker, "tenant", "create", name)
+            self.assertIn(place, ctl(broker, "tenant", "remove", name, "--yes")[2])
+            wait_until(lambda gone=name: gone in told(broker, "tenant", "list", "--removed"), name)
+            for words in ("create", name, "--reuse"), ("forget", name, "--yes"):
+                code, _, said = ctl(broker, "tenant", *words)
+                self.assertEqual((code, place in said), (CONFLICT, True), said)
+        broker.write_file("lines", user_line("other"))
+        told(broker, "config", "reload")
+        told(broker, "tenant", "create", "acme", "--reuse")
+
+    def test_a_line_whose_group_has_no_value_logs_nobody_in(self):
+        groups = {"a": "$tenant:", "b": "staff,$login:", "c": "$client=", "whole": "staff"}
+        broker = Broker({**USERS, "auth.password_file": "lines"})
+        self.addCleanup(broker.stop)
+        broker.write_file("lines", "".join(user_line(*each) for each in groups.items()))
+        self.nodes = [broker.start()]
+        self.assertEqual([self.attempt(name).connack.code for name in groups], [DENIED] * 3 + [0])
+        self.assertIn("has no value", broker.output())
+
+    def test_a_listener_with_an_empty_tenant_is_refused(self):
+        broker = Broker(USERS, listener={"tcp": {"tenant": ""}})
+        self.addCleanup(broker.stop)
+        done = subprocess.run([*broker.command(), "--check-config"], cwd=broker.home,
+                              capture_output=True, text=True, check=False)
+        self.assertIn("the name of a tenant", done.stderr)
 
     def test_the_upgrade_ends_a_waiting_removal_and_is_no_conflict_for_apply(self):
         broker = self.start({"cluster.feature_level": FLOOR_LEVEL})

@@ -177,6 +177,67 @@ Result<TenantFindings> search_everywhere(const AdminTarget& target, const Tenant
     return found;
 }
 
+// What the nodes' own settings say of these tenants. No removal can change those, and they would
+// let the old customer into the next tenant of the name.
+struct TenantMentions {
+    std::map<std::string, std::vector<std::string>> places;  // by tenant; one for each node
+    Status answered;                                         // the error of a node that did not
+
+    // Requires: there are places.
+    [[nodiscard]] std::string text() const {
+        constexpr std::size_t kNodesNamedMax = 4;
+        const auto& [tenant, nodes] = *places.begin();
+        return fmt::format(
+            "tenant {} is still named by {}{}, which would admit to a new tenant of that name; "
+            "remove such lines and reload, or change the listener and restart{}",
+            tenant,
+            fmt::join(std::span(nodes).first(std::min(nodes.size(), kNodesNamedMax)), " and by "),
+            nodes.size() > kNodesNamedMax ? " and on more nodes" : "",
+            places.size() > 1 ? "; the same for " + count_text(places.size() - 1, "other") : "");
+    }
+};
+
+std::string mention_text(NodeId node, const v1::TenantHoldings& found) {
+    std::vector<std::string> names;
+    for (const v1::TenantLeftover& each : found.leftovers())
+        names.push_back(each.kind() + " " + each.name());
+    const uint64_t more = found.other_queues() - names.size();
+    return fmt::format("{}{} on node {}", fmt::join(names, ", "),
+                       more > 0 ? fmt::format(" and {} more", more) : "", node.value());
+}
+
+TenantMentions find_mentions(const AdminTarget& target,
+                             std::span<const mqtt::TenantRecord> tenants) {
+    constexpr std::size_t kTenantsPerQuestion = 1000;  // so that the longest answer fits
+    TenantMentions found;
+    while (!tenants.empty()) {
+        const auto batch = tenants.first(std::min(tenants.size(), kTenantsPerQuestion));
+        tenants = tenants.subspan(batch.size());
+        v1::NodeQuestion question;
+        v1::TenantSweepQuestion& asked = *question.mutable_tenant_subscriptions();
+        asked.set_leaving(true);
+        for (const mqtt::TenantRecord& each : batch) {
+            v1::TenantPutRequest& named = *asked.add_tenants();
+            named.set_name(each.name);
+            named.set_prefix(each.prefix);
+        }
+        for (const NodeAnswer& answer : NodeAsker(target.nodes).ask_all(question)) {
+            v1::TenantSweepPart part;
+            if (const Status read = read_answer(answer.bytes, part); !read.ok()) {
+                found.answered = Error{
+                    ErrorCode::Unavailable,
+                    fmt::format("cannot tell whether the settings of node {} name the tenant: {}",
+                                answer.node.value(), read.error().message)};
+            }
+            for (const auto& [tenant, holdings] : part.found()) {
+                if (!holdings.leftovers().empty())
+                    found.places[tenant].push_back(mention_text(answer.node, holdings));
+            }
+        }
+    }
+    return found;
+}
+
 grpc::Status still_left(const TenantFindings& found) {
     const auto& [name, holdings] = *found.begin();
     std::vector<std::string> parts;
@@ -203,6 +264,8 @@ Result<TenantFindings> find_leftovers(const AdminTarget& target,
 Result<TenantFindings> survey_tenants(const AdminTarget& target,
                                       std::span<const mqtt::TenantRecord> tenants,
                                       std::vector<std::string>& warnings) {
+    if (const TenantMentions named = find_mentions(target, tenants); !named.places.empty())
+        warnings.push_back(named.text());
     const auto until = std::chrono::steady_clock::now() + kTenantSurveyWithin;
     Result<TenantFindings> found = find_leftovers(
         target, tenants, [until] { return std::chrono::steady_clock::now() < until; });
@@ -220,6 +283,10 @@ grpc::Status check_nothing_left(const AdminTarget& target,
                                 std::span<const mqtt::TenantRecord> tombstones,
                                 const TenantCaller& caller) {
     if (tombstones.empty()) return grpc::Status::OK;
+    const TenantMentions named = find_mentions(target, tombstones);
+    if (!named.places.empty())
+        return {grpc::StatusCode::FAILED_PRECONDITION, "the removed " + named.text()};
+    if (!named.answered.ok()) return status_of(named.answered.error());
     HistorySearch histories(target, tombstones, caller.go_on);
     for (int pass = 0; pass < 2; ++pass) {
         const Result<TenantFindings> found = search_everywhere(

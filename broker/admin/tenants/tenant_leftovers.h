@@ -1,5 +1,6 @@
 // Finds what is left of tenants anywhere in the cluster: in the queues, wills and receipts of
-// others, and in histories. A tombstone may go only when that is nothing.
+// others, in histories, and in the nodes' listeners and password files. A tombstone may go only
+// when that is nothing.
 //
 // Thread: one that may wait. Errors: as sweep_tenants(). A search reads every queued message, so it
 // takes as long as the backlog is large; the caller's `go_on` ends it.
@@ -21,7 +22,7 @@ namespace quorate::broker {
                                                     std::span<const mqtt::TenantRecord> tenants,
                                                     const std::function<bool()>& go_on);
 // The same for a report, which must not wait for a large backlog. After some seconds it adds a
-// warning, and returns only what they hold.
+// warning, and returns only what they hold. Listeners and password files are named in a warning.
 [[nodiscard]] Result<TenantFindings> survey_tenants(const AdminTarget& target,
                                                     std::span<const mqtt::TenantRecord> tenants,
                                                     std::vector<std::string>& warnings);

@@ -44,8 +44,7 @@ void DeadLetterWriter::keep_and_publish(Outgoing letter) {
 
 std::string DeadLetterWriter::notice_of(const Client& client, const Outgoing& letter) const {
     mqtt::MessageView notice = letter.message.view();
-    const AccessDesk& access = front_end_.access();
-    if (access.guards_certificates(notice.topic) || access.guards_events(notice.topic) ||
+    if (front_end_.access().reserved(client, notice) != nullptr ||
         !fits_packet(notice, packet_size_max()))
         return {};
     notice.publisher = client.publisher();

@@ -60,6 +60,7 @@ std::string output_refusal(FrontEnd& front_end, Client& client, const mqtt::Mess
     const LoopContext& loop = front_end.context();
     mqtt::MessageView view = output.view();
     if (const char* const cause = broken_option(loop, view)) return cause;
+    if (const char* const cause = front_end.access().reserved(client, view)) return cause;
     std::string quarantine;
     if (front_end.access().judge_content(client, view, quarantine).goes_on && quarantine.empty())
         return {};

@@ -11,6 +11,7 @@
 
 #include "broker/content/content_rules.h"
 #include "broker/edge/publish/outcomes.h"
+#include "broker/frontend/limit_events.h"
 #include "broker/frontend/sessionless_publisher.h"
 
 namespace quorate::broker::publish {
@@ -80,12 +81,16 @@ class AdminPublisher final : public SessionlessPublisher, public TurnTask {
     const std::shared_ptr<AdminPublish> call_;
     const Message message_;
     std::optional<Error> content_error_;
+    const char* tenant_fault_ = nullptr;  // why the topic's tenant takes no message
     std::optional<Result<TestMessageAck>> result_;
 };
 
 PublishVerdict AdminPublisher::on_publish(const InboundPublish& publish) {
     const PublishVerdict verdict = forward(publish);
     if (verdict.kind == PublishVerdict::Kind::Busy) return verdict;
+    if (const char* const why = front_end().access().reserved(client(), publish.message);
+        why != nullptr && std::string_view(why) != kReservedTopic)
+        tenant_fault_ = why;
     if (const auto& rules = front_end().context().options.content; rules != nullptr) {
         if (const auto fault = rules->fault(publish.message))
             content_error_ = content_error(*fault);
@@ -118,6 +123,8 @@ void AdminPublisher::encode_publish() {
 
 Result<TestMessageAck> AdminPublisher::result_of(mqtt::ReasonCode reason) const {
     using enum mqtt::ReasonCode;
+    if (reason == NotAuthorized && tenant_fault_ != nullptr)
+        return Error{ErrorCode::InvalidArgument, tenant_fault_};
     if (reason == NotAuthorized) return reserved_topic(message_.topic);
     if (reason == QuotaExceeded) {
         return Error{ErrorCode::LimitExceeded,

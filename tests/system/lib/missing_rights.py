@@ -43,8 +43,8 @@ class World:
 
     def line(self, name):
         user = self.users[name]
-        groups = ",".join([*user["groups"], *(f"$login:{each}" for each in user["logins"]),
-                           *([f"$tenant:{user['tenant']}"] if user["tenant"] else [])])
+        place = user.get("place", [f"$tenant:{user['tenant']}" if user["tenant"] else "$no-tenant"])
+        groups = ",".join([*user["groups"], *(f"$login:{each}" for each in user["logins"]), *place])
         return user_line(name, groups) if user["password"] else f"{name}:!:{groups}\n"
 
     def denies(self):
@@ -88,6 +88,8 @@ def slips(world):
         after.users[name + "x"] = after.users.pop(name)
         if user["tenant"]:
             slip(f"misspell the tenant of {name}").users[name]["tenant"] += "x"
+            slip(f"drop the tenant group of {name}").users[name]["place"] = []
+            slip(f"empty the tenant group of {name}").users[name]["place"] = ["$tenant:"]
         for at, group in enumerate(user["groups"]):
             del slip(f"take {name} out of {group}", group in denied).users[name]["groups"][at]
             slip(f"misspell {group} of {name}", group in denied).users[name]["groups"][at] += "x"

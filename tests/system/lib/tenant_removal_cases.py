@@ -9,7 +9,7 @@ from lib import mqtt_wire as wire
 from lib.connectors import ConnectorCase
 from lib.console_http import ConsoleClient
 from lib.nodes import MOVE_DEADLINE
-from lib.tenants import USERS, TenantClients, add_users, create_tenant, told
+from lib.tenants import USERS, TenantClients, add_users, create_tenant, told, user_line
 from lib.users import ctl
 from lib.wait import wait_until
 
@@ -103,6 +103,51 @@ class TombstoneCases:
         self.told("tenant", "create", f"heir-{self.name}", "--prefix", self.prefix, "--reuse")
         self.assertNotIn(self.name, self.tombstones())
         self.refused(NOT_FOUND, "", "tenant", "forget", f"heir-{self.name}", "--yes")
+
+    def test_a_user_leaves_its_tenant_only_if_that_is_said(self):
+        def put(groups):
+            return ctl(self.nodes[0], "user", "put", given=user_line(self.name, groups))
+
+        def apply(groups):
+            self.file("all.users", user_line(self.name, groups))
+            return ctl(self.nodes[0], "apply", "-f", self.folder, "--force")
+
+        def tenant():
+            return {each["name"]: each["tenant"] for each in self.read("user", "list")["users"]}[
+                self.name]
+
+        def check_refused(text, *answers):
+            for code, _, err in answers:
+                self.assertEqual((code, text in err), (USAGE, True), err)
+        own = f"$tenant:{self.name}"
+        for group in "$tenant:", "$tenant:,staff", "$tenant", "$login:", "$client=":
+            check_refused("has no value", put(group), apply(group),
+                          ctl(self.nodes[0], "user", "set-groups", self.name, group))
+        check_refused(f"is in tenant {self.name}", apply(""), apply("staff"))
+        check_refused("$no-tenant", apply(own + ",$no-tenant"))
+        check_refused("set-groups", put("$no-tenant"))
+        self.assertEqual(tenant(), self.name)
+        self.assertEqual((apply("$no-tenant")[0], tenant()), (0, ""))
+        self.assertEqual((apply(own)[0], tenant()), (0, self.name))
+        self.told("user", "set-groups", self.name, "$no-tenant")
+        self.assertEqual(tenant(), "")
+        self.told("user", "set-groups", self.name, own)
+        self.remove("--delete-data")
+        check_refused(f"was removed from tenant {self.name}", put(""), apply(""),
+                      ctl(self.nodes[0], "user", "generate", given=self.name),
+                      ctl(self.nodes[0], "user", "put", self.name, "--no-password", "--dry-run"))
+        self.assertEqual((put("$no-tenant")[0], tenant()), (0, ""))
+
+    def test_neither_a_rule_nor_an_administrator_publishes_under_a_tombstone(self):
+        self.put({"feed": {"from": ["feed"], "queue": {"bytes": "1MiB"},
+                           "republish": {"topic": self.prefix + "cmd", "retain": True}}})
+        self.await_state("feed")
+        self.remove("--delete-data")
+        self.send(self.client("plain"), "feed")
+        wait_until(lambda: "tenant was removed" in self.told(
+            "-o", "json", "connector", "dead-letters", "list", "feed"), "its dead letter")
+        self.refused(USAGE, "tenant was removed", "topic", "publish", self.prefix + "x", "x")
+        self.told("tenant", "create", self.name, "--reuse")
 
     def test_a_history_keeps_its_messages_guarded_until_it_is_purged(self):
         self.put({"all": {"from": ["tenants/#", "own/#"],
