@@ -337,6 +337,19 @@ void find_password_users(const UpgradeFacts& facts, const UpgradeReport& out) {
     }
 }
 
+void find_groups_without_value(const UpgradeFacts& facts, const UpgradeReport& out) {
+    const std::vector<std::string>& users = facts.users_lacking_value;
+    if (users.empty()) return;
+    std::string names;
+    for (const std::string& user : users | std::views::take(20))
+        names += (names.empty() ? "" : ", ") + user;
+    out.add("cluster users",
+            fmt::format("It will refuse {} with a group $tenant, $login or $client= that has no "
+                        "value, such as {}.",
+                        counted(users.size(), "user"), names),
+            "Complete or remove that group with `quoratectl user set-groups`.");
+}
+
 bool has_text_option(const UpgradeFacts& facts, std::string_view option) {
     return has_option(facts, option, [](const std::string& value) {
         const std::string text = yaml_root(value).Scalar();
@@ -697,6 +710,8 @@ constexpr auto kUpgradeChecks = std::to_array<UpgradeCheck>({
     {"admin_port_open", Severity::Notice, cluster::Feature::ClosedRights, find_open_admin_port},
     {"issued_tokens", Severity::Notice, cluster::Feature::ClosedRights, find_issued_tokens},
     {"password_user_login", Severity::Action, cluster::Feature::ClosedRights, find_password_users},
+    {"group_without_value", Severity::Action, cluster::Feature::ClosedRights,
+     find_groups_without_value},
     {"cluster_passwords", Severity::Notice, cluster::Feature::ClosedRights, find_cluster_passwords},
     {"shadowed_lines", Severity::Notice, cluster::Feature::ClosedRights, find_shadowed_lines},
     {"shared_names", Severity::Notice, cluster::Feature::ClosedRights, find_shared_names},

@@ -30,6 +30,7 @@ struct UpgradeFacts {
     v1::TokenListReply tokens;
     std::set<std::string> tenants;
     std::map<std::string, std::string> tenant_prefixes;  // also of those that are being removed
+    std::vector<std::string> users_lacking_value;        // in a group; see lacks_value()
     std::map<std::string, std::string> tenant_users;     // their groups, with commas between
     v1::OverviewReply overview;
     std::map<std::string, std::string> protocols;  // of the overview's denied clients, if connected

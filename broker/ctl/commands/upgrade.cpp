@@ -114,14 +114,17 @@ class UpgradeSurvey {
             facts_.tenant_prefixes[each.name()] = each.prefix();
         }
         v1::UserListRequest asked;
-        asked.set_text(std::string(kTenantGroup));
+        asked.set_text("$");  // begins every reserved group
         asked.set_limit(kUsersPerPage);
-        for (bool more = !facts_.tenants.empty() && !facts_.acl_lists.empty(); more;
-             more = !asked.after().empty()) {
+        for (bool more = true; more; more = !asked.after().empty()) {
             v1::UserListReply page;
             if (!ask("users of tenants", {"Admin.UserList"}, asked, page)) return;
-            for (const v1::User& user : page.users())
-                facts_.tenant_users[user.name()] = user.groups();
+            for (const v1::User& user : page.users()) {
+                if (!missing_value_text(user.groups()).empty())
+                    facts_.users_lacking_value.push_back(user.name());
+                if (!facts_.acl_lists.empty() && !tenant_of_groups(user.groups()).empty())
+                    facts_.tenant_users[user.name()] = user.groups();
+            }
             asked.set_after(page.next());
         }
     }

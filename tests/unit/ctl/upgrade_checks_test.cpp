@@ -131,6 +131,12 @@ TEST_CASE("the rules and tenants that the closed ACL affects are found", "[ctl]"
     CHECK(old.found() == Lines{"acl_file auth.acl", "acl_removed access rules"});
 }
 
+TEST_CASE("users whose reserved group has no value are found", "[ctl]") {
+    OldCluster old;
+    old.users_lacking_value = {"ann"};
+    CHECK(old.found() == Lines{"group_without_value cluster users"});
+}
+
 TEST_CASE("a node that expects peers is found only while it is alone", "[ctl]") {
     OldCluster old;
     old.nodes.add_nodes()->set_name("n1");
