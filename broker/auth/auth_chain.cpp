@@ -216,11 +216,16 @@ std::optional<PasswordUser> AuthChain::user_of(std::string_view name, uint16_t l
 
 std::optional<PasswordUser> AuthChain::user(AuthMethod list, std::string_view name,
                                             std::string_view listener_url, uint64_t mark) const {
+    if (list == AuthMethod::ClusterUsers)
+        return cluster_users_ != nullptr ? cluster_users_->lookup(name) : std::nullopt;
+    return has_no_password(name) ? std::nullopt : line_of(name, listener_url, mark);
+}
+
+std::optional<PasswordUser> AuthChain::line_of(std::string_view name, std::string_view listener_url,
+                                               uint64_t mark) const {
     const auto among = [name](const auto& users) {
         return users != nullptr ? users->lookup(name) : std::nullopt;
     };
-    if (list == AuthMethod::ClusterUsers) return among(cluster_users_);
-    if (has_no_password(name)) return std::nullopt;
     const auto own = std::ranges::find(listeners_, listener_url, &Listener::url);
     if (own != listeners_.end()) return among(own->passwords);
     std::optional<PasswordUser> first;
@@ -242,6 +247,24 @@ std::vector<std::string> AuthChain::stored_groups(std::string_view name,
         return std::move(*groups);
     auto of_file = user(AuthMethod::PasswordFile, name, listener_url);
     return of_file ? std::move(of_file->groups) : std::vector<std::string>();
+}
+
+std::vector<std::string> AuthChain::limits_of_line(std::string_view name,
+                                                   std::string_view listener_url) const {
+    auto line = line_of(name, listener_url);
+    const auto record =
+        line && cluster_users_ != nullptr ? cluster_users_->groups_of(name) : std::nullopt;
+    if (!record) return {};
+    // A record that names a tenant or client IDs itself means to replace those of the line.
+    const auto replaces = [&record](const std::string& group, std::string_view kind) {
+        const auto is_of_kind = [kind](const std::string& each) { return each.starts_with(kind); };
+        return is_of_kind(group) && std::ranges::any_of(*record, is_of_kind);
+    };
+    std::erase_if(line->groups, [&](const std::string& group) {
+        return group.starts_with(kLoginGroup) || std::ranges::contains(*record, group) ||
+               replaces(group, kTenantGroup) || replaces(group, client_id_group(""));
+    });
+    return std::move(line->groups);
 }
 
 bool AuthChain::groups_allow(Login login, std::span<const std::string> stored) const {
@@ -275,6 +298,11 @@ bool AuthChain::was_removed(std::string_view name) const {
 const char* AuthChain::refusal(std::string_view name, Login login) const {
     if (login == Login::ClusterUsers) return nullptr;
     if (was_removed(name)) {
+        if (cluster_users_->tombstone(name) == Tombstone::OfLine) {
+            return "the user's line has left the password files of this node, or of all nodes; "
+                   "restore it, or run quoratectl user forget to let other login methods use its "
+                   "name";
+        }
         return "the user was removed; put it again, or run quoratectl user forget to let other "
                "login methods use its name";
     }
@@ -321,12 +349,22 @@ Identity AuthChain::identify(std::string_view name, std::optional<Login> login,
     Identity out{{own.begin(), own.end()}, {}, login};
     if (name.empty() || login == Login::ClusterUsers) return out;
     const std::vector<std::string> stored = stored_groups(name, listener_url);
-    if (std::ranges::equal(stored, own)) return out;
-    for (const std::string& group : stored) {
-        // Each side's client IDs bind by themselves, so the reserved groups are kept on both.
-        if (group.starts_with('$') || std::ranges::count(own, group) == 0)
-            out.groups.push_back(group);
-    }
+    // A login by the line has its groups as its own.
+    const std::vector<std::string> limits = login != Login::PasswordFile
+                                                ? limits_of_line(name, listener_url)
+                                                : std::vector<std::string>();
+    if (limits.empty() && std::ranges::equal(stored, own)) return out;
+    const auto add = [&](const std::vector<std::string>& groups) {
+        const std::size_t before = out.groups.size();
+        for (const std::string& group : groups) {
+            // Each side's client IDs bind by themselves, so the reserved groups are kept on both.
+            if (group.starts_with('$') || std::ranges::count(own, group) == 0)
+                out.groups.push_back(group);
+        }
+        return static_cast<uint16_t>(out.groups.size() - before);
+    };
+    add(stored);
+    out.stored.only_deny = add(limits);
     out.stored.count = static_cast<uint16_t>(out.groups.size() - own.size());
     out.stored.allow = out.stored.count > 0 && login && groups_allow(*login, stored);
     return out;
@@ -341,6 +379,7 @@ std::vector<std::string> AuthChain::stored_tenants(const Proof& proof,
     if (login == Login::ClusterUsers) return tenants;
     for (std::string& each : tenants_among(stored_groups(proof.username, listener_url)))
         tenants.push_back(std::move(each));
+    if (tenants.empty()) tenants = tenants_among(limits_of_line(proof.username, listener_url));
     return tenants;
 }
 
