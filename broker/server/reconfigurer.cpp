@@ -184,11 +184,8 @@ ReloadOutcome Reconfigurer::reload_files(Config& config) {
     outcome.opens = opened_by_reload(
         config, {rules_before.get(), users_before.get()},
         {parts_.acl.rules().get(), parts_.credentials.credentials().files.chain.get()});
-    // After a signal the log is the only answer, so its rate limit must not drop these.
-    for (const std::string& each : outcome.opens) {
-        node_.logger.record("broker", {"reload_opens", "the reload opens what was denied"},
-                            {{"opens", each}});
-    }
+    for (const std::string& each : outcome.opens)
+        node_.log.warn({"reload_opens", "the reload opens what was denied"}, {{"opens", each}});
     note(reload_admin(), "the admin tokens");
     note(parts_.admin_jwt == nullptr || parts_.admin_jwt->reload(config).ok(), "admin.jwt.keys");
     const bool content = parts_.messages.reload_content(config, node_.config, node_.log);
