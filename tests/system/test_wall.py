@@ -90,6 +90,8 @@ class OwnBroker(TenantClients, unittest.TestCase):
         told(broker, "queue", "set", "old", "--no-cross-tenant")
         plain.disconnect()
         self.assertEqual((self.queued_after_a_message(), self.backlog()), ([2, 0], 1))
+        self.assertEqual(len(self.durable("backend", "backend").messages(2)), 2)
+        self.assertNotIn("session_grant_late", broker.output())
 
     def test_a_lost_grant_ends_with_its_suspension(self):
         self.start({"auth.suspend_for": "2s"})

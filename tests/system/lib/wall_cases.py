@@ -2,13 +2,15 @@
 
 import itertools
 import json
+import pathlib
+import tempfile
 
 from lib.connectors import ConnectorCase
 from lib.tenants import USERS, TenantClients, add_users, create_tenant, told
 from lib.users import ctl
 from lib.wait import wait_until
 
-OVER_QUOTA, USAGE, NOT_FOUND = 0x97, 2, 3
+OVER_QUOTA, USAGE, NOT_FOUND, CONFLICT = 0x97, 2, 3, 6
 _serial = itertools.count(1)
 
 
@@ -113,6 +115,77 @@ class WallCases:
         self.assertEqual(self.denied(), denied)
         for user in "plain", "backend":
             self.told("session", "delete", f"{user}-{self.name}", "--yes")
+
+    def test_a_dead_letter_belongs_to_the_tenant_of_its_original(self):
+        letters, history = f"$dead-letter/{self.name}", f"h{self.name}"
+        self.put({self.name: {"from": [self.all], "queue": {"bytes": "1MiB"},
+                              "republish": {"topic": "out/${json:/key}"}},
+                  history: {"from": [letters], "history": {"age": "1h", "bytes": "1MiB"}}})
+        self.await_state(self.name)
+        self.grant("acme")
+        self.assertIn("--cross-tenant", ctl(self.nodes[0], "queue", "create", self.name, letters,
+                                            "--max-messages", "2")[2])
+        self.leave(self.subscriber("plain", letters), "plain")
+        backend = self.subscriber("backend", letters)
+        self.send("acme", *"1234")
+        self.send("plain", "own")
+        self.assertCountEqual([each.payload.decode() for each in backend.messages(5)],
+                              [*"1234", "own"])
+        wait_until(lambda: self.queue()["queued"] and self.queued("plain"), "the letter is stored")
+        self.assertEqual((self.queue()["queued"], self.queued("plain")), (1, 1))
+        wait_until(lambda: self.told("history", "read", history).count(letters) == 5, "the records")
+        self.told("history", "replay", history, "--to", f"plain-{self.name}", "--yes")
+        self.assertEqual(self.queued("plain"), 2)
+        self.told("history", "replay", history, "--to", f"backend-{self.name}", "--yes")
+        self.assertEqual(len(backend.messages(5)), 5)
+
+    def test_a_forged_original_topic_costs_no_reader_that_may_have_the_message(self):
+        self.grant("acme")
+        readers = self.subscriber("backend", self.all), self.subscriber("plain", self.all)
+        for user, topic, original in (("acme", self.name, "tenants/bolt/x"),
+                                      ("plain", self.outside, "tenants/bolt/#")):
+            self.client(user).publish(topic, user.encode(), qos=1,
+                                      props={"user_property": [("quorate-topic", original)]})
+        self.assertCountEqual([each.payload for each in readers[0].messages(2)],
+                              [b"acme", b"plain"])
+        self.assertEqual(self.before_end(readers[1]), ["plain"])
+
+    def test_no_tenant_is_created_around_a_queue_that_would_then_store_nothing(self):
+        def refused(*arguments):
+            code, _, errors = ctl(self.nodes[0], *arguments)
+            return code != 0 and "would store nothing" in errors
+
+        def apply(**more):
+            queues = [{"name": self.name, "filter": inside, **more}]
+            (folder / "queues.yaml").write_text(json.dumps({"queues": queues}))
+            return "apply", "-f", str(folder)
+
+        inside = f"tenants/{self.name}/#"
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "tenants.yaml").write_text(json.dumps({"tenants": [{"name": self.name}]}))
+        self.assertTrue(refused(*apply(), "--dry-run"))
+        self.assertTrue(refused(*apply()))
+        self.told("queue", "create", self.name, inside)
+        self.assertTrue(refused("tenant", "create", self.name))
+        self.assertTrue(refused(*apply()))
+        self.assertTrue(refused("apply", "-f", str(folder / "tenants.yaml")))
+        self.told(*apply(cross_tenant=True))
+        self.assertTrue(self.queue()["stores_tenants"])
+
+    def test_a_grant_for_a_removed_tenant_does_not_count_for_the_next_of_its_name(self):
+        create_tenant(self.nodes, self.name)
+        self.grant(self.name)
+        self.leave(self.subscriber("backend", self.all), "backend")
+        stays = self.subscriber("backend", self.all, client_id=f"stays-{self.name}")
+        self.told("tenant", "remove", self.name, "--delete-data", "--yes")
+        for verb in ("create", self.name, "--reuse"), ("forget", self.name, "--yes"):
+            code, _, errors = ctl(self.nodes[0], "tenant", *verb)
+            self.assertEqual(code, CONFLICT, errors)
+            self.assertIn(f"`quoratectl session delete 'backend-{self.name}'`", errors)
+            self.assertNotIn("stays-", errors)
+        self.told("session", "delete", f"backend-{self.name}", "--yes")
+        self.told("tenant", "create", self.name, "--reuse")
+        stays.disconnect()
 
     def test_full_queues_without_a_grant_refuse_no_tenant(self):
         self.assertIn("--cross-tenant", ctl(self.nodes[0], "queue", "create", self.name, self.all,

@@ -81,6 +81,18 @@ TEST_CASE("An answer with any result is read as it was written", "[R-3]") {
     }
 }
 
+TEST_CASE("The answer to an Attach says whether a subscription needs a grant", "[R-22]") {
+    for (const bool needs : {false, true}) {
+        AttachResult attach;
+        attach.needs_grant = needs;
+        std::string bytes;
+        encode_answer(bytes, answer_with(attach));
+        const auto read = decode_answer(bytes);
+        REQUIRE(read.ok());
+        CHECK(std::get<AttachResult>(read->result).needs_grant == needs);
+    }
+}
+
 TEST_CASE("The answer to an Attach may end with the session's grant", "[R-22]") {
     const SessionGrant grant{{}, mqtt::TenantGrant::for_all(), ClusterTime(11)};
     AttachResult attach;
