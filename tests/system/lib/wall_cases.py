@@ -141,14 +141,16 @@ class WallCases:
 
     def test_a_forged_original_topic_costs_no_reader_that_may_have_the_message(self):
         self.grant("acme")
-        readers = self.subscriber("backend", self.all), self.subscriber("plain", self.all)
-        for user, topic, original in (("acme", self.name, "tenants/bolt/x"),
+        backend, own = self.subscriber("backend", self.all), self.subscriber("acme", self.name)
+        self.leave(self.subscriber("plain", self.all), "plain")
+        for user, topic, original in (("acme", self.name, "of/nobody"),
+                                      ("acme", self.name, "tenants/bolt/x"),
                                       ("plain", self.outside, "tenants/bolt/#")):
             self.client(user).publish(topic, user.encode(), qos=1,
                                       props={"user_property": [("quorate-topic", original)]})
-        self.assertCountEqual([each.payload for each in readers[0].messages(2)],
-                              [b"acme", b"plain"])
-        self.assertEqual(self.before_end(readers[1]), ["plain"])
+        self.assertCountEqual([each.payload for each in backend.messages(2)], [b"acme", b"plain"])
+        self.assertEqual([each.payload for each in own.messages(2)], [b"acme"] * 2)
+        self.assertEqual(self.queued("plain"), 1)
 
     def test_no_tenant_is_created_around_a_queue_that_would_then_store_nothing(self):
         def refused(*arguments):
