@@ -21,7 +21,7 @@ class Closed(cases.ClosedCases, unittest.TestCase):
         broker.start()
         text = subprocess.run([*broker.command(), "--check-config"], cwd=broker.home, text=True,
                               capture_output=True, timeout=60, check=True).stderr
-        self.assertRegex(text, r"ws.yaml selects the tenant bolt, .* lose their rights on mqtt://")
+        self.assertRegex(text, r"ws.yaml selects the tenant bolt, .* lose their rights on tcp://")
         self.assertEqual(text.count("will lose their rights"), 1, text)
 
 
