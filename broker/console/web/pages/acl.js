@@ -71,7 +71,7 @@ function changedRights(reply) {
   const shown = reply.rights.slice(0, RIGHTS_SHOWN);
   /** @param {string} verb @param {string[]} rights */
   const part = (verb, rights) => (rights.length > 0 ? ` ${verb} ${rights.join(", ")}.` : "");
-  return [...reply.opens.map((line) => notice("warning", ["This opens ", literal(line), "."])),
+  return [...reply.opens.map((line) => notice("warning", "This opens ", literal(line), ".")),
     h("p", { class: "muted" }, `${reply.counted_all ? "" : "At least "}` +
       `${plural(reply.clients_gaining, "connected client")} would gain rights, and ` +
       `${count(reply.clients_losing)} would lose some.`),

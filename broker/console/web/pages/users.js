@@ -153,7 +153,7 @@ function forgetUser({ name, groups }) {
       return [notice("warning", "A certificate, key, token, authentication hook or password file " +
         "could then log in with this name again",
         groups ? [", without the groups ", literal(groups)] : "", "."),
-      ...opens.map((line) => notice("warning", ["This opens ", literal(line), "."]))];
+      ...opens.map((line) => notice("warning", "This opens ", literal(line), "."))];
     },
     run: async () => {
       await call("Admin/UserForget", { name });
