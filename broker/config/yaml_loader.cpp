@@ -68,7 +68,7 @@ ListSyntax list_syntax(ListOf kind) {
     }
     if (kind == ListOf::Names) {
         return {"names, such as [request_id]", "a name",
-                [](const std::string& text) { return !text.empty(); }};
+                [](const std::string& text) { return !text.empty() && !text.contains('\0'); }};
     }
     if (kind == ListOf::Logins) {
         return {"login methods, such as [certificate]",

@@ -25,7 +25,7 @@ MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("
         "connector dead-letters purge": ("--yes",), "connector browse": ("somebody",),
         "connector try": ("somebody", "--topic", "a"), "history purge": ("--yes",),
         "history replay": ("--to", "c", "--yes"), "tenant remove": ("--yes",),
-        "tenant purge": ("--yes",), "tenant forget": ("--yes",),
+        "tenant purge": ("--yes",), "tenant forget": ("--yes",), "acl remove": ("somebody",),
         "tenant set": ("--max-sessions", "1"), "queue set": ("--max-age", "1h"),
         "queue delete": ("--yes",), "queue purge-dead": ("--yes",),
         "delayed cancel": ("--topic", "a", "--yes"),

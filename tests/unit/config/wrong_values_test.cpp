@@ -29,7 +29,7 @@ const Texts kScalars = {"true", "7",        "-1",   "1.5",         "999999999999
 // Which of kScalars a type may take, if its range allows.
 bool may_take(const std::string& type, const std::string& value) {
     const auto among = [&value](const Texts& good) { return std::ranges::count(good, value) > 0; };
-    if (type == "text") return value != "\"a\\0b\"";
+    if (type == "text" || type == "list of names") return value != "\"a\\0b\"";
     if (type == "true or false") return among({"true", "off"});
     if (type == "count") return among({"7"});
     if (type == "size") return among({"7", "1MiB"});

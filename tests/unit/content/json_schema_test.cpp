@@ -141,7 +141,7 @@ TEST_CASE("what other validators read in another way is reported", "[content]") 
     const JsonSchema beside = schema(draft7 + R"(,"maximum":2})");
     CHECK(beside.warnings().size() == 1);
     CHECK(beside.fault("3") != nullptr);
-    CHECK(schema(R"({"maximum":1,"maximum":2})").warnings().size() == 1);
+    CHECK(!JsonSchema::parse(R"({"maximum":1,"maximum":2})").ok());
 }
 
 TEST_CASE("a mistake in a schema names its line or its subschema", "[content]") {

@@ -128,7 +128,7 @@ TEST_CASE("A mistake refuses the queue rules and names line and cause") {
         {"{group: {a: b}, queue_full: pace}", "group: expected a string"},
         {"{client_id: \"\", queue_full: pace}", "client_id: expected a string"},
         {"{user: m\xFCller, queue_full: pace}", "user: expected UTF-8"},
-        {"{user: a, user: b, queue_full: pace}", "user: set twice"},
+        {"{user: a, user: b, queue_full: pace}", "rules.user: set twice"},
         {"{users: a, queue_full: pace}", "unknown key \"users\""},
         {"{queue_full: pace}", "expected user, group or client_id"},
         {"{user: a}", "expected max_queued_messages"},
