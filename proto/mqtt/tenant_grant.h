@@ -61,7 +61,7 @@ class TenantGrant {
         if (includes(other)) return;
         std::vector<TenantKey> both;
         std::ranges::set_union(keys_, other.keys_, std::back_inserter(both));
-        *this = other.all_ ? other : TenantGrant(std::move(both));
+        *this = other.all_ ? for_all() : TenantGrant(std::move(both));
     }
 
     void write(RecordWriter& out) const {

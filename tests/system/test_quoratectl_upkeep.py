@@ -286,7 +286,7 @@ class Alone(unittest.TestCase):
                                        (("remove", "ann", "--dry-run"), "", NOT_FOUND),
                                        (("put", *name), good, OK),
                                        (("remove", "ann", "--dry-run"), "", OK),
-                                       (("remove", "ann"), "", OK)):
+                                       (("remove", "ann", *["--open"] * len(name)), "", OK)):
                 answer = ask(self.broker, noun, *words, given=given)
                 self.assertEqual(answer[0], code, (noun, words, answer))
 

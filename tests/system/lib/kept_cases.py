@@ -324,8 +324,8 @@ class SmallBudget(KeptCase):
 
 class BudgetCases:
     def test_a_hung_worker_of_one_tenant_costs_another_nothing(self):
-        create_tenant(self.nodes, "acme", "--max-queued-bytes", "1MiB")
-        create_tenant(self.nodes, "bolt")
+        create_tenant(self.nodes, "acme", "--open", "--max-queued-bytes", "1MiB")
+        create_tenant(self.nodes, "bolt", "--open")
         self.hoard("bolt", 1500)
         self.told("queue", "create", "jobs", "jobs", "--tenant", "acme")
         worker, writer = self.listener("$share/jobs/jobs", user="acme"), self.client("acme")
@@ -340,7 +340,7 @@ class BudgetCases:
         self.assertEqual(self.total(DROPPED, reason="queue_budget"), 0)
 
     def fill_quota_of_acme(self):
-        create_tenant(self.nodes, "acme", "--max-queued-bytes", "1MiB")
+        create_tenant(self.nodes, "acme", "--open", "--max-queued-bytes", "1MiB")
         self.told("queue", "create", "jobs", "jobs", "--tenant", "acme")
         writer = self.client("acme")
         writer.publish("jobs", "x" * 600_000, qos=1)
@@ -376,7 +376,7 @@ class BudgetCases:
         return self.read("queue", "declared", "--tenant", "acme")["queues"][0]
 
     def test_a_lower_quota_stops_the_growth_and_deletes_nothing(self):
-        create_tenant(self.nodes, "acme")
+        create_tenant(self.nodes, "acme", "--open")
         self.hoard("acme", 300)
         wait_until(lambda: all(node.metric("quorate_queue_budget_used_bytes", budget="disk") > 3e6
                                for node in self.nodes), "every replica has the backlog")
