@@ -132,6 +132,9 @@ class Limits:
         self.assertEqual(self.client("other").publish("in/a", b'{"key": "k"}', qos=1).code, 0)
         self.assertEqual(self.arrived(1), ['{"key": "k"}'])
         self.await_status(dead_letters_kept=codes.count(0), dead_letters_dropped=0, lag=0)
+        self.ask("dead-letters", "purge", self.name, "--yes")
+        wait_until(lambda: self.publisher.publish("in/a", b'{"key": "k"}', qos=1).code == 0,
+                   "the account is accepted again")
 
     def test_a_rule_waits_while_its_dead_letters_are_full(self):
         dead = self.subscriber("dead")
