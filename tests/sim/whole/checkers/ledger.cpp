@@ -44,10 +44,12 @@ void Ledger::sent_again(MessageNo number, uint32_t node) {
     message.attempts.try_emplace(node, stage_.now());
 }
 
-// Its publisher would not know, if it no longer read that connection.
+// Its publisher would not know, if it no longer read that connection or speaks MQTT 3. A retained
+// value that was replaced before its resend is refused in the same way, but at once (G4).
 bool Ledger::may_have_timed_out(const Message& message) const {
+    const Micros wait = is_retained(message.topic) ? 0 : kPublishTimeout_us;
     return std::ranges::any_of(message.attempts, [&](const auto& attempt) {
-        const Micros due = attempt.second + kPublishTimeout_us;
+        const Micros due = attempt.second + wait;
         return message.sent_again >= due && stage_.timed_out_at(attempt.first) >= due;
     });
 }
