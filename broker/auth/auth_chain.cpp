@@ -74,6 +74,11 @@ bool names_login(std::span<const std::string> groups, Login login) {
     return std::ranges::count(groups, std::string(kLoginGroup).append(login_name(login))) > 0;
 }
 
+bool is_in_tenant(const PasswordUser& line) {
+    return std::ranges::any_of(
+        line.groups, [](const std::string& group) { return group.starts_with(kTenantGroup); });
+}
+
 }  // namespace
 
 std::vector<std::string> tenants_among(std::span<const std::string> groups) {
@@ -118,6 +123,10 @@ std::shared_ptr<const AuthChain> AuthChain::load(const AuthOptions& options,
     made->other_logins_ = options.other_logins;
     made->ignore_acl_claim_ = options.ignore_acl_claim;
     made->load_listeners(options, faults);
+    made->lines_name_tenants_ = std::ranges::any_of(made->listeners_, [](const Listener& each) {
+        return each.passwords != nullptr &&
+               std::ranges::any_of(each.passwords->all(), is_in_tenant);
+    });
     made->load_tokens(options.tokens, faults);
     return std::ranges::all_of(faults, &AuthFault::warning) ? made : nullptr;
 }
@@ -284,6 +293,23 @@ bool AuthChain::in_password_file(std::string_view name) const {
     });
 }
 
+std::optional<bool> AuthChain::line_in_tenant(std::string_view name) const {
+    std::optional<bool> said;
+    for (const Listener& each : listeners_) {
+        const PasswordUser* const line =
+            each.passwords != nullptr ? each.passwords->find(name) : nullptr;
+        if (line == nullptr) continue;
+        if (is_in_tenant(*line)) return true;
+        if (std::ranges::contains(line->groups, kNoTenantGroup)) said = false;
+    }
+    return said;
+}
+
+bool AuthChain::has_lost_tenant(std::string_view name) const {
+    return cluster_users_ != nullptr && cluster_users_->line_had_tenant(name) &&
+           !line_in_tenant(name).has_value();
+}
+
 bool AuthChain::knows(std::string_view name) const {
     return (cluster_users_ != nullptr && cluster_users_->groups_of(name)) || in_password_file(name);
 }
@@ -322,6 +348,7 @@ const char* AuthChain::refusal(std::string_view name, Login login) const {
 }
 
 bool AuthChain::may_guard_lines() const {
+    if (lines_name_tenants_) return true;
     return !other_logins_.empty() && std::ranges::any_of(listeners_, [](const Listener& each) {
         return each.passwords != nullptr;
     });
@@ -337,7 +364,8 @@ std::vector<std::string_view> AuthChain::guarded_lines() const {
         if (std::ranges::count(read, each.passwords.get()) > 0) continue;
         read.push_back(each.passwords.get());
         for (const PasswordUser& line : each.passwords->all()) {
-            if (!open || !line.groups.empty()) names.push_back(line.name);
+            if (other_logins_.empty() ? is_in_tenant(line) : !open || !line.groups.empty())
+                names.push_back(line.name);
         }
     }
     return names;

@@ -177,14 +177,19 @@ class AuthChain {
     [[nodiscard]] const char* refusal(std::string_view name, Login login) const;
     [[nodiscard]] bool was_removed(std::string_view name) const;
     [[nodiscard]] bool in_password_file(std::string_view name) const;
+    // True if a line of this node puts the name into a tenant, and false if one says $no-tenant.
+    [[nodiscard]] std::optional<bool> line_in_tenant(std::string_view name) const;
+    // Whether its line had a tenant, and now says neither.
+    [[nodiscard]] bool has_lost_tenant(std::string_view name) const;
     // Of the listener at this position; null: it has none.
     [[nodiscard]] const PasswordFile* password_file(std::size_t listener) const {
         return listener < listeners_.size() ? listeners_[listener].passwords.get() : nullptr;
     }
     // Whether the cluster or a password file has a user of this name.
     [[nodiscard]] bool knows(std::string_view name) const;
-    // The names of the password files that another method could use more freely without their
-    // lines, so that they need a tombstone in time. The views live as long as the chain.
+    // The names of the password files that are in a tenant, or that another method could use more
+    // freely without their lines. They need a tombstone in time. The views live as long as the
+    // chain.
     [[nodiscard]] std::vector<std::string_view> guarded_lines() const;
     [[nodiscard]] bool may_guard_lines() const;
     // The methods of this listener's chain that could let in a client as this user.
@@ -271,6 +276,7 @@ class AuthChain {
     std::vector<std::string> password_users_may_use_;
     std::vector<Login> other_logins_;
     bool ignore_acl_claim_ = false;
+    bool lines_name_tenants_ = false;
 };
 
 }  // namespace quorate::broker

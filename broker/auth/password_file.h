@@ -49,6 +49,8 @@ class UserDirectory {
     [[nodiscard]] virtual Tombstone tombstone(std::string_view /*name*/) const {
         return Tombstone::None;
     }
+    // Whether a line of this node has put the name into a tenant, and none has taken it out.
+    [[nodiscard]] virtual bool line_had_tenant(std::string_view /*name*/) const { return false; }
     // Whether the user of the proof is as it was. Nothing: there is no such user.
     [[nodiscard]] virtual std::optional<bool> holds(const Proof& proof) const = 0;
     // A user against whom an unknown one is checked, to be refused whatever comes out: so that

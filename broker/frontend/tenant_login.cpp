@@ -21,7 +21,14 @@ TenantChoice choose_tenant(const FrontEndOptions& options, const Proof* proof, u
     if (proof != nullptr && !proof->tenant.empty()) named.push_back(proof->tenant);
     if (listener < options.tenant_at.size() && !options.tenant_at[listener].empty())
         named.push_back(options.tenant_at[listener]);
-    if (named.empty()) return {};
+    if (named.empty()) {
+        if (proof == nullptr || options.auth == nullptr ||
+            !options.auth->has_lost_tenant(proof->username))
+            return {};
+        return {nullptr,
+                "the user's line in the password file has lost its $tenant: group; restore it, or "
+                "give the line the group $no-tenant"};
+    }
     if (std::ranges::any_of(named, [&](const std::string& each) { return each != named.front(); }))
         return {nullptr, "the listener, the user, the token or the hook name different tenants"};
     const Tenant* const tenant =

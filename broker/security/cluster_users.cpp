@@ -50,6 +50,13 @@ Tombstone ClusterUsers::tombstone(std::string_view name) const {
     return note->binds(self_) ? Tombstone::OfLine : Tombstone::None;
 }
 
+bool ClusterUsers::line_had_tenant(std::string_view name) const {
+    if (table_->removed_count() == 0) return false;
+    const std::string* const text = table_->find(cluster::removed_key(name));
+    const auto note = text != nullptr ? cluster::LineNote::read(*text) : std::nullopt;
+    return note && note->in_tenant.contains(self_);
+}
+
 std::optional<std::vector<std::string>> ClusterUsers::groups_of(std::string_view name) const {
     const std::string* const text = entry_of(name);
     if (text == nullptr) return std::nullopt;

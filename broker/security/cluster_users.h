@@ -24,6 +24,7 @@ class ClusterUsers final : public UserDirectory {
         std::string_view name) const override;
     [[nodiscard]] bool has_without_password(std::string_view name) const override;
     [[nodiscard]] Tombstone tombstone(std::string_view name) const override;
+    [[nodiscard]] bool line_had_tenant(std::string_view name) const override;
     [[nodiscard]] std::optional<bool> holds(const Proof& proof) const override;
     [[nodiscard]] PasswordUser stand_in(std::string_view name) const override;
     [[nodiscard]] std::size_t size() const override {

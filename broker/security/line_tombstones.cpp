@@ -78,14 +78,18 @@ LineTombstones::Notes LineTombstones::changed_notes(const AuthChain& chain,
         const std::optional<cluster::LineNote> note = cluster::LineNote::read(entry.second);
         if (!note) return true;
         cluster::LineNote change;
-        const bool has = chain.in_password_file(key.substr(cluster::kRemovedKeyPrefix.size()));
+        const std::string_view name = key.substr(cluster::kRemovedKeyPrefix.size());
+        const bool has = chain.in_password_file(name);
         const LineMark mark = has ? LineMark::Has : LineMark::Lost;
         const auto own = note->marks.find(self);
         if (own == note->marks.end() ? has : own->second != mark) change.marks[self] = mark;
         for (const auto& each : note->marks) {
             if (!members.contains(each.first)) change.marks[each.first] = LineMark::Retired;
         }
-        if (!change.marks.empty()) notes.emplace_back(key, change.text());
+        const std::optional<bool> inside = chain.line_in_tenant(name);
+        if (inside && *inside != note->in_tenant.contains(self)) change.in_tenant[self] = *inside;
+        if (!change.marks.empty() || !change.in_tenant.empty())
+            notes.emplace_back(key, change.text());
         return true;
     });
     return notes;
@@ -93,13 +97,15 @@ LineTombstones::Notes LineTombstones::changed_notes(const AuthChain& chain,
 
 LineTombstones::Notes LineTombstones::new_notes(const AuthChain& chain,
                                                 const cluster::MetaUsers& users) {
-    const std::string text =
-        cluster::LineNote{{{node_of(cluster_.incarnation()), cluster::LineMark::Has}}}.text();
+    const NodeId self = node_of(cluster_.incarnation());
     Notes notes;
     for (const std::string_view name : chain.guarded_lines()) {
         if (name.size() > cluster::kMetaTextMax || users.contains(name)) continue;
         std::string key = cluster::removed_key(name);
-        if (!users.contains(key)) notes.emplace_back(std::move(key), text);
+        if (users.contains(key)) continue;
+        cluster::LineNote note{{{self, cluster::LineMark::Has}}};
+        if (chain.line_in_tenant(name).value_or(false)) note.in_tenant[self] = true;
+        notes.emplace_back(std::move(key), note.text());
     }
     const UserRoom room = user_room(cluster_, memory_limit_.load());
     const std::size_t fit = room.limit / 2 - std::min(room.held, room.limit / 2);

@@ -18,11 +18,15 @@ std::optional<LineNote> LineNote::read(std::string_view tombstone) {
     LineNote note;
     for (const auto part : std::views::split(tombstone.substr(kRemovedFromFile.size()), ' ')) {
         const std::string_view word(part);
-        const std::size_t sign = word.empty() ? word.npos : kLineMarkSigns.find(word.front());
         uint32_t node = 0;
-        if (sign != word.npos &&
-            std::from_chars(word.data() + 1, word.data() + word.size(), node).ec == std::errc())
+        if (word.empty() ||
+            std::from_chars(word.data() + 1, word.data() + word.size(), node).ec != std::errc())
+            continue;
+        if (const std::size_t sign = kLineMarkSigns.find(word.front()); sign != word.npos) {
             note.marks[NodeId(node)] = static_cast<LineMark>(sign);
+        } else if (word.front() == 't' || word.front() == 'n') {
+            note.in_tenant[NodeId(node)] = word.front() == 't';
+        }
     }
     return note;
 }
@@ -34,6 +38,8 @@ std::string LineNote::text() const {
         out += kLineMarkSigns[static_cast<std::size_t>(mark)];
         out += std::to_string(node.value());
     }
+    for (const auto& [node, inside] : in_tenant)
+        out.append(inside ? " t" : " n").append(std::to_string(node.value()));
     return out;
 }
 
@@ -49,6 +55,10 @@ void LineNote::merge(const LineNote& change) {
             marks[node] = mark;
         }
     }
+    for (const auto& [node, inside] : change.in_tenant)
+        in_tenant[node] = inside;
+    std::erase_if(in_tenant,
+                  [this](const auto& each) { return !each.second || !marks.contains(each.first); });
 }
 
 }  // namespace quorate::cluster

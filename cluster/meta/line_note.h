@@ -2,6 +2,7 @@
 // may have different files, so it says of each node that has had the line whether it still does:
 //
 //   file +1 -2     node 1 has the line, node 2 has lost it, and no other member ever had it
+//   file +1 t1     node 1 has the line, and it is or was in a tenant there
 //
 // Pure. Thread: any. Errors: none; a mark that cannot be read is left out.
 #pragma once
@@ -24,6 +25,8 @@ enum class LineMark : uint8_t {
 
 struct LineNote {
     std::map<NodeId, LineMark> marks;
+    // It stays when the line loses its tenant or goes. False is only in a change, and ends that.
+    std::map<NodeId, bool> in_tenant{};
 
     // Nothing: it is the tombstone of a user.
     [[nodiscard]] static std::optional<LineNote> read(std::string_view tombstone);

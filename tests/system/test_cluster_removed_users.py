@@ -28,7 +28,7 @@ class OneNode(LoginCase):
 
     def code_of(self, method, user):
         with self.open(method, user) as client:
-            return client.connect(user).code
+            return client.connect(user, username=user, password=b"right").code
 
     def write_lines(self, text):
         (self.folder / "users").write_text(text, "utf-8")
@@ -102,6 +102,29 @@ class OneNode(LoginCase):
         self.assertEqual(client.wait_closed().code, DENIED)
         self.ctl("user", "forget", "lined")
         self.log_in("certificate", "lined")
+
+    def test_a_line_leaves_its_tenant_only_if_it_says_so(self):
+        before = (self.folder / "users").read_text("utf-8")
+        self.addCleanup(self.ctl, "config", "reload")
+        self.addCleanup(self.write_lines, before)
+        self.ctl("tenant", "create", "lodge", "--open")
+
+        def write(groups):
+            self.write_lines(before + fast_line("lodger", groups=groups))
+            self.ctl("config", "reload")
+
+        def is_refused_without_its_group():
+            write("$tenant:lodge")
+            self.log_in("password_file", "lodger")
+            write("staff")
+            return self.code_of("password_file", "lodger") == DENIED
+        wait_until(is_refused_without_its_group, "the line's tenant is noted")
+        for node in self.nodes:
+            node.kill()
+        self.nodes.start()
+        self.log_in("password_file", "lodger", DENIED)
+        write("staff,$no-tenant")
+        self.assertTrue(publishes(self.log_in("password_file", "lodger"), "open/a"))
 
     def test_a_user_with_a_password_logs_in_otherwise_only_if_its_record_says_so(self):
         for method in OTHERS:

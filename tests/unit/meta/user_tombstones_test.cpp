@@ -60,6 +60,8 @@ TEST_CASE("Each node marks the tombstone of a line for itself") {
     CHECK(after("file +2") == "file +2");
     CHECK(after("file +1") == "file +1 +2");
     CHECK(after("file -2") == "file +1 -2");
+    CHECK(after("file t1 t2") == "file +1 -2 t1 t2");
+    CHECK(after("file n2") == "file +1 -2 t1");
     CHECK(after("file x1 +3") == "file -2 +3");
     CHECK(after("file x2 x3") == "file");
     meta.ask(PutUser{"a", "hash"});
