@@ -74,9 +74,15 @@ bool names_login(std::span<const std::string> groups, Login login) {
     return std::ranges::count(groups, std::string(kLoginGroup).append(login_name(login))) > 0;
 }
 
+std::string_view tenant_named_by(const PasswordUser& line) {
+    for (const std::string_view group : line.groups) {
+        if (group.starts_with(kTenantGroup)) return group.substr(kTenantGroup.size());
+    }
+    return {};
+}
+
 bool is_in_tenant(const PasswordUser& line) {
-    return std::ranges::any_of(
-        line.groups, [](const std::string& group) { return group.starts_with(kTenantGroup); });
+    return !tenant_named_by(line).empty();
 }
 
 }  // namespace
@@ -293,21 +299,22 @@ bool AuthChain::in_password_file(std::string_view name) const {
     });
 }
 
-std::optional<bool> AuthChain::line_in_tenant(std::string_view name) const {
-    std::optional<bool> said;
+std::string_view AuthChain::tenant_of_line(std::string_view name) const {
     for (const Listener& each : listeners_) {
         const PasswordUser* const line =
             each.passwords != nullptr ? each.passwords->find(name) : nullptr;
-        if (line == nullptr) continue;
-        if (is_in_tenant(*line)) return true;
-        if (std::ranges::contains(line->groups, kNoTenantGroup)) said = false;
+        if (line != nullptr && is_in_tenant(*line)) return tenant_named_by(*line);
     }
-    return said;
+    return {};
 }
 
-bool AuthChain::has_lost_tenant(std::string_view name) const {
-    return cluster_users_ != nullptr && cluster_users_->line_had_tenant(name) &&
-           !line_in_tenant(name).has_value();
+const char* AuthChain::refusal_outside_tenants(std::string_view name,
+                                               std::string_view listener_url) const {
+    if (cluster_users_ == nullptr || !cluster_users_->line_had_tenant(name)) return nullptr;
+    const auto line = line_of(name, listener_url).or_else([&] { return line_of(name, {}); });
+    if (line && std::ranges::contains(line->groups, kNoTenantGroup)) return nullptr;
+    return "a password file has put the user into a tenant, but this login names none; restore the "
+           "$tenant: group of its line, or give the line the group $no-tenant";
 }
 
 bool AuthChain::knows(std::string_view name) const {

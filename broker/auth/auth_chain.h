@@ -177,18 +177,20 @@ class AuthChain {
     [[nodiscard]] const char* refusal(std::string_view name, Login login) const;
     [[nodiscard]] bool was_removed(std::string_view name) const;
     [[nodiscard]] bool in_password_file(std::string_view name) const;
-    // True if a line of this node puts the name into a tenant, and false if one says $no-tenant.
-    [[nodiscard]] std::optional<bool> line_in_tenant(std::string_view name) const;
-    // Whether its line had a tenant, and now says neither.
-    [[nodiscard]] bool has_lost_tenant(std::string_view name) const;
+    // The tenant into which a line of this node puts the name. Empty: none does.
+    [[nodiscard]] std::string_view tenant_of_line(std::string_view name) const;
+    // Why a login that has found no tenant is refused; null: it is not. A line has put its name
+    // into one, and the listener's line does not say $no-tenant.
+    [[nodiscard]] const char* refusal_outside_tenants(std::string_view name,
+                                                      std::string_view listener_url) const;
     // Of the listener at this position; null: it has none.
     [[nodiscard]] const PasswordFile* password_file(std::size_t listener) const {
         return listener < listeners_.size() ? listeners_[listener].passwords.get() : nullptr;
     }
     // Whether the cluster or a password file has a user of this name.
     [[nodiscard]] bool knows(std::string_view name) const;
-    // The names of the password files that are in a tenant, or that another method could use more
-    // freely without their lines. They need a tombstone in time. The views live as long as the
+    // The names of the password files that need a tombstone in time: those in a tenant, and those
+    // that another method could use more freely without their lines. The views live as long as the
     // chain.
     [[nodiscard]] std::vector<std::string_view> guarded_lines() const;
     [[nodiscard]] bool may_guard_lines() const;

@@ -49,7 +49,7 @@ class UserDirectory {
     [[nodiscard]] virtual Tombstone tombstone(std::string_view /*name*/) const {
         return Tombstone::None;
     }
-    // Whether a line of this node has put the name into a tenant, and none has taken it out.
+    // Whether a line of some node's password file has put the name into a tenant.
     [[nodiscard]] virtual bool line_had_tenant(std::string_view /*name*/) const { return false; }
     // Whether the user of the proof is as it was. Nothing: there is no such user.
     [[nodiscard]] virtual std::optional<bool> holds(const Proof& proof) const = 0;

@@ -12,23 +12,18 @@ TenantChoice choose_tenant(const FrontEndOptions& options, const Proof* proof, u
     if (proof != nullptr && proof->lacks_tenant)
         return {nullptr, "the auth hook's answer names no tenant; see auth.hook.tenant_member"};
     std::vector<std::string> named;
-    if (proof != nullptr && options.auth != nullptr) {
-        const std::vector<std::string>& urls = options.listener_urls;
-        named = options.auth->stored_tenants(*proof, listener < urls.size() ? urls[listener] : "");
-    }
+    const bool has_user = proof != nullptr && options.auth != nullptr;
+    const std::vector<std::string>& urls = options.listener_urls;
+    const std::string_view url = listener < urls.size() ? urls[listener] : std::string_view();
+    if (has_user) named = options.auth->stored_tenants(*proof, url);
     if (std::ranges::any_of(named, lacks_value))
         return {nullptr, "the user has a group $tenant:, $login: or $client= without a value"};
     if (proof != nullptr && !proof->tenant.empty()) named.push_back(proof->tenant);
     if (listener < options.tenant_at.size() && !options.tenant_at[listener].empty())
         named.push_back(options.tenant_at[listener]);
-    if (named.empty()) {
-        if (proof == nullptr || options.auth == nullptr ||
-            !options.auth->has_lost_tenant(proof->username))
-            return {};
-        return {nullptr,
-                "the user's line in the password file has lost its $tenant: group; restore it, or "
-                "give the line the group $no-tenant"};
-    }
+    if (named.empty() && !has_user) return {};
+    if (named.empty())
+        return {nullptr, options.auth->refusal_outside_tenants(proof->username, url)};
     if (std::ranges::any_of(named, [&](const std::string& each) { return each != named.front(); }))
         return {nullptr, "the listener, the user, the token or the hook name different tenants"};
     const Tenant* const tenant =

@@ -174,6 +174,11 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
                                     : nullptr;
     if (refused != nullptr && users->was_removed(question.user))
         return AccessAnswer{false, fmt::format("denied: {}", refused)};
+    if (users != nullptr && placed.tenant.empty()) {
+        if (const char* const why =
+                users->refusal_outside_tenants(question.user, question.listener))
+            return AccessAnswer{false, fmt::format("denied: {}", why)};
+    }
     if (rules != nullptr && identity.login && identity.stored.count > 0) {
         answer->text +=
             fmt::format(" (with login={}, the stored groups count {})", login_name(*identity.login),

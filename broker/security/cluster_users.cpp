@@ -54,7 +54,7 @@ bool ClusterUsers::line_had_tenant(std::string_view name) const {
     if (table_->removed_count() == 0) return false;
     const std::string* const text = table_->find(cluster::removed_key(name));
     const auto note = text != nullptr ? cluster::LineNote::read(*text) : std::nullopt;
-    return note && note->in_tenant.contains(self_);
+    return note && !note->tenant.empty();
 }
 
 std::optional<std::vector<std::string>> ClusterUsers::groups_of(std::string_view name) const {

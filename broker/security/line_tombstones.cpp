@@ -86,10 +86,11 @@ LineTombstones::Notes LineTombstones::changed_notes(const AuthChain& chain,
         for (const auto& each : note->marks) {
             if (!members.contains(each.first)) change.marks[each.first] = LineMark::Retired;
         }
-        const std::optional<bool> inside = chain.line_in_tenant(name);
-        if (inside && *inside != note->in_tenant.contains(self)) change.in_tenant[self] = *inside;
-        if (!change.marks.empty() || !change.in_tenant.empty())
-            notes.emplace_back(key, change.text());
+        // Only one node corrects the tenant, or nodes with different files would do so for ever.
+        const bool first = own != note->marks.end() && own == note->marks.begin();
+        const std::string_view tenant = chain.tenant_of_line(name);
+        if (tenant != note->tenant && (note->tenant.empty() || first)) change.tenant = tenant;
+        if (!change.marks.empty() || !change.tenant.empty()) notes.emplace_back(key, change.text());
         return true;
     });
     return notes;
@@ -97,14 +98,13 @@ LineTombstones::Notes LineTombstones::changed_notes(const AuthChain& chain,
 
 LineTombstones::Notes LineTombstones::new_notes(const AuthChain& chain,
                                                 const cluster::MetaUsers& users) {
-    const NodeId self = node_of(cluster_.incarnation());
+    cluster::LineNote note{{{node_of(cluster_.incarnation()), cluster::LineMark::Has}}};
     Notes notes;
     for (const std::string_view name : chain.guarded_lines()) {
         if (name.size() > cluster::kMetaTextMax || users.contains(name)) continue;
         std::string key = cluster::removed_key(name);
         if (users.contains(key)) continue;
-        cluster::LineNote note{{{self, cluster::LineMark::Has}}};
-        if (chain.line_in_tenant(name).value_or(false)) note.in_tenant[self] = true;
+        note.tenant = chain.tenant_of_line(name);
         notes.emplace_back(std::move(key), note.text());
     }
     const UserRoom room = user_room(cluster_, memory_limit_.load());

@@ -105,10 +105,13 @@ Status check_not_leaving(const cluster::UserTable& records, const std::string& n
         stored != nullptr ? stored : records.find(cluster::removed_key(name));
     const std::string_view had = last != nullptr ? tenant_of_groups(groups_of_entry(*last)) : "";
     if (had.empty()) return {};
+    const char* const former = last->starts_with(cluster::kRemovedFromFile)
+                                   ? "was put by a password file into"
+                                   : "was removed from";
     return Error{ErrorCode::InvalidArgument,
                  fmt::format("user \"{}\" {} tenant {} and would have none; give it the group "
                              "$tenant:NAME{}, or $no-tenant to put it outside all tenants",
-                             name, stored != nullptr ? "is in" : "was removed from", had,
+                             name, stored != nullptr ? "is in" : former, had,
                              stored != nullptr ? "" : " (or --tenant NAME)")};
 }
 

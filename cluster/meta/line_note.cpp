@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "cluster/meta/user_table.h"
+#include "proto/base/user_line.h"
 
 namespace quorate::cluster {
 namespace {
@@ -16,17 +17,15 @@ constexpr std::string_view kLineMarkSigns = "+-x";  // in the order of LineMark
 std::optional<LineNote> LineNote::read(std::string_view tombstone) {
     if (!tombstone.starts_with(kRemovedFromFile)) return std::nullopt;
     LineNote note;
+    note.tenant = tenant_of_groups(groups_of_entry(tombstone));
+    tombstone = tombstone.substr(0, tombstone.find(':'));
     for (const auto part : std::views::split(tombstone.substr(kRemovedFromFile.size()), ' ')) {
         const std::string_view word(part);
+        const std::size_t sign = word.empty() ? word.npos : kLineMarkSigns.find(word.front());
         uint32_t node = 0;
-        if (word.empty() ||
-            std::from_chars(word.data() + 1, word.data() + word.size(), node).ec != std::errc())
-            continue;
-        if (const std::size_t sign = kLineMarkSigns.find(word.front()); sign != word.npos) {
+        if (sign != word.npos &&
+            std::from_chars(word.data() + 1, word.data() + word.size(), node).ec == std::errc())
             note.marks[NodeId(node)] = static_cast<LineMark>(sign);
-        } else if (word.front() == 't' || word.front() == 'n') {
-            note.in_tenant[NodeId(node)] = word.front() == 't';
-        }
     }
     return note;
 }
@@ -38,9 +37,7 @@ std::string LineNote::text() const {
         out += kLineMarkSigns[static_cast<std::size_t>(mark)];
         out += std::to_string(node.value());
     }
-    for (const auto& [node, inside] : in_tenant)
-        out.append(inside ? " t" : " n").append(std::to_string(node.value()));
-    return out;
+    return entry_in_tenant(out, tenant);
 }
 
 bool LineNote::any(LineMark mark) const {
@@ -48,6 +45,7 @@ bool LineNote::any(LineMark mark) const {
 }
 
 void LineNote::merge(const LineNote& change) {
+    if (!change.tenant.empty()) tenant = change.tenant;
     for (const auto& [node, mark] : change.marks) {
         if (mark == LineMark::Retired) {
             marks.erase(node);
@@ -55,10 +53,6 @@ void LineNote::merge(const LineNote& change) {
             marks[node] = mark;
         }
     }
-    for (const auto& [node, inside] : change.in_tenant)
-        in_tenant[node] = inside;
-    std::erase_if(in_tenant,
-                  [this](const auto& each) { return !each.second || !marks.contains(each.first); });
 }
 
 }  // namespace quorate::cluster

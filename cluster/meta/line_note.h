@@ -2,7 +2,9 @@
 // may have different files, so it says of each node that has had the line whether it still does:
 //
 //   file +1 -2     node 1 has the line, node 2 has lost it, and no other member ever had it
-//   file +1 t1     node 1 has the line, and it is or was in a tenant there
+//
+// `:$tenant:NAME` follows if the line is or was in a tenant, as in a user's tombstone. That holds
+// for all nodes, also for those that join later.
 //
 // Pure. Thread: any. Errors: none; a mark that cannot be read is left out.
 #pragma once
@@ -25,8 +27,7 @@ enum class LineMark : uint8_t {
 
 struct LineNote {
     std::map<NodeId, LineMark> marks;
-    // It stays when the line loses its tenant or goes. False is only in a change, and ends that.
-    std::map<NodeId, bool> in_tenant{};
+    std::string tenant{};  // Empty in a change: it stays as it is.
 
     // Nothing: it is the tombstone of a user.
     [[nodiscard]] static std::optional<LineNote> read(std::string_view tombstone);

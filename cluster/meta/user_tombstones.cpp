@@ -20,7 +20,7 @@ std::optional<std::string> tombstone_after(std::optional<std::string_view> store
     const std::optional<LineNote> change = LineNote::read(text);
     if (!change) return stored ? std::nullopt : std::optional<std::string>(text);
     // Only a line that is there starts a note, or a late report would undo `user forget`.
-    const bool reports = !change->marks.empty() || !change->in_tenant.empty();
+    const bool reports = !change->marks.empty() || !change->tenant.empty();
     if (!stored && reports && !change->any(LineMark::Has)) return std::nullopt;
     std::optional<LineNote> note = stored ? LineNote::read(*stored) : LineNote();
     if (!note) return std::nullopt;

@@ -123,6 +123,9 @@ class OneNode(LoginCase):
             node.kill()
         self.nodes.start()
         self.log_in("password_file", "lodger", DENIED)
+        self.assertIn("names none", self.ctl("acl", "test", "publish", "open/a", "user=lodger",
+                                             code=1))
+        self.assertIn("into tenant lodge", self.ctl("user", "put", code=2, given="lodger:!"))
         write("staff,$no-tenant")
         self.assertTrue(publishes(self.log_in("password_file", "lodger"), "open/a"))
 
@@ -147,6 +150,7 @@ class OneNode(LoginCase):
     def test_a_cluster_user_lifts_no_limit_of_a_line_and_gets_no_right_from_it(self):
         before = (self.folder / "users").read_text("utf-8")
         self.ctl("tenant", "create", "walled", "--open")
+        self.put("inside:!")
         self.write_lines(before + fast_line("inside", groups="$tenant:walled")
                          + fast_line("denied", groups="acme"))
         self.ctl("config", "reload")

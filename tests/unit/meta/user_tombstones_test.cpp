@@ -57,13 +57,13 @@ TEST_CASE("Each node marks the tombstone of a line for itself") {
         return stored != nullptr ? *stored : "none";
     };
     CHECK(after("file -1") == "none");
+    CHECK(after("file:$tenant:acme") == "none");
     CHECK(after("file +2") == "file +2");
     CHECK(after("file +1") == "file +1 +2");
     CHECK(after("file -2") == "file +1 -2");
-    CHECK(after("file t1 t2") == "file +1 -2 t1 t2");
-    CHECK(after("file n2") == "file +1 -2 t1");
     CHECK(after("file x1 +3") == "file -2 +3");
-    CHECK(after("file x2 x3") == "file");
+    CHECK(after("file:$tenant:acme") == "file -2 +3:$tenant:acme");
+    CHECK(after("file x2 x3") == "file:$tenant:acme");
     meta.ask(PutUser{"a", "hash"});
     meta.ask(RemoveUser{"a"});
     CHECK(after("file +1") == "!");
