@@ -12,6 +12,7 @@
 #include "broker/admin/tenants/tenant_views.h"
 #include "cluster/meta/features.h"
 #include "cluster/meta/queue_table.h"
+#include "proto/mqtt/tenant_reach.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -84,6 +85,24 @@ grpc::Status check_no_queue_inside(const cluster::UserTable& records,
     return grpc::Status::OK;
 }
 
+// A filter that begins with a wildcard is an operator's own, and matches tenants only by the way.
+void warn_of_skipping_queues(const cluster::UserTable& records, const mqtt::TenantRecord& tenant,
+                             const std::set<std::string>& later_queues,
+                             std::vector<std::string>& warnings) {
+    const auto queues = cluster::QueueTable::read(records);
+    for (const cluster::QueueRecord& each : queues->all()) {
+        if (each.terms.cross_tenant != cluster::CrossTenant::NotAsked ||
+            each.filter.find_first_of("+#") == 0 || later_queues.contains(each.name) ||
+            !mqtt::reaches_tenant(each.filter, tenant.name, tenant.prefix))
+            continue;
+        warnings.push_back(fmt::format(
+            "queue {0} matches topics of tenant {1}, but stores them only after `quoratectl queue "
+            "set {0} --cross-tenant`",
+            each.name, tenant.name));
+        return;
+    }
+}
+
 void warn_of_narrow_prefix(uint32_t hashed, std::span<const mqtt::TenantRecord> tenants,
                            std::vector<std::string>& warnings) {
     const auto narrow = std::ranges::find_if(tenants, [hashed](const mqtt::TenantRecord& each) {
@@ -144,7 +163,9 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
     grpc::Status status = check_no_queue_inside(*target.users(), tenants, later_queues);
     if (status.ok()) status = check_nothing_left(target, out.tombstones, caller);
     if (status.ok()) status = check_names_unused(target, tenants, caller);
-    if (status.ok()) warn_of_narrow_prefix(target.layout.topic_hash_levels, tenants, out.warnings);
+    if (!status.ok()) return status;
+    warn_of_narrow_prefix(target.layout.topic_hash_levels, tenants, out.warnings);
+    warn_of_skipping_queues(*target.users(), tenants.front(), later_queues, out.warnings);
     return status;
 }
 

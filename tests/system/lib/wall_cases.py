@@ -174,6 +174,12 @@ class WallCases:
         self.told(*apply(cross_tenant=True))
         self.assertTrue(self.queue()["stores_tenants"])
 
+    def test_a_new_tenant_names_a_queue_that_will_skip_it(self):
+        self.told("queue", "create", self.name, f"tenants/+/{self.name}")
+        code, _, errors = ctl(self.nodes[0], "tenant", "create", self.name)
+        self.assertEqual(code, 0, errors)
+        self.assertRegex(errors, f"matches topics of tenant {self.name}, .* --cross-tenant")
+
     def test_a_grant_for_a_removed_tenant_does_not_count_for_the_next_of_its_name(self):
         create_tenant(self.nodes, self.name)
         self.grant(self.name)
