@@ -3,14 +3,10 @@
 namespace quorate::broker {
 namespace {
 
-// It is kept beside the users, and is part of the stored format. Nothing removes it, since a node
-// that is down or has lost its options must not open the others.
-constexpr const char* kLoginsKey = "#logins";
-
 // Until `meta` has reached this start of the node, a missing mark says nothing.
 bool surely_unmarked(const cluster::Cluster& cluster) {
     const cluster::BrokerRecords records = cluster.records();
-    return records.rules != nullptr && !records.users->contains(kLoginsKey);
+    return records.rules != nullptr && !records.users->contains(cluster::kLoginsKey);
 }
 
 }  // namespace
@@ -32,7 +28,7 @@ void LoginMark::follow(const Config& config) {
     busy_ = true;
     const bool taken = thread_->submit([this] {
         // The next call sees whether it was stored.
-        (void)cluster_.change_users_briefly({{kLoginsKey, "1"}});
+        (void)cluster_.change_users_briefly({{cluster::kLoginsKey, "1"}});
         busy_ = false;
     });
     if (!taken) busy_ = false;

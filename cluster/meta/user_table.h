@@ -35,6 +35,9 @@ inline constexpr std::string_view kRemovedKeyPrefix = "#removed ";
 // The text of a tombstone that a broker writes ahead of time, since nobody tells it when a line
 // leaves a file. It counts only where no password file has the name.
 inline constexpr std::string_view kRemovedFromFile = "file";
+// Says that some node has had a login method. Nothing removes it, since a node that is down or has
+// lost its options must not open the admin ports of the others.
+inline constexpr std::string_view kLoginsKey = "#logins";
 
 [[nodiscard]] inline std::string removed_key(std::string_view name) {
     return std::string(kRemovedKeyPrefix).append(name);

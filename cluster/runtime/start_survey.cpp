@@ -236,11 +236,12 @@ Stake stake_of(const NodeOptions& options, const MetaState& meta, NodeId self) {
     });
     if (has_others || meta.node(self) == nullptr || !has_other_seeds(options))
         return Stake::Settled;
-    // The names of its password files are noted again in whichever cluster the node ends up.
+    // Its logins and the names of its password files are noted again in whichever cluster it joins.
     bool unused = meta.rules()->empty() && meta.connectors()->empty();
     meta.users()->scan("", [&unused](const UserTable::Entry& entry) {
-        unused = unused && entry.first.starts_with(kRemovedKeyPrefix) &&
-                 entry.second.starts_with(kRemovedFromFile);
+        const bool of_line = entry.first.starts_with(kRemovedKeyPrefix) &&
+                             entry.second.starts_with(kRemovedFromFile);
+        unused = unused && (of_line || entry.first == kLoginsKey);
         return unused;
     });
     return unused ? Stake::Nothing : Stake::Data;

@@ -185,3 +185,23 @@ class SoleMembers(unittest.TestCase):
         first.start()
         self.assert_stops(second.start())
         self.assertTrue(first.is_running())
+
+
+@quorate_only
+class WithLogins(unittest.TestCase):
+    def test_what_a_node_notes_of_its_logins_is_no_data_of_its_own(self):
+        nodes = Nodes(2, {"auth.password_file": "users"})
+        self.addCleanup(nodes.stop)
+        for node in nodes:
+            node.write_file("users", hashed("pump", "secret").strip() + ":$tenant:acme\n")
+            options, seeds = node.options, node.seeds
+            node.options, node.seeds = {**options, "cluster.bootstrap_expect": 1}, []
+            node.start()
+            wait_until(lambda at=node: json.loads(
+                at.ctl("-o", "json", "user", "list", "--removed")[1])["total"], "the line is noted")
+            self.assertEqual(node.terminate(), 0)
+            node.options, node.seeds = options, seeds
+        for node in nodes:
+            node.launch()
+        nodes.await_ready()
+        self.assertEqual(len(nodes[0].listed()), 2)
