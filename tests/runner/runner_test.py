@@ -194,6 +194,14 @@ class Deadlines(Runs):
         self.assertRegex(printed, r"done in 85.\d minutes, of which builds and linters took 0.0 ")
         self.assertEqual(self.run_jobs(*jobs, elapsed=70 * 60)[0], Tally(3, 2))
 
+    def test_a_sanitized_build_and_its_tests_need_not_finish(self):
+        jobs = [shell("build/asan-x", "true", kind=Kind.BUILD), shell("cluster/a", "true"),
+                shell("asan/cluster/a", "true", after=("build/asan-x",))]
+        total, printed = self.run_jobs(*jobs, elapsed=85 * 60)
+        self.assertEqual(total, Tally(1))
+        self.assertRegex(printed, r"2 jobs were not reached.* --ci asan/cluster/a build/asan-x\n")
+        self.assertEqual(self.run_jobs(*jobs, elapsed=70 * 60)[0], Tally(3))
+
     def test_a_job_that_still_runs_at_the_end_is_stopped_even_if_it_ignores_that(self):
         up, fifo = self.folder / "up", self.folder / "fifo"
         os.mkfifo(fifo)
