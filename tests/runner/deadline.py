@@ -47,8 +47,8 @@ def must_finish(job: Job) -> bool:
 
 def for_ci(jobs: list[Job], commit: str, started: float) -> Deadline:
     """Builds, linters, unit tests, tests of three nodes and the jobs that others need must finish,
-    unless they are sanitized. The commit shuffles the rest, so that a short run leaves out some jobs
-    of every suite."""
+    unless they are sanitized. The commit shuffles the rest, so that a short run leaves out some
+    jobs of every suite."""
     needed = {name for job in jobs for name in job.after}
     rest = sorted(job.name for job in jobs if not must_finish(job) and job.name not in needed)
     random.Random(commit).shuffle(rest)

@@ -113,7 +113,7 @@ TEST_CASE("what may hold a key of the auth hook is not shown", "[config]") {
     config.auth.hook.body = R"({"key": "hush"})";
     for (const OptionRow& row : option_rows())
         CHECK(value_text(row, config).find("hush") == std::string::npos);
-    CHECK(value_text(*find_option("auth.hook.url"), config).contains("https://users.example/..."));
+    CHECK(value_text(*find_option("auth.hook.url"), config).contains("users.example/(secret)"));
 }
 
 TEST_CASE("the reference page in the repository is what the option list gives", "[config]") {
