@@ -128,6 +128,7 @@ class Upgrade:
     def start_load(self) -> list[Subscriber]:
         """Returns the durable subscribers that are connected."""
         self.load.expect_faults()
+        self.site.history.subscribes_in_failovers = True
         self.load.subscribe(single("offline", "load", [0], habit="away"),
                             single("roaming", "load", durable=False), kind=Subscriber)
         durable = self.load.subscribe(

@@ -127,6 +127,8 @@ def duplicate(ledger):
     for _, deliveries in ledger.sessions():
         deliveries = [each for each in deliveries
                       if not each.message.sent < ledger.history.restored < each.at]
+        if ledger.history.subscribes_in_failovers:
+            deliveries = [each for each in deliveries if not each.replayed]
         counts = collections.Counter(each.message for each in deliveries if each.qos == 2
                                      or (each.message.qos in once and not each.replayed))
         if twice := [message for message, count in counts.items() if count > 1]:

@@ -119,6 +119,8 @@ class History:
         self.stays = collections.defaultdict(list)  # by the reader's name
         self.devices_subscribed = self.partial_deliveries = 0  # of a fleet's single devices
         self.outages = []
+        # A value can come both live and retained to a reader that subscribes in a failover.
+        self.subscribes_in_failovers = False
         # When a backup began, and a moment between the old nodes' end and the restored one's start.
         self.backed_up = self.restored = -NEVER
         self.collisions = []  # messages whose packet identifier a reader held from before it
