@@ -71,7 +71,7 @@ class OwnBroker(TenantClients, unittest.TestCase):
         broker.write_file("lines", "".join(user_line(*each) for each in groups.items()))
         self.nodes = [broker.start()]
         self.assertEqual([self.attempt(name).connack.code for name in groups], [DENIED] * 3 + [0])
-        self.assertIn("has no value", broker.output())
+        wait_until(lambda: "has no value" in broker.output(), "the cause is logged")
 
     def test_a_listener_with_an_empty_tenant_is_refused(self):
         broker = Broker(USERS, listener={"tcp": {"tenant": ""}})

@@ -70,7 +70,8 @@ class RuleCases:
         self.assertEqual(reader.subscribe(f"{self.name}/#", qos=1).codes, [0x87])
         self.send(numbers(50, 500))
         self.assert_only_others_pass(reader)
-        self.assertTrue(logged(self.nodes, "event=subscription_suspended", f"{self.name}/#"))
+        wait_until(lambda: logged(self.nodes, "event=subscription_suspended", f"{self.name}/#"),
+                   "it is logged")
         wait_until(lambda: self.queued() == 550, "the session counts them")
         self.allow()
         self.send(numbers(50, 550))
@@ -148,7 +149,7 @@ class RuleCases:
         self.put_acl({"deny": "publish", "topic": f"{self.name}/a"})
         writer.publish(f"$delayed/5/{self.name}/b", "other", qos=1)
         self.assertEqual(reader.until("other", 30), [])
-        self.assertTrue(logged(self.nodes, "event=delayed_message_suspended"))
+        wait_until(lambda: logged(self.nodes, "event=delayed_message_suspended"), "it is logged")
         self.allow()
         self.assertEqual(texts(reader.messages(5)), numbers(5))
 
@@ -179,7 +180,7 @@ class LapseCases:
         self.put_acl({"deny": "all", "topic": f"{self.name}/#"})
         self.assertEqual(self.reader().wait_closed().code, 0x87)
         wait_until(lambda: self.total(DROPPED, reason="denied") == 31, "they are counted", 30)
-        self.assertTrue(logged(self.nodes, "event=subscription_lapsed"))
+        wait_until(lambda: logged(self.nodes, "event=subscription_lapsed"), "it is logged")
         self.allow()
         reader = self.reader()
         self.client(None).publish(f"{self.name}/a", "unsubscribed", qos=1)

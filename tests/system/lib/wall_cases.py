@@ -222,7 +222,7 @@ class WallCases:
         self.grant(["acme", "bolt"])
         backend = self.durable("backend", f"backend-{self.name}")
         backend.until(b"kept")
-        self.assertIn("session_grant_late", self.nodes[0].output())
+        wait_until(lambda: "session_grant_late" in self.nodes[0].output(), "it is logged")
         wait_until(lambda: self.send("bolt", "resumed") or self.before_end(backend), "it is stored")
 
     def test_a_mistake_in_the_rules_loses_nothing(self):
