@@ -5,6 +5,7 @@ import functools
 import subprocess
 from pathlib import Path
 
+from deadline import must_finish
 from jobs import BUILD, CORES, ROOT, Configuration, Job, Kind
 from tally import from_build
 
@@ -42,14 +43,22 @@ def test_sources() -> list[tuple[str, Path]]:
     return [(program, ROOT / source) for program, source in map(str.split, lines)]
 
 
+def stage_of(job: Job) -> str:
+    """The extras are the targets that CI may leave unbuilt, such as those of the simulators."""
+    if set(PROGRAMS).issuperset(job.targets):
+        return "programs"
+    waits = DIRECTORY in job.targets or not must_finish(job)
+    return "extras" if job.configuration is RELEASE and waits else "tests"
+
+
 def with_builds(jobs: list[Job]) -> list[Job]:
     """The jobs, each after the build that it needs, and those builds."""
     builds: list[Job] = []
     ordered = [job for job in jobs if job.configuration is None]
-    for stage in ("programs", "tests"):
+    for stage in ("programs", "tests", "extras"):
         for configuration in (RELEASE, ASAN, TSAN, FUZZ, MUTANTS):
-            users = [job for job in jobs if job.configuration is configuration
-                     and set(PROGRAMS).issuperset(job.targets) == (stage == "programs")]
+            users = [job for job in jobs
+                     if job.configuration is configuration and stage_of(job) == stage]
             if not users:
                 continue
             configure(configuration)

@@ -10,8 +10,8 @@ from jobs import ROOT, Job, Kind, matches
 
 LINTERS = ("style", "lint")
 THREE_NODES = ("cluster", "cluster-conformance", "tenant-conformance/3")
-# With empty caches, these builds do not fit into CI's time beside the jobs that must finish.
-SANITIZED = ("build/asan-", "asan/")
+# With empty caches, these jobs do not fit into CI's time beside the jobs that must finish.
+MAY_WAIT = ("build/release-extras", "build/asan-", "asan/")
 # Files of the suite `system` may have cases of three nodes beside those of one.
 STARTS_CLUSTER = re.compile(r"\bNodes\((?!1\b)|ClusterCase|ThreeNodes|\bcount = [3-9]")
 LAST_START_MINUTE = 78
@@ -38,7 +38,7 @@ class Deadline:
 
 
 def must_finish(job: Job) -> bool:
-    if job.name.startswith(SANITIZED):
+    if job.name.startswith(MAY_WAIT):
         return False
     source = ROOT / "tests/system" / f"{job.name.removeprefix('system/')}.py"
     return (job.kind is Kind.BUILD or matches(job.name, (*LINTERS, "unit", *THREE_NODES)) or
@@ -47,11 +47,11 @@ def must_finish(job: Job) -> bool:
 
 def for_ci(jobs: list[Job], commit: str, started: float) -> Deadline:
     """Builds, linters, unit tests, tests of three nodes and the jobs that others need must finish,
-    unless they are sanitized. The commit shuffles the rest, so that a short run leaves out some
+    except for MAY_WAIT. The commit shuffles the rest, so that a short run leaves out some
     jobs of every suite."""
     needed = {name for job in jobs for name in job.after}
     rest = sorted(job.name for job in jobs if not must_finish(job) and job.name not in needed)
     random.Random(commit).shuffle(rest)
     rounds = {name: 1 + place // ROUND_JOBS for place, name in enumerate(rest)}
-    rounds |= {name: 1 for name in needed if name.startswith(SANITIZED)}
+    rounds |= {name: 1 for name in needed if name.startswith(MAY_WAIT)}
     return Deadline(rounds, started + 60 * LAST_START_MINUTE, started + 60 * STOP_MINUTE)

@@ -160,8 +160,8 @@ def run_jobs(title: str, chosen: list[Job], logs: Path, options: argparse.Namesp
     costs = Costs(TIMES, LOCAL_TIMES)
     announce(title, jobs, costs)
     if options.ci:
-        print(f"after minute {deadline.LAST_START_MINUTE}, only the release build, the linters "
-              "and its tests of three nodes start", flush=True)
+        print(f"after minute {deadline.LAST_START_MINUTE}, only the jobs that must finish start: "
+              "linters, unit tests and tests of three nodes", flush=True)
     if options.list:
         print(*(f"  {job.name}" for job in jobs), sep="\n")
         return Tally()

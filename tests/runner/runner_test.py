@@ -392,6 +392,18 @@ class Builds(unittest.TestCase):
                                        "build/asan-programs": ("quorate", "quorate-volatile")})
         self.assertEqual(built(False), {"build/asan-programs": builds.PROGRAMS})
 
+    def test_no_job_that_must_finish_waits_for_a_build_that_need_not(self):
+        unit, simulation = (
+            Job(name, (), configuration=builds.RELEASE, targets=(target,))
+            for name, target in (("unit/a", "a_test"), ("sim/a", "quorate-sim")))
+        with mock.patch.object(builds, "configure"):
+            jobs = builds.with_builds([unit, simulation, *suites.Suites(1).system(),
+                                       *suites.Suites(1).cluster()])
+        rounds = deadline.for_ci(jobs, "", 0).rounds
+        self.assertIn("build/release-extras", rounds)
+        self.assertEqual([job.name for job in jobs if job.name not in rounds and
+                          ("quorate-sim" in job.command or rounds.keys() & job.after)], [])
+
     def test_only_the_tests_of_benchmarks_build_the_benchmarks(self):
         for job in suites.Suites(1).system():
             self.assertEqual("bench_programs" in job.targets, "/test_bench_" in job.name, job.name)
