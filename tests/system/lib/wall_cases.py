@@ -140,6 +140,7 @@ class WallCases:
         self.assertEqual(len(backend.messages(5)), 5)
 
     def test_a_forged_original_topic_costs_no_reader_that_may_have_the_message(self):
+        denied = self.denied()
         self.grant("acme")
         backend, own = self.subscriber("backend", self.all), self.subscriber("acme", self.name)
         self.leave(self.subscriber("plain", self.all), "plain")
@@ -151,6 +152,7 @@ class WallCases:
         self.assertCountEqual([each.payload for each in backend.messages(2)], [b"acme", b"plain"])
         self.assertEqual([each.payload for each in own.messages(2)], [b"acme"] * 2)
         self.assertEqual(self.queued("plain"), 1)
+        wait_until(lambda: self.denied() == denied + 1, "the back end's denial is counted")
 
     def test_no_tenant_is_created_around_a_queue_that_would_then_store_nothing(self):
         def refused(*arguments):
