@@ -47,8 +47,7 @@ def stage_of(job: Job) -> str:
     """The extras are the targets that CI may leave unbuilt, such as those of the simulators."""
     if set(PROGRAMS).issuperset(job.targets):
         return "programs"
-    waits = DIRECTORY in job.targets or not must_finish(job)
-    return "extras" if job.configuration is RELEASE and waits else "tests"
+    return "extras" if job.configuration is RELEASE and not must_finish(job) else "tests"
 
 
 def with_builds(jobs: list[Job]) -> list[Job]:

@@ -398,7 +398,7 @@ class Builds(unittest.TestCase):
             for name, target in (("unit/a", "a_test"), ("sim/a", "quorate-sim")))
         with mock.patch.object(builds, "configure"):
             jobs = builds.with_builds([unit, simulation, *suites.Suites(1).system(),
-                                       *suites.Suites(1).cluster()])
+                                       *suites.Suites(1).cluster(), *suites.Suites(1).lint()])
         rounds = deadline.for_ci(jobs, "", 0).rounds
         self.assertIn("build/release-extras", rounds)
         self.assertEqual([job.name for job in jobs if job.name not in rounds and
