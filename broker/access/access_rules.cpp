@@ -254,8 +254,9 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, 
     return own.empty() ? AccessVerdict() : judge(who, own, kinds);
 }
 
-AccessVerdict AccessRules::decide_command(const Principal& who, std::string_view topic,
-                                          AccessKinds publish, std::string_view target) const {
+AccessVerdict AccessRules::decide_device_command(const Principal& who, std::string_view topic,
+                                                 AccessKinds publish,
+                                                 std::string_view target) const {
     if (who.tenant != nullptr) topic = who.tenant->own_topic(topic);
     // A token can narrow this right to its own topics, but never gives it.
     if (topic.empty() || (is_exclusive(who) &&

@@ -170,8 +170,9 @@ class AccessRules {
 
     // To send a command to the client ID `target`, as the caller knows it. A rule that denies the
     // `publish` also denies the command. Requires: no listeners().
-    [[nodiscard]] AccessVerdict decide_command(const Principal& who, std::string_view topic,
-                                               AccessKinds publish, std::string_view target) const;
+    [[nodiscard]] AccessVerdict decide_device_command(const Principal& who, std::string_view topic,
+                                                      AccessKinds publish,
+                                                      std::string_view target) const;
 
     // Whether the client may do what no rule decides, since its tenant is open. These four are
     // without listeners().

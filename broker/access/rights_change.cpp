@@ -184,7 +184,7 @@ class RightsComparison {
     void try_command(const std::string& filter, const std::string& topic, std::string_view target) {
         note("command", filter, topic, [target](const ClientUnderRules& side, std::string_view at) {
             const AccessKinds kind = publish_kind(mqtt::QoS::AtLeastOnce, false);
-            return rules_of(side).decide_command(side.who, at, kind, target).allowed;
+            return rules_of(side).decide_device_command(side.who, at, kind, target).allowed;
         });
     }
 

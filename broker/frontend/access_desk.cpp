@@ -132,9 +132,9 @@ bool AccessDesk::may_publish(const Client& client, const mqtt::MessageView& mess
     return count(AclResult::PublishAllowed, AclResult::PublishDenied, allowed);
 }
 
-bool AccessDesk::may_command(Client& client, const mqtt::MessageView& message,
-                             std::string_view target) {
-    const AccessVerdict verdict = rules(client).decide_command(
+bool AccessDesk::may_device_command(Client& client, const mqtt::MessageView& message,
+                                    std::string_view target) {
+    const AccessVerdict verdict = rules(client).decide_device_command(
         client.principal(), message.topic, publish_kind(message.qos, false), target);
     if (!verdict.allowed) {
         note_denied(client, "command", message.topic);

@@ -92,8 +92,8 @@ class AccessDesk {
     [[nodiscard]] const char* reserved(const Client& client,
                                        const mqtt::MessageView& message) const;
     [[nodiscard]] bool may_publish(const Client& client, const mqtt::MessageView& message);
-    [[nodiscard]] bool may_command(Client& client, const mqtt::MessageView& message,
-                                   std::string_view target);
+    [[nodiscard]] bool may_device_command(Client& client, const mqtt::MessageView& message,
+                                          std::string_view target);
     // Asked at CONNECT, and again for as long as the connection lasts.
     [[nodiscard]] bool may_leave_will(Client& client, const mqtt::MessageView& will);
     static void revoke_will(Client& client) { client.acl.will_denied = true; }

@@ -43,17 +43,18 @@ std::string mosquitto_end(std::string_view reason, const CloseCause& cause) {
 }  // namespace
 
 void ConnectionLog::attaching(const Client& client, const AttachRequest& request) {
-    if (wanted(client)) terms_[client.slot()] = {request.keep_alive_seconds, request.clean_start};
+    if (wanted(client))
+        settings_[client.slot()] = {request.keep_alive_seconds, request.clean_start};
 }
 
-ConnectionLog::Terms ConnectionLog::take_terms(const Client& client) {
-    if (terms_.empty()) return {};
-    const auto found = terms_.extract(client.slot());
-    return found.empty() ? Terms() : found.mapped();
+ConnectionLog::Settings ConnectionLog::take_settings(const Client& client) {
+    if (settings_.empty()) return {};
+    const auto found = settings_.extract(client.slot());
+    return found.empty() ? Settings() : found.mapped();
 }
 
 void ConnectionLog::connected(const Client& client) {
-    const Terms terms = take_terms(client);
+    const Settings settings = take_settings(client);
     if (!wanted(client) || client.lifecycle.closed) return;
     const Principal who = client.principal();
     const std::string peer = who.peer.text();
@@ -65,18 +66,18 @@ void ConnectionLog::connected(const Client& client) {
                  {"peer", peer},
                  {"listener", who.listener},
                  {"protocol", protocol.ours},
-                 {"clean_start", terms.clean_start},
-                 {"keep_alive", terms.keep_alive_seconds}});
+                 {"clean_start", settings.clean_start},
+                 {"keep_alive", settings.keep_alive_seconds}});
     if (!loop_.status.log_topics.on()) return;
     loop_.status.log_topics.add(
         "N", fmt::format("New client connected from {} as {} (p{}, c{:d}, k{}{}).", peer,
-                         LogTopics::name(who.client_id), protocol.mosquittos, terms.clean_start,
-                         terms.keep_alive_seconds,
+                         LogTopics::name(who.client_id), protocol.mosquittos, settings.clean_start,
+                         settings.keep_alive_seconds,
                          who.anonymous() ? "" : ", u'" + LogTopics::name(who.username) + "'"));
 }
 
 void ConnectionLog::closed(const Client& client, const ConnectionEnd& end) {
-    (void)take_terms(client);
+    (void)take_settings(client);
     if (!wanted(client)) return;
     const std::string_view reason = end_reason_text(client);
     // A refusal is logged by log_end(), under the log's rate limit, since anybody can cause one.

@@ -26,7 +26,7 @@ class ConnectionLog {
 
   private:
     // Holds the fields of CONNECT that the log line needs and the channel does not keep.
-    struct Terms {
+    struct Settings {
         uint16_t keep_alive_seconds = 0;
         bool clean_start = true;
     };
@@ -34,10 +34,10 @@ class ConnectionLog {
     [[nodiscard]] bool wanted(const Client& client) const {
         return loop_.options.log_connections && client.policy().has_history;
     }
-    [[nodiscard]] Terms take_terms(const Client& client);
+    [[nodiscard]] Settings take_settings(const Client& client);
 
     LoopContext& loop_;
-    std::unordered_map<uint32_t, Terms> terms_;  // by slot
+    std::unordered_map<uint32_t, Settings> settings_;  // by slot
 };
 
 }  // namespace quorate::broker

@@ -21,7 +21,7 @@ using Fate = EnvelopeResult::Kind;
 // A shard keeps each receipt in memory until its command ends.
 constexpr std::size_t kReceiptBytesMax = 16U << 10U;
 
-bool is_command(const InboundPublish& publish) {
+bool is_device_command(const InboundPublish& publish) {
     return publish.envelope->kind == mqtt::Envelope::Kind::Command;
 }
 
@@ -41,7 +41,7 @@ std::string stored_receipt_topic(const Client& client, const mqtt::Envelope& env
                             : std::string(envelope.receipt_topic);
 }
 
-// Builds cluster::CommandAudience::receipt. Its payload has the names that the caller used.
+// Builds cluster::ReceiptAudience::receipt. Its payload has the names that the caller used.
 std::string receipt_of(const Client& client, const InboundPublish& publish) {
     const mqtt::Envelope& envelope = *publish.envelope;
     if (envelope.receipt_topic.empty()) return {};
@@ -60,8 +60,8 @@ std::string receipt_of(const Client& client, const InboundPublish& publish) {
 }
 
 // Returns why the command is invalid, or null if it is valid.
-const char* command_fault(const Client& client, const InboundPublish& publish,
-                          const mqtt::TopicLimits& limits) {
+const char* device_command_fault(const Client& client, const InboundPublish& publish,
+                                 const mqtt::TopicLimits& limits) {
     const mqtt::Envelope& envelope = *publish.envelope;
     if (publish.message.qos == mqtt::QoS::AtMostOnce) return "a command needs QoS 1 or 2";
     if (publish.message.retain) return "a command cannot be retained";
@@ -112,10 +112,10 @@ mqtt::ReasonCode EnvelopeResult::code() const {
 }
 
 std::optional<PublishVerdict> EnvelopeSender::check(Client& client, const InboundPublish& publish) {
-    const bool command = is_command(publish);
+    const bool command = is_device_command(publish);
     const char* fault = publish.envelope->fault;
     if (fault == nullptr && command)
-        fault = command_fault(client, publish, loop_.channels.limits.decode.topics);
+        fault = device_command_fault(client, publish, loop_.channels.limits.decode.topics);
     if (fault == nullptr && !command && !delay_from_now(*publish.envelope))
         fault =
             "expected a delay of at most 42949669 seconds, or a Unix time that is no further away";
@@ -123,11 +123,11 @@ std::optional<PublishVerdict> EnvelopeSender::check(Client& client, const Inboun
     return refuse(client, publish, {Fate::Invalid, fault});
 }
 
-std::optional<PublishVerdict> EnvelopeSender::authorize_command(Client& client,
-                                                                const InboundPublish& publish) {
+std::optional<PublishVerdict> EnvelopeSender::authorize_device_command(
+    Client& client, const InboundPublish& publish) {
     AccessDesk& access = front_end_.access();
     const mqtt::Envelope& envelope = *publish.envelope;
-    if (!access.may_command(client, publish.message, envelope.target)) {
+    if (!access.may_device_command(client, publish.message, envelope.target)) {
         return refuse(client, publish,
                       {Fate::Denied, "no ACL rule allows `command` for this topic and target"});
     }
@@ -143,13 +143,14 @@ std::optional<PublishVerdict> EnvelopeSender::authorize_command(Client& client,
 }
 
 PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publish) {
-    const bool command = is_command(publish);
+    const bool command = is_device_command(publish);
     const TenantAccount* const tenant = client.tenant_account();
     if (!command && tenant != nullptr && !tenant->takes_delayed() &&
         !may_be_accepted(client, publish))
         return refuse(client, publish, {Fate::Full, "the tenant is at its quota of queued bytes"});
     const uint64_t token = front_end_.sessions().take_token();
-    if (!(command ? send_command(client, publish, token) : send_delayed(client, publish, token)))
+    if (!(command ? send_device_command(client, publish, token)
+                  : send_delayed(client, publish, token)))
         return {PublishVerdict::Kind::Busy, {}};
     const mqtt::MessageView& message = publish.message;
     const LoopTime since = client.waits_since(loop_.now);
@@ -192,7 +193,8 @@ bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish,
     return front_end_.sessions().send_unhurried_command(shard, token, body);
 }
 
-bool EnvelopeSender::send_command(Client& client, const InboundPublish& publish, uint64_t token) {
+bool EnvelopeSender::send_device_command(Client& client, const InboundPublish& publish,
+                                         uint64_t token) {
     const mqtt::Envelope& envelope = *publish.envelope;
     const mqtt::Mount* const tenant = client.tenant();
     const std::string target =
@@ -201,7 +203,7 @@ bool EnvelopeSender::send_command(Client& client, const InboundPublish& publish,
     message.stamp = 0;
     std::string flat;
     mqtt::encode_message(flat, message);
-    const cluster::SendCommand body{
+    const cluster::SendToDevice body{
         target,
         tenant != nullptr,
         flat,
@@ -212,7 +214,7 @@ bool EnvelopeSender::send_command(Client& client, const InboundPublish& publish,
 
 PublishVerdict EnvelopeSender::refuse(Client& client, const InboundPublish& publish,
                                       const EnvelopeResult& result) {
-    log_refusal(client, is_command(publish), result);
+    log_refusal(client, is_device_command(publish), result);
     front_end_.access().free_identifier(client, publish);
     client.on_envelope(publish.ticket, publish.packet_id, result);
     return {PublishVerdict::Kind::Done, result.code()};
@@ -220,7 +222,7 @@ PublishVerdict EnvelopeSender::refuse(Client& client, const InboundPublish& publ
 
 void EnvelopeSender::log_refusal(Client& client, bool command, const EnvelopeResult& result) {
     if (command)
-        return loop_.log.debug({"command_refused", "command refused"},
+        return loop_.log.debug({"device_command_refused", "command refused"},
                                {{"client", client.client_id()}, {"why", result.text}});
     loop_.metrics.add<Metric::DelayedRefused>();
     if (result.kind == Fate::Full) {
@@ -254,7 +256,7 @@ bool EnvelopeSender::take_answer(uint64_t token, const cluster::Answer& answer) 
     return true;
 }
 
-void EnvelopeSender::on_command_end(const mqtt::CommandEnd& end) {
+void EnvelopeSender::on_device_command_end(const mqtt::DeviceCommandEnd& end) {
     const auto found = open_.extract(end.ticket);
     if (!found) return;
     if (end.reason.empty()) return finish(found.mapped(), {Fate::Delivered});

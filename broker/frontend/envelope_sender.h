@@ -23,8 +23,8 @@ class EnvelopeSender {
     [[nodiscard]] std::optional<PublishVerdict> check(Client& client,
                                                       const InboundPublish& publish);
     // Returns nothing if the client may send the command, and Busy while the auth hook is asked.
-    [[nodiscard]] std::optional<PublishVerdict> authorize_command(Client& client,
-                                                                  const InboundPublish& publish);
+    [[nodiscard]] std::optional<PublishVerdict> authorize_device_command(
+        Client& client, const InboundPublish& publish);
     // Requires: the publish has passed every check.
     [[nodiscard]] PublishVerdict send(Client& client, const InboundPublish& publish);
 
@@ -38,7 +38,7 @@ class EnvelopeSender {
     [[nodiscard]] bool on_answer(uint64_t token, const cluster::Answer& answer) {
         return !open_.empty() && take_answer(token, answer);
     }
-    void on_command_end(const mqtt::CommandEnd& end);
+    void on_device_command_end(const mqtt::DeviceCommandEnd& end);
     // Ends the waits that have timed out. Runs ten times a second.
     void tick();
 
@@ -57,7 +57,8 @@ class EnvelopeSender {
 
     [[nodiscard]] bool take_answer(uint64_t token, const cluster::Answer& answer);
     [[nodiscard]] bool send_delayed(Client& client, const InboundPublish& publish, uint64_t token);
-    [[nodiscard]] bool send_command(Client& client, const InboundPublish& publish, uint64_t token);
+    [[nodiscard]] bool send_device_command(Client& client, const InboundPublish& publish,
+                                           uint64_t token);
     [[nodiscard]] PublishVerdict refuse(Client& client, const InboundPublish& publish,
                                         const EnvelopeResult& result);
     void finish(const Open& open, const EnvelopeResult& result);

@@ -249,8 +249,8 @@ void FrontEnd::adopt(AcceptedSocket accepted) {
     if (Stop stop = envelopes_.check(client, publish)) return *stop;
     if (Stop stop = check_message(client, publish)) return *stop;
     if (Stop stop = await_turn(client, publish)) return *stop;
-    if (Stop stop =
-            command ? envelopes_.authorize_command(client, publish) : admit(client, publish, bytes))
+    if (Stop stop = command ? envelopes_.authorize_device_command(client, publish)
+                            : admit(client, publish, bytes))
         return *stop;
     if (command && (!admission_.take(client, bytes) || (bytes > cluster::kUnfragmentedPacketMax &&
                                                         !admission_.take_large(client, bytes))))

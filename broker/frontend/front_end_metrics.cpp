@@ -279,10 +279,12 @@ void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& 
     };
     using Counters = cluster::ShardCounters;
     metrics.add<Metric::QueueDeadLettersMade>(more(&Counters::queue_dead_letters));
-    metrics.add<Metric::CommandsEnded>(CommandOutcome::Delivered,
-                                       more(&Counters::commands_delivered));
-    metrics.add<Metric::CommandsEnded>(CommandOutcome::Expired, more(&Counters::commands_expired));
-    metrics.add<Metric::CommandsEnded>(CommandOutcome::Dropped, more(&Counters::commands_dropped));
+    metrics.add<Metric::DeviceCommandsEnded>(DeviceCommandOutcome::Delivered,
+                                             more(&Counters::device_commands_delivered));
+    metrics.add<Metric::DeviceCommandsEnded>(DeviceCommandOutcome::Expired,
+                                             more(&Counters::device_commands_expired));
+    metrics.add<Metric::DeviceCommandsEnded>(DeviceCommandOutcome::Dropped,
+                                             more(&Counters::device_commands_dropped));
     metrics.add<Metric::DelayedReleased>(more(&Counters::delayed_released));
     reported = now;
 }

@@ -82,8 +82,8 @@ void SharedDeliveries::on_direct(Client* client, const cluster::SharedDelivery& 
     using Kind = cluster::SharedAck::Kind;
     const auto message = mqtt::decode_message(delivery.message.text());
     ASSERT(message.has_value(), "a message of this process is well formed");
-    const auto end = mqtt::CommandEnd::of(*message);
-    if (end) envelopes_.on_command_end(*end);
+    const auto end = mqtt::DeviceCommandEnd::of(*message);
+    if (end) envelopes_.on_device_command_end(*end);
     if (end || client == nullptr)
         return loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, end ? Kind::Settled : Kind::Unsent, {}});

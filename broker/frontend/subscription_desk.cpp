@@ -363,7 +363,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     const uint64_t token = next_token();
     if (!loop_.port->command(shard, token, body)) return log_lane_full(loop_, client);
     request.is_new[index] = known == memberships.end();
-    if (memberships.empty()) grants_.told_groups(client, body.terms.grant);
+    if (memberships.empty()) grants_.told_groups(client, body.settings.grant);
     if (known == memberships.end()) {
         ++memberships_;
         memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
@@ -388,10 +388,10 @@ cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_
     body.serial = RouteSerial(next_serial_++);
     body.window = client.channel().window();
     const Principal who = client.principal();
-    if (!who.anonymous()) body.terms.user = hash64(who.username);
+    if (!who.anonymous()) body.settings.user = hash64(who.username);
     if (loop_.options.queue_rules != nullptr)
-        body.terms.limits = loop_.options.queue_rules->resolve(who);
-    body.terms.grant = grants_.grant_of(client);
+        body.settings.limits = loop_.options.queue_rules->resolve(who);
+    body.settings.grant = grants_.grant_of(client);
     return body;
 }
 
@@ -461,7 +461,7 @@ std::vector<std::string> SubscriptionDesk::counting_queues(const Client& client)
         const cluster::QueueRecord* const queue =
             group ? loop_.options.queues->find(group->share_name) : nullptr;
         return queue == nullptr || queue->filter != group->filter ||
-               queue->terms.deliveries_max == 0;
+               queue->settings.deliveries_max == 0;
     });
     return filters;
 }

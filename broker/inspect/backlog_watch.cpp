@@ -24,12 +24,12 @@ bool keeps_messages(const cluster::ShardState& state) {
 
 // A spread queue refuses only when its home is full, so its parts are left out.
 void add_declared(const cluster::ShardState& state, std::vector<Backlog>& out) {
-    for (const auto& [group, terms] : state.declared_queues()) {
+    for (const auto& [group, settings] : state.declared_queues()) {
         std::string_view name = std::string_view(group).substr(0, group.find('/'));
-        if (terms.dead_letters) name.remove_suffix(cluster::kDeadLetterSuffix.size());
+        if (settings.dead_letters) name.remove_suffix(cluster::kDeadLetterSuffix.size());
         const cluster::ShardState::GroupQueue queue = state.group_queue(group);
         out.push_back(
-            {.kind = terms.dead_letters ? Backlog::Kind::QueueDeadLetters : Backlog::Kind::Queue,
+            {.kind = settings.dead_letters ? Backlog::Kind::QueueDeadLetters : Backlog::Kind::Queue,
              .name = std::string(name.substr(name.rfind(':') + 1)),
              .tenant = std::string(mqtt::tenant_of_share_name(name)),
              .messages = queue.messages,

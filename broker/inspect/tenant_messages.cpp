@@ -300,7 +300,7 @@ Status TenantMessageSearch::read_groups(const cluster::ShardRunner& shard) {
 }
 
 Status TenantMessageSearch::read_receipts(const cluster::ShardState& state) {
-    const auto visit = [&](cluster::BodyId body, const cluster::OpenCommands::Open& command,
+    const auto visit = [&](cluster::BodyId body, const cluster::DeviceCommands::Open& command,
                            const mqtt::MessageView& message) {
         place_.set_number(body.value());
         ++page_entries_;
@@ -311,7 +311,7 @@ Status TenantMessageSearch::read_receipts(const cluster::ShardState& state) {
         if (target && !target->of_tenant) note_leftover(tenant, "receipt", target->client_id);
         return has_room();
     };
-    return state.read_commands(cluster::BodyId(place_.number()), visit);
+    return state.read_device_commands(cluster::BodyId(place_.number()), visit);
 }
 
 }  // namespace quorate::broker

@@ -32,7 +32,7 @@ void describe_groups(const cluster::ShardRunner& shard, const v1::WaitingQuestio
         added.set_group(name);
         added.set_part(queue.role == cluster::GroupRole::Part);
         if (queue.declared != nullptr) {
-            added.set_terms(comparable_terms(*queue.declared));
+            added.set_settings(comparable_settings(*queue.declared));
             added.set_keeps_old_policy(queue.declared->keeps_old_policy);
             added.set_passed_over(shard.shared().passed_over(name));
         }
@@ -114,12 +114,12 @@ Status list_delayed(const cluster::ShardRunner& shard, const v1::WaitingRequest&
         });
 }
 
-Status list_commands(const cluster::ShardRunner& shard, const v1::WaitingRequest& asked,
-                     v1::WaitingReply& out) {
+Status list_device_commands(const cluster::ShardRunner& shard, const v1::WaitingRequest& asked,
+                            v1::WaitingReply& out) {
     WaitingPage page(asked, out);
-    return shard.state().read_commands(
+    return shard.state().read_device_commands(
         WaitingId::parse(asked.after()).value_or(WaitingId()).key.body,
-        [&](cluster::BodyId body, const cluster::OpenCommands::Open& open,
+        [&](cluster::BodyId body, const cluster::DeviceCommands::Open& open,
             mqtt::MessageView message) {
             const auto session = shard.state().session(open.session);
             const std::string id = WaitingId{shard.shard(), {{}, body}}.text();
@@ -144,7 +144,7 @@ Result<std::string> answer_of_waiting(const cluster::ShardLook& look,
     const Status read = look.read([&](const cluster::ShardRunner& shard) -> Status {
         if (question.has_groups()) describe_groups(shard, question.groups(), out);
         if (question.has_commands())
-            return list_commands(shard, question.commands(), *out.mutable_page());
+            return list_device_commands(shard, question.commands(), *out.mutable_page());
         if (question.has_take()) {
             const auto queue = shard.state().group_queue(take.group());
             out.set_more(queue.messages > 0 && queue.first.value() < take.before());

@@ -1,7 +1,7 @@
 #include "broker/metrics/queue_metrics.h"
 
 #include "broker/metrics/families.h"
-#include "cluster/sessions/queue_terms.h"
+#include "cluster/sessions/queue_settings.h"
 #include "proto/mqtt/mount.h"
 
 namespace quorate::broker {

@@ -45,7 +45,7 @@ void set_shared_group_metrics(const cluster::ShardCounts& counts, MetricsShard& 
 void set_pending_metrics(const cluster::ShardCounts& counts, MetricsShard& shard) {
     shard.set<Metric::WillsPending>(counts.wills_pending);
     shard.set<Metric::ClientEventsPending>(counts.events_pending);
-    shard.set<Metric::CommandsOpen>(counts.open_commands);
+    shard.set<Metric::DeviceCommandsOpen>(counts.device_commands_open);
     shard.set<Metric::DelayedWaiting>(counts.delayed);
 }
 

@@ -82,7 +82,7 @@ Status ShardReconciler::survey(const ShardState& state, const storage::StateStor
         if (each.member == SessionId() || each.part) return;
         const Route& route = each.route;
         members_[each.shard][std::string(*shared_group_of(route.filter))].push_back(
-            {route.destination, route.best_qos, route.serial, 0, route.terms});
+            {route.destination, route.best_qos, route.serial, 0, route.settings});
     });
     state.for_each_received([this](OutboxStream stream, OutboxNumber highest) {
         OutboxTarget& target = stream.target;

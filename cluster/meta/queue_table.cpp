@@ -11,14 +11,15 @@
 namespace quorate::cluster {
 
 std::string QueueRecord::text() const {
-    const bool marked = terms.cross_tenant != CrossTenant::Unmarked;
-    const int version = terms.chosen ? 2 : 1;
-    const std::string marks = marked ? fmt::format("{} {} ", terms.chosen ? 1 : 0,
-                                                   static_cast<unsigned>(terms.cross_tenant))
+    const bool marked = settings.cross_tenant != CrossTenant::Unmarked;
+    const int version = settings.chosen ? 2 : 1;
+    const std::string marks = marked ? fmt::format("{} {} ", settings.chosen ? 1 : 0,
+                                                   static_cast<unsigned>(settings.cross_tenant))
                                      : std::string();
-    return fmt::format("{} {} {} {} {} {} {} {}{}", marked ? 3 : version, terms.limits.messages_max,
-                       terms.limits.bytes_max, static_cast<unsigned>(terms.limits.policy),
-                       terms.age_s, terms.deliveries_max, emqx ? 1 : 0, marks, filter);
+    return fmt::format("{} {} {} {} {} {} {} {}{}", marked ? 3 : version,
+                       settings.limits.messages_max, settings.limits.bytes_max,
+                       static_cast<unsigned>(settings.limits.policy), settings.age_s,
+                       settings.deliveries_max, emqx ? 1 : 0, marks, filter);
 }
 
 std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_view text) {
@@ -31,12 +32,12 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
         return true;
     };
     QueueRecord record{std::string(key.substr(kQueueKeyPrefix.size())), {}};
-    QueueTerms& terms = record.terms;
+    QueueSettings& settings = record.settings;
     unsigned version = 0;
     unsigned policy = 0;
     unsigned emqx = 0;
-    if (!take(version) || !take(terms.limits.messages_max) || !take(terms.limits.bytes_max) ||
-        !take(policy) || !take(terms.age_s) || !take(terms.deliveries_max) || !take(emqx))
+    if (!take(version) || !take(settings.limits.messages_max) || !take(settings.limits.bytes_max) ||
+        !take(policy) || !take(settings.age_s) || !take(settings.deliveries_max) || !take(emqx))
         return std::nullopt;
     unsigned chosen = version == 2 ? 1 : 0;
     unsigned cross = 0;
@@ -47,13 +48,13 @@ std::optional<QueueRecord> QueueRecord::parse(std::string_view key, std::string_
     const std::string whole = "$share/" + record.group();
     const auto parsed = mqtt::parse_filter(whole);
     if (version < 1 || version > 3 || policy > static_cast<unsigned>(QueuePolicy::Pace) ||
-        emqx > 1 || terms.limits.messages_max == 0 ||
-        terms.deliveries_max > QueueTerms::kDeliveriesMax || !parsed ||
+        emqx > 1 || settings.limits.messages_max == 0 ||
+        settings.deliveries_max > QueueSettings::kDeliveriesMax || !parsed ||
         parsed->share_name != record.name)
         return std::nullopt;
-    terms.limits.policy = static_cast<QueuePolicy>(policy);
-    terms.chosen = chosen == 1;
-    terms.cross_tenant = static_cast<CrossTenant>(cross);
+    settings.limits.policy = static_cast<QueuePolicy>(policy);
+    settings.chosen = chosen == 1;
+    settings.cross_tenant = static_cast<CrossTenant>(cross);
     record.emqx = emqx == 1;
     return record;
 }

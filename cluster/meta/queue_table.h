@@ -6,8 +6,9 @@
 //
 // All but FILTER are decimal numbers. NAME and FILTER are in their stored form, so those of a
 // tenant's queue have its prefixes (mqtt::Mount). These records need Feature::WaitingMessages.
-// VERSION is 2 if the policy is QueueTerms::chosen, which needs Feature::KeptMessages; otherwise 1.
-// The second form is for a CrossTenant other than Unmarked, and needs Feature::ClosedRights.
+// VERSION is 2 if the policy is QueueSettings::chosen, which needs Feature::KeptMessages;
+// otherwise 1. The second form is for a CrossTenant other than Unmarked, and needs
+// Feature::ClosedRights.
 //
 // Pure. Thread: any; immutable. Errors: a malformed text yields no record. Spec: G18, R-17.
 #pragma once
@@ -19,7 +20,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/sessions/queue_terms.h"
+#include "cluster/sessions/queue_settings.h"
 
 namespace quorate::cluster {
 
@@ -30,7 +31,7 @@ inline constexpr std::string_view kQueueKeyPrefix = "#queue ";
 struct QueueRecord {
     std::string name;
     std::string filter;
-    QueueTerms terms{{1'000'000, uint64_t{1} << 30U}};
+    QueueSettings settings{{1'000'000, uint64_t{1} << 30U}};
     bool emqx = false;  // Clients may also subscribe as `$queue/NAME` or `$queue/NAME/FILTER`.
 
     bool operator==(const QueueRecord&) const = default;

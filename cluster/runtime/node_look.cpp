@@ -230,7 +230,7 @@ void NodeLook::read_topic(const ShardRunner& shard, const std::string& name, Top
         }
     }
     for (const std::string& group : state.groups()) {
-        const QueueTerms* const declared = state.group_queue(group).declared;
+        const QueueSettings* const declared = state.group_queue(group).declared;
         if (declared != nullptr && declared->dead_letters) continue;  // No route leads there.
         if (!mqtt::filter_matches(filter_of_group(group), name)) continue;
         const auto view = state.group(group);

@@ -24,7 +24,7 @@ void SharedDispatcher::set_members(std::span<const GroupMember> members) {
     granted_ = {};
     any_limited_ = false;
     for (const GroupMember& member : members) {
-        if (const auto& grant = member.terms.grant) {
+        if (const auto& grant = member.settings.grant) {
             granted_.add(*grant);
             any_limited_ = any_limited_ || !grant->is_all();
         }
@@ -163,7 +163,7 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
     std::size_t first = preferred(message);
     // The next member with the grant stands in, always the same, so that a hash keeps its order.
     for (std::size_t left = members_.size();
-         left > 0 && !members_[first].member.terms.stores(message.tenant); --left)
+         left > 0 && !members_[first].member.settings.stores(message.tenant); --left)
         first = (first + 1) % members_.size();
     Member& wanted = members_[first];
     const bool keeps_together =
@@ -209,7 +209,7 @@ void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
 }
 
 bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) {
-    if (message.denials.contains(member.id) || !member.member.terms.stores(message.tenant))
+    if (message.denials.contains(member.id) || !member.member.settings.stores(message.tenant))
         return false;
     if (message.qos == mqtt::QoS::AtMostOnce) return true;
     if (member.member.durable()) return member.connected && member.room > member.in_transit;
@@ -272,13 +272,13 @@ bool SharedDispatcher::any_takes(Denials except, mqtt::TenantKey tenant) const {
 bool SharedDispatcher::all_in(Denials denials, bool only_connected, mqtt::TenantKey tenant) const {
     return std::ranges::all_of(members_, [&](const Member& each) {
         return (only_connected && !each.connected) || denials.contains(each.id) ||
-               !each.member.terms.stores(tenant);
+               !each.member.settings.stores(tenant);
     });
 }
 
 bool SharedDispatcher::any_barred(mqtt::TenantKey tenant) const {
     return any_limited_ && std::ranges::any_of(members_, [tenant](const Member& each) {
-               return !each.member.terms.stores(tenant);
+               return !each.member.settings.stores(tenant);
            });
 }
 

@@ -16,7 +16,7 @@ namespace {
 
 constexpr uint8_t kVersion = 1;
 constexpr uint8_t kSpreadVersion = 2;           // of a spread group's record
-constexpr uint8_t kDeclaredFlag = 0x80;         // in the version; the terms follow it
+constexpr uint8_t kDeclaredFlag = 0x80;         // in the version; the settings follow it
 constexpr std::size_t kSmallGroupMembers = 32;  // part of the stored format
 
 std::string group_key(std::string_view name) {
@@ -76,19 +76,20 @@ QueueLimits widest(const QueueLimits& one, const QueueLimits& other) {
 }
 
 void SharedGroup::sum_up() {
-    terms = {members.empty() ? 0 : members.front().terms.user, std::nullopt, mqtt::TenantGrant()};
+    settings = {members.empty() ? 0 : members.front().settings.user, std::nullopt,
+                mqtt::TenantGrant()};
     all_have_rules = !members.empty();
     for (const GroupMember& member : members) {
-        const auto& [user, limits, granted] = member.terms;
-        terms.grant->add(granted ? *granted : mqtt::TenantGrant::for_all());
-        if (user != terms.user) terms.user = 0;
-        if (limits) terms.limits = widest(terms.limits.value_or(*limits), *limits);
+        const auto& [user, limits, granted] = member.settings;
+        settings.grant->add(granted ? *granted : mqtt::TenantGrant::for_all());
+        if (user != settings.user) settings.user = 0;
+        if (limits) settings.limits = widest(settings.limits.value_or(*limits), *limits);
         all_have_rules = all_have_rules && limits;
     }
 }
 
 mqtt::TenantGrant SharedGroup::grant() const {
-    if (!declared) return terms.grant.value_or(mqtt::TenantGrant());
+    if (!declared) return settings.grant.value_or(mqtt::TenantGrant());
     return declared->skips_tenants() ? mqtt::TenantGrant() : mqtt::TenantGrant::for_all();
 }
 
@@ -256,7 +257,7 @@ Status SharedGroups::load_group(std::string_view key, std::string_view value) {
     const uint8_t first = in.u8();
     const auto version = static_cast<uint8_t>(first & ~kDeclaredFlag);
     SharedGroup group;
-    if (first != version) group.declared = QueueTerms::read(in);
+    if (first != version) group.declared = QueueSettings::read(in);
     group.id = in.u64();
     group.next = in.id<MessageNumber>();
     group.purge_at = in.id<ClusterTime>();

@@ -20,7 +20,7 @@
 
 #include "cluster/sessions/ending.h"
 #include "cluster/sessions/message_store.h"
-#include "cluster/sessions/queue_terms.h"
+#include "cluster/sessions/queue_settings.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/group_parts.h"
@@ -57,9 +57,9 @@ struct SharedGroup {
     uint64_t home_id = 0;  // of a part: the group's `id` at its home
     // From the members, by sum_up(): the user of all, if they have the same, and the widest of
     // their rules and grants.
-    MemberTerms terms{};
+    MemberSettings settings{};
     bool all_have_rules = false;
-    std::optional<QueueTerms> declared{};  // a part has those of its home
+    std::optional<QueueSettings> declared{};  // a part has those of its home
 
     void sum_up();
     // The tenants whose messages it stores: those of its definition, or else of any member.

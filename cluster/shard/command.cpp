@@ -60,7 +60,7 @@ enum class Kind : uint8_t {
     HoldRule = 42,
     DeclareQueue = 43,
     TakeFromGroup = 44,
-    SendCommand = 45,
+    SendToDevice = 45,
     Delay = 46,
     ReleaseDelayed = 47,
     CancelDelayed = 48,
@@ -251,23 +251,24 @@ constexpr unsigned kRouteRemoves = 1;
 constexpr unsigned kRouteHasWindow = 2;
 constexpr unsigned kRouteHasSelector = 4;
 constexpr unsigned kRouteHasParts = 8;
-constexpr unsigned kRouteHasTerms = 16;
+constexpr unsigned kRouteHasSettings = 16;
 constexpr unsigned kRouteFlags =
-    kRouteRemoves | kRouteHasWindow | kRouteHasSelector | kRouteHasParts | kRouteHasTerms;
+    kRouteRemoves | kRouteHasWindow | kRouteHasSelector | kRouteHasParts | kRouteHasSettings;
 
 void write(RecordWriter& out, const Route& body) {
     out.text(body.filter);
     body.destination.write(out);
     out.u8(static_cast<uint8_t>(body.best_qos));
-    out.u8(static_cast<uint8_t>(
-        (body.remove ? kRouteRemoves : 0U) | (body.window != 0 ? kRouteHasWindow : 0U) |
-        (body.selector.takes_all() ? 0U : kRouteHasSelector) |
-        (body.parts.empty() ? 0U : kRouteHasParts) | (body.terms.empty() ? 0U : kRouteHasTerms)));
+    out.u8(static_cast<uint8_t>((body.remove ? kRouteRemoves : 0U) |
+                                (body.window != 0 ? kRouteHasWindow : 0U) |
+                                (body.selector.takes_all() ? 0U : kRouteHasSelector) |
+                                (body.parts.empty() ? 0U : kRouteHasParts) |
+                                (body.settings.empty() ? 0U : kRouteHasSettings)));
     out.id(body.serial);
     if (body.window != 0) out.u16(body.window);
     if (!body.selector.takes_all()) body.selector.write(out);
     if (!body.parts.empty()) body.parts.write(out);
-    if (!body.terms.empty()) body.terms.write(out);
+    if (!body.settings.empty()) body.settings.write(out);
 }
 
 void write(RecordWriter& out, const Made& body) {
@@ -399,13 +400,13 @@ void write(RecordWriter& out, const SetPart& body) {
     out.u32(static_cast<uint32_t>(body.members.size()));
     for (const GroupMember& member : body.members)
         member.write(out);
-    if (body.terms) body.terms->write(out);
+    if (body.settings) body.settings->write(out);
 }
 
 void write(RecordWriter& out, const DeclareQueue& body) {
     out.text(body.group);
-    if (body.terms) body.terms->write(out);
-    if (!body.terms && body.only_if_empty) write_flag(out, true);
+    if (body.settings) body.settings->write(out);
+    if (!body.settings && body.only_if_empty) write_flag(out, true);
 }
 
 void write(RecordWriter& out, const TakeFromGroup& body) {
@@ -414,7 +415,7 @@ void write(RecordWriter& out, const TakeFromGroup& body) {
     out.text(body.to);
 }
 
-void write(RecordWriter& out, const SendCommand& body) {
+void write(RecordWriter& out, const SendToDevice& body) {
     out.text(body.client_id);
     write_flag(out, body.of_tenant);
     out.text(body.message);
@@ -754,7 +755,7 @@ Route read_route(RecordReader& in) {
         body.parts = GroupParts::read(in);
         if (body.parts.empty() || body.destination.kind != DestinationKind::Group) in.fail();
     }
-    if ((flags & kRouteHasTerms) != 0) body.terms = MemberTerms::read(in);
+    if ((flags & kRouteHasSettings) != 0) body.settings = MemberSettings::read(in);
     return body;
 }
 
@@ -788,9 +789,9 @@ GroupPick read_group_pick(RecordReader& in) {
     return body;
 }
 
-std::optional<QueueTerms> read_last_terms(RecordReader& in) {
+std::optional<QueueSettings> read_last_settings(RecordReader& in) {
     if (in.failed() || in.rest().empty()) return std::nullopt;
-    return QueueTerms::read(in);
+    return QueueSettings::read(in);
 }
 
 SetPart read_set_part(RecordReader& in) {
@@ -803,7 +804,7 @@ SetPart read_set_part(RecordReader& in) {
         const DestinationKind kind = body.members.emplace_back(GroupMember::read(in)).member.kind;
         if (kind != DestinationKind::Session && kind != DestinationKind::Connection) in.fail();
     }
-    body.terms = read_last_terms(in);
+    body.settings = read_last_settings(in);
     return body;
 }
 
@@ -927,9 +928,9 @@ AnnounceClients read_announce_clients(RecordReader& in) {
 
 DeclareQueue read_declare_queue(RecordReader& in) {
     DeclareQueue body{in.text(), std::nullopt};
-    body.only_if_empty = in.rest().size() == 1;  // Terms are longer.
+    body.only_if_empty = in.rest().size() == 1;  // Settings are longer.
     if (body.only_if_empty && !read_flag(in)) in.fail();
-    body.terms = read_last_terms(in);
+    body.settings = read_last_settings(in);
     return body;
 }
 
@@ -972,8 +973,8 @@ CommandBody read_waiting_body(RecordReader& in, Kind kind) {
     if (kind == Kind::DeclareQueue) return read_declare_queue(in);
     if (kind == Kind::TakeFromGroup)
         return TakeFromGroup{in.text(), in.id<MessageNumber>(), in.text()};
-    if (kind == Kind::SendCommand)
-        return SendCommand{in.text(), read_flag(in), in.text(), CommandAudience::read(in)};
+    if (kind == Kind::SendToDevice)
+        return SendToDevice{in.text(), read_flag(in), in.text(), ReceiptAudience::read(in)};
     if (kind == Kind::Delay) {
         return Delay{in.text(),     in.u32(),          {std::string(in.text()), in.u64()},
                      in.u64(),      in.id<PacketId>(), in.id<SessionId>(),

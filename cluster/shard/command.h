@@ -20,10 +20,10 @@
 #include "cluster/sessions/client_facts.h"
 #include "cluster/sessions/dead_letter_kind.h"
 #include "cluster/sessions/delayed_messages.h"
+#include "cluster/sessions/device_commands.h"
 #include "cluster/sessions/gateway_request.h"
-#include "cluster/sessions/open_commands.h"
 #include "cluster/sessions/outbox_source.h"
-#include "cluster/sessions/queue_terms.h"
+#include "cluster/sessions/queue_settings.h"
 #include "cluster/sessions/session_grants.h"
 #include "cluster/sessions/suspensions.h"
 #include "cluster/shard/message_clock.h"
@@ -285,11 +285,11 @@ struct Route {
     Destination destination;
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
     bool remove = false;
-    RouteSerial serial;   // of the destination's changes: a smaller one changes nothing
-    uint16_t window = 0;  // of a Connection
-    Selector selector{};  // of a Shard
-    GroupParts parts{};   // of a Group
-    MemberTerms terms{};  // of a member
+    RouteSerial serial;         // of the destination's changes: a smaller one changes nothing
+    uint16_t window = 0;        // of a Connection
+    Selector selector{};        // of a Shard
+    GroupParts parts{};         // of a Group
+    MemberSettings settings{};  // of a member
 };
 
 struct MadeRoute {
@@ -466,7 +466,7 @@ struct SetPart {
     std::string_view group;
     uint64_t id = 0;  // of the group at its home; 0: it has ended. Another one drops the backlog
     std::vector<GroupMember> members{};
-    std::optional<QueueTerms> terms{};  // of a declared queue
+    std::optional<QueueSettings> settings{};  // of a declared queue
 };
 
 // By the leader of a part: its oldest messages go to the home, through the outbox.
@@ -557,12 +557,13 @@ struct HoldRule {
     std::optional<TopicHold> topics{};  // from level 18
 };
 
-// By the leader of a group's home. Without terms it becomes an ordinary group again, and drops its
-// backlog.
+// By the leader of a group's home. Without settings it becomes an ordinary group again, and drops
+// its backlog.
 struct DeclareQueue {
     std::string_view group;
-    std::optional<QueueTerms> terms;
-    // Without terms: LimitExceeded, and nothing changes, while the queue has a message. Level 18.
+    std::optional<QueueSettings> settings;
+    // Without settings: LimitExceeded, and nothing changes, while the queue has a message.
+    // Level 18.
     bool only_if_empty = false;
 };
 
@@ -578,11 +579,11 @@ struct TakeFromGroup {
 
 // A message for one session, whatever that has subscribed to. NotFound: there is no such
 // session. LimitExceeded: its queue, the outbox or the disk is full.
-struct SendCommand {
+struct SendToDevice {
     std::string_view client_id;
     bool of_tenant = false;  // as in Attach
     std::string_view message;
-    CommandAudience audience{};
+    ReceiptAudience audience{};
 };
 
 // A message that is published later. LimitExceeded: a quota or the disk is full.
@@ -641,7 +642,7 @@ using CommandBody =
                  RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters, SpreadGroup,
                  SetPart, ReturnBacklog, AnnounceClients, Forward, TrimHistory, Requeue,
                  RecallShared, DropDenied, BeginTimeline, TrimGroup, HoldRule, DeclareQueue,
-                 TakeFromGroup, SendCommand, Delay, ReleaseDelayed, CancelDelayed, Suspend,
+                 TakeFromGroup, SendToDevice, Delay, ReleaseDelayed, CancelDelayed, Suspend,
                  SetAside>;
 
 struct Command {

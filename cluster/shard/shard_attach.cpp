@@ -392,8 +392,8 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         queued_messages_ -= durable.queue.messages();
         queued_bytes_ -= durable.queue.bytes();
         durable.queue.for_each(MessageNumber(), [this](MessageNumber, const QueuedMessage& entry) {
-            if (!commands_.empty())
-                end_command(entry.body, Ending::reason_of(DropReason::SessionEnded));
+            if (!device_commands_.empty())
+                end_device_command(entry.body, Ending::reason_of(DropReason::SessionEnded));
             ages_.remove(entry.queued_at_s);
             if (entry.body.value() == 0) inline_bytes_ -= entry.bytes;
             if (entry.body.value() != 0) bodies_.release(entry.body);

@@ -76,7 +76,7 @@ QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
     if (!options_.has(ShardRules::FlowControl)) return limits;
     const uint64_t members = std::clamp<uint64_t>(group.members.size(), 1, UINT16_MAX);
     QueueLimits widened{options_.queue_messages_max, options_.queue_bytes_max, options_.queue_full};
-    if (const auto& ruled = group.terms.limits)
+    if (const auto& ruled = group.settings.limits)
         widened = group.all_have_rules ? *ruled : widest(widened, *ruled);
     widened.messages_max = static_cast<uint32_t>(
         std::min<uint64_t>(members * widened.messages_max, kQueueMessagesMax));
@@ -86,11 +86,11 @@ QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
     return has_floor ? widest(widened, limits) : widened;
 }
 
-MemberTerms ShardState::Impl::terms_of(const Session& session) {
-    MemberTerms terms{session.identity.empty() ? 0 : hash64(session.identity)};
+MemberSettings ShardState::Impl::settings_of(const Session& session) {
+    MemberSettings settings{session.identity.empty() ? 0 : hash64(session.identity)};
     if (session.durable && session.durable->flow.limits)
-        terms.limits = session.durable->flow.limits.value_or({});
-    return terms;
+        settings.limits = session.durable->flow.limits.value_or({});
+    return settings;
 }
 
 bool ShardState::Impl::is_long(const Session& session, const QueueLimits& limits) const {
@@ -645,7 +645,7 @@ ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
 ShardState::GroupQueue ShardState::Impl::queue_of(const SharedGroup& group) const {
     GroupQueue queue{group.messages.size(), group.bytes, limits_of(group), group.cap};
     queue.role = role_of(group);
-    queue.has_rules = group.terms.limits.has_value();
+    queue.has_rules = group.settings.limits.has_value();
     queue.declared = group.declared ? &*group.declared : nullptr;
     queue.never_drops = never_drops(group);
     const Outbox::Usage held = outbox_.of_group(group.name);
@@ -677,7 +677,8 @@ QueueUsage ShardState::usage() const {
     used.delayed = impl.delayed_.all().size();
     used.delayed_disk = impl.delayed_.bytes();
     used.disk += used.delayed_disk;
-    used.index += used.delayed * QueueUsage::kDelayedIndexBytes + impl.commands_.memory_bytes();
+    used.index +=
+        used.delayed * QueueUsage::kDelayedIndexBytes + impl.device_commands_.memory_bytes();
     // Sessions that share a body each count all of it.
     used.connected_disk = std::min(used.disk, impl.connected_bytes_);
     used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes;

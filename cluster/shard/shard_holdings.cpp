@@ -104,8 +104,8 @@ Account ShardState::Impl::account_of_group(std::string_view name) const {
     // A spread group is an account of its own, because a part knows only some of the members.
     const SharedGroup* const group = groups_.find(name);
     const bool of_user =
-        group != nullptr && group->terms.user != 0 && !group->is_spread() && !group->declared;
-    return {of_user ? group->terms.user : ~hash64(name)};
+        group != nullptr && group->settings.user != 0 && !group->is_spread() && !group->declared;
+    return {of_user ? group->settings.user : ~hash64(name)};
 }
 
 std::size_t ShardState::Impl::add_holdings(const Session& session,
@@ -223,14 +223,14 @@ std::size_t ShardState::Impl::add_untrimmed_holdings(std::vector<Holding>& out) 
         if (!entry.event && !entry.is_will()) sum.bytes += entry.bytes;
         shares.add(entry.body);
     });
-    for (const auto& [body, command] : commands_.all()) {
+    for (const auto& [body, command] : device_commands_.all()) {
         const Session* const device = sessions_.find(command.session);
         sum_of(device != nullptr ? account_of(*device) : Account()).first.index +=
-            commands_.memory_bytes() / commands_.size();
+            device_commands_.memory_bytes() / device_commands_.size();
     }
     for (const auto& [account, sum] : sums)
         sum.second.charge(out.emplace_back(sum.first));
-    return (outbox_.size() + commands_.size()) / kEntriesPerStep;
+    return (outbox_.size() + device_commands_.size()) / kEntriesPerStep;
 }
 
 std::size_t ShardState::holdings(HoldingCursor& cursor, std::size_t steps_max,

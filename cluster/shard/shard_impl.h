@@ -83,7 +83,7 @@ class ShardState::Impl {
     SessionGrants grants_;
     DeadLetters dead_letters_;
     DelayedMessages delayed_{bodies_};
-    OpenCommands commands_;
+    DeviceCommands device_commands_;
     Histories histories_;
     TimelineTable timelines_;
     uint64_t history_messages_cut_ = 0;
@@ -129,7 +129,7 @@ class ShardState::Impl {
     [[nodiscard]] GroupQueue queue_of(const Session& session) const;
     [[nodiscard]] QueueStatus status_of(const Session& session) const;
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
-    [[nodiscard]] static MemberTerms terms_of(const Session& session);
+    [[nodiscard]] static MemberSettings settings_of(const Session& session);
     [[nodiscard]] bool never_drops(const SharedGroup& group) const;
     // With a topic, only a subscription that matches it is named.
     [[nodiscard]] TopicHold topics_of(const Session& session, std::string_view topic = {}) const;
@@ -279,7 +279,7 @@ class ShardState::Impl {
     void on(const HoldRule& body);
     void on(const DeclareQueue& body);
     void on(const TakeFromGroup& body);
-    void on(const SendCommand& body);
+    void on(const SendToDevice& body);
     void on(const Delay& body);
     void on(const ReleaseDelayed& body);
     void on(const CancelDelayed& body);
@@ -309,7 +309,7 @@ class ShardState::Impl {
     void end_suspensions(Session& session);
 
     // In shard_queues.cpp.
-    void set_terms(SharedGroup& group, const std::optional<QueueTerms>& terms);
+    void set_settings(SharedGroup& group, const std::optional<QueueSettings>& settings);
     void begin_keeping_queues();
     // True: a worker has refused the message, or it has used up its attempts. It is then on its way
     // to the dead letters.
@@ -323,12 +323,13 @@ class ShardState::Impl {
     // In shard_delayed.cpp.
     void release_delayed(DelayedMessages::Entry due);
 
-    // In shard_commands.cpp.
-    [[nodiscard]] static bool takes_commands(const Session* session, const SendCommand& body);
+    // In shard_device_commands.cpp.
+    [[nodiscard]] static bool takes_device_commands(const Session* session,
+                                                    const SendToDevice& body);
     void duplicate_delay(const Delay& body);
-    void duplicate_command(const SendCommand& body);
+    void duplicate_to_device(const SendToDevice& body);
     // It does nothing if the body is not that of a command. `reason`: see Ending.
-    void end_command(BodyId id, std::string_view reason);
+    void end_device_command(BodyId id, std::string_view reason);
     void return_direct(OutboxEntry entry, ReturnCause cause);
 
     // In shard_attach.cpp.
@@ -408,7 +409,7 @@ class ShardState::Impl {
                            const Subscription& subscription);
     void change_member(const Route& body);
     void add_selectors();
-    // Tells the session's groups its terms.
+    // Tells the session's groups its settings.
     void renew_memberships(const Session& session);
     void set_queue_limits(Session& session, std::optional<QueueLimits> limits);
     void group_changed(SharedGroup& group);

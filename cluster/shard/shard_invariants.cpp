@@ -32,7 +32,7 @@ class ShardInvariants {
         check_dead_letters();
         check_histories();
         check_delayed();
-        check_commands();
+        check_device_commands();
         check_retained();
         check_routes();
         // These two need what all the others have gathered.
@@ -370,10 +370,10 @@ class ShardInvariants {
         SharedGroup summed;
         summed.members = group.members;
         summed.sum_up();
-        require(summed.terms.user == group.terms.user &&
-                    summed.terms.limits == group.terms.limits &&
+        require(summed.settings.user == group.settings.user &&
+                    summed.settings.limits == group.settings.limits &&
                     summed.all_have_rules == group.all_have_rules,
-                "its terms are not those of its members");
+                "its settings are not those of its members");
         uint64_t bytes = 0;
         for (const auto& [number, message] : group.messages) {
             bytes += message.bytes;
@@ -565,14 +565,14 @@ class ShardInvariants {
                 "they are miscounted");
     }
 
-    void check_commands() {
+    void check_device_commands() {
         about("commands to devices");
         std::map<SessionId, uint32_t> by_session;
-        for (const auto& [body, command] : shard_.commands_.all()) {
+        for (const auto& [body, command] : shard_.device_commands_.all()) {
             require(shard_.bodies_.references(body) > 0, "one is open though its message is gone");
             ++by_session[command.session];
         }
-        require(by_session == shard_.commands_.by_session_, "they are miscounted");
+        require(by_session == shard_.device_commands_.by_session_, "they are miscounted");
     }
 
     void check_retained() {
@@ -641,7 +641,8 @@ class ShardInvariants {
             state_.holdings(cursor, SIZE_MAX / 2, all);
         QueueUsage sum;
         // Each holding is rounded, and the open commands are spread evenly.
-        QueueUsage slack{.disk = 2 * all.size(), .index = 2 * all.size() + shard_.commands_.size()};
+        QueueUsage slack{.disk = 2 * all.size(),
+                         .index = 2 * all.size() + shard_.device_commands_.size()};
         for (const Holding& each : all) {
             sum.disk += each.disk;
             sum.index += each.index;

@@ -23,7 +23,7 @@ enum class ShardRules : uint8_t {
     StoredGroups,    // level 9: every group can commit; room for wills; retained messages go first
     RouteSelectors,  // level 12: a route names its partitions; shared groups have parts
     LayoutBounds,    // level 16: no fixed bound on repeat filters or retained bytes; timelines
-    Isolation,       // level 16: groups obey the terms of their members
+    Isolation,       // level 16: groups obey the settings of their members
     PromptRemoval,   // level 16: the entries of a queue go as soon as all are acknowledged
     KeptMessages,    // level 18: what was acknowledged is kept, and full queues refuse instead
 };

@@ -353,8 +353,8 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
 
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number, Ending why) {
     QueuedMessage entry = session.durable->queue.settle(number);
-    if (!commands_.empty() && !suspended_.has(session.id, number)) [[unlikely]]
-        end_command(entry.body, why.reason());
+    if (!device_commands_.empty() && !suspended_.has(session.id, number)) [[unlikely]]
+        end_device_command(entry.body, why.reason());
     --queued_messages_;
     if (entry.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
         --session.gateway()->queued_qos0;

@@ -105,7 +105,7 @@ void ShardState::Impl::on(const Release& body) {
 void ShardState::Impl::on(const OutboxDone& body) {
     for (const OutboxNumber number : body.numbers) {
         const auto entry = outbox_.done(body.target, number, *batch_);
-        if (entry && !commands_.empty()) end_command(entry->body, {});
+        if (entry && !device_commands_.empty()) end_device_command(entry->body, {});
         if (entry) bodies_.release(entry->body);
     }
     // The window moved.
@@ -257,7 +257,7 @@ void ShardState::Impl::take_into_group(SharedGroup& group, const EnqueueGroup& b
 
 void ShardState::Impl::push_group(SharedGroup& group, const GroupMessage& message) {
     groups_.push(group, message, *batch_);
-    if (group.terms.limits && group.terms.limits->total_bytes != 0) ++metered_;
+    if (group.settings.limits && group.settings.limits->total_bytes != 0) ++metered_;
     actions_->group_messages.push_back(group.name);
     const ClusterTime at = deadline_of(message.expires_at);
     if (at.value() != 0 && (group.purge_at.value() == 0 || at < group.purge_at)) {
@@ -345,7 +345,7 @@ void ShardState::Impl::put_picked(const SharedGroup& group, const GroupMessage& 
     entry.qos = message.qos;
     entry.group = group.name;
     entry.member = member;
-    if (group.terms.limits && group.terms.limits->total_bytes != 0) ++metered_;
+    if (group.settings.limits && group.settings.limits->total_bytes != 0) ++metered_;
     OutboxTarget target;
     if (member.kind == DestinationKind::Session) {
         target = {OutboxTargetKind::Session, member.shard, Incarnation()};

@@ -78,7 +78,7 @@ SetPart ShardState::Impl::wanted_part(const RouteKey& key, const OwedRoute& owed
     const SharedGroup* group = groups_.find(part.group);
     if (!owed.present || group == nullptr) return part;
     part.id = group->id;
-    part.terms = group->declared;
+    part.settings = group->declared;
     for (const GroupMember& member : group->members) {
         if (part_of(member, identity_.shard, identity_.layout) == key.part())
             part.members.push_back(member);
@@ -110,7 +110,7 @@ void ShardState::Impl::on(const SetPart& body) {
     if (body.id == 0) return answer(AnswerCode::Applied);
     part = &groups_.get(body.group);
     part->home_id = body.id;
-    set_terms(*part, body.terms);
+    set_settings(*part, body.settings);
     part->members.clear();
     for (const GroupMember& member : body.members) {
         if (!is_current(filter, member) || part->find(member.member) != nullptr) continue;

@@ -22,14 +22,14 @@ bool is_home_of(const ShardState::Identity& identity, std::string_view group) {
 
 void ShardState::Impl::on(const DeclareQueue& body) {
     if (!is_home_of(identity_, body.group)) return answer(AnswerCode::Malformed);
-    if (!body.terms && groups_.find(body.group) == nullptr) return answer(AnswerCode::NotFound);
+    if (!body.settings && groups_.find(body.group) == nullptr) return answer(AnswerCode::NotFound);
     SharedGroup& group = groups_.get(body.group);
-    if (!body.terms && body.only_if_empty &&
+    if (!body.settings && body.only_if_empty &&
         (!group.messages.empty() || outbox_.of_group(group.name).entries > 0))
         return answer(AnswerCode::LimitExceeded);
-    set_terms(group, body.terms);
+    set_settings(group, body.settings);
     // A member of QoS 0 would lose whatever it is given.
-    if (body.terms)
+    if (body.settings)
         std::erase_if(group.members, [](const auto& each) { return each.qos == mqtt::QoS{}; });
     group.sum_up();
     const auto parts = group.is_spread() ? subscriptions_.parts(share_filter_of(group.name))
@@ -42,13 +42,14 @@ void ShardState::Impl::on(const DeclareQueue& body) {
     answer(AnswerCode::Applied);
 }
 
-void ShardState::Impl::set_terms(SharedGroup& group, const std::optional<QueueTerms>& terms) {
+void ShardState::Impl::set_settings(SharedGroup& group,
+                                    const std::optional<QueueSettings>& settings) {
     // A part does not learn why its queue has ended, so its members get what it has.
-    if (group.declared && !terms && !(group.is_part() && keeps_messages()))
+    if (group.declared && !settings && !(group.is_part() && keeps_messages()))
         drop_group_messages(group, DropReason::Purged);
-    const bool kept = group.declared && group.declared->keeps_old_policy && terms &&
-                      !terms->chosen && terms->limits.policy == QueuePolicy::Pace;
-    group.declared = terms;
+    const bool kept = group.declared && group.declared->keeps_old_policy && settings &&
+                      !settings->chosen && settings->limits.policy == QueuePolicy::Pace;
+    group.declared = settings;
     if (kept) group.declared->keeps_old_policy = true;
     groups_.mark(group);
 }
@@ -186,8 +187,8 @@ uint64_t ShardState::held_by_members(std::string_view group) const {
     return held;
 }
 
-std::map<std::string, QueueTerms> ShardState::declared_queues() const {
-    std::map<std::string, QueueTerms> found;
+std::map<std::string, QueueSettings> ShardState::declared_queues() const {
+    std::map<std::string, QueueSettings> found;
     for (const auto& [name, group] : impl_->groups_.all()) {
         if (!group.declared || group.is_part()) continue;
         found.emplace(name, *group.declared).first->second.keeps_old_policy = false;

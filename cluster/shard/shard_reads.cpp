@@ -252,7 +252,7 @@ bool ShardState::may_refuse(const Command& command) const {
     }
     if (const auto* delay = std::get_if<Delay>(&body))
         return delay->packet_id.value() == 0 || !has_received(delay->session, delay->packet_id);
-    if (std::holds_alternative<SendCommand>(body)) return true;
+    if (std::holds_alternative<SendToDevice>(body)) return true;
     // That of a queued message frees as much as it takes.
     if (const auto* keep = std::get_if<KeepDeadLetter>(&body)) {
         const auto message = mqtt::decode_message(keep->message);
@@ -502,11 +502,11 @@ WantedRoute wanted_route(const State& state, const RouteKey& key, const OwedRout
         const Session* member = owed.present ? state.sessions_.find(key.member) : nullptr;
         if (member == nullptr || !member->durable) return wanted;
         if (state.options_.has(ShardRules::Isolation))
-            wanted.route.terms = State::terms_of(*member);
+            wanted.route.settings = State::settings_of(*member);
         const auto& subscriptions = member->durable->subscriptions;
         if (const auto found = subscriptions.find(key.filter);
             found != subscriptions.end() && found->second.needs_grant)
-            wanted.route.terms.grant = state.grants_.of(member->id).stored;
+            wanted.route.settings.grant = state.grants_.of(member->id).stored;
         return wanted;
     }
     wanted.route.destination = Destination::to_shard(self.shard);

@@ -168,7 +168,7 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
     }
     if (const auto* keep = std::get_if<KeepDeadLetter>(&body)) return duplicate_keep(*keep);
     if (const auto* forward = std::get_if<Forward>(&body)) return duplicate_forward(*forward);
-    if (const auto* command = std::get_if<SendCommand>(&body)) return duplicate_command(*command);
+    if (const auto* sent = std::get_if<SendToDevice>(&body)) return duplicate_to_device(*sent);
     if (const auto* delay = std::get_if<Delay>(&body)) return duplicate_delay(*delay);
     if (const auto* suspend = std::get_if<Suspend>(&body)) return duplicate_suspend(*suspend);
     // A refusal in the place of what was applied meanwhile: what that was, and so what it is
@@ -358,14 +358,14 @@ void ShardState::Impl::on(const SetLimits& body) {
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
     const bool selectors_begin =
         body.limits.has(ShardRules::RouteSelectors) && !options_.has(ShardRules::RouteSelectors);
-    const bool terms_begin =
+    const bool settings_begin =
         body.limits.has(ShardRules::Isolation) && !options_.has(ShardRules::Isolation);
     if (body.limits.has(ShardRules::KeptMessages) && !options_.has(ShardRules::KeptMessages))
         begin_keeping_queues();
     obey(body.limits);
-    if (terms_begin)
+    if (settings_begin)
         sessions_.for_each([this](const Session& each) {
-            if (each.durable && !terms_of(each).empty()) renew_memberships(each);
+            if (each.durable && !settings_of(each).empty()) renew_memberships(each);
         });
     if (selectors_begin && !mutated(RuleMutant::SelectorsNotAdded)) add_selectors();
     if (begins) flow_control_since_ = now_;
@@ -531,7 +531,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = load_routes(store, routes_);
     if (status.ok()) status = retained_.load(store);
     if (status.ok()) status = delayed_.load(store, identity_.layout.shards);
-    if (status.ok()) status = commands_.load(store, bodies_);
+    if (status.ok()) status = device_commands_.load(store, bodies_);
     if (status.ok()) status = bodies_.check_references();
     if (status.ok()) count_after_load();
     return status;
@@ -559,7 +559,7 @@ uint64_t ShardState::Impl::digest() const {
     if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
     if (!histories_.all().empty()) out.u64(histories_.digest());
     if (!delayed_.all().empty()) out.u64(delayed_.digest());
-    if (!commands_.empty()) out.u64(commands_.digest());
+    if (!device_commands_.empty()) out.u64(device_commands_.digest());
     timelines_.digest(out);
     if (clock_.term != Term()) clock_.write(out);
     events_.write(out);
@@ -591,7 +591,7 @@ ShardCounts ShardState::Impl::counts() const {
     }
     counts.group_messages = groups_.messages();
     counts.delayed = delayed_.all().size();
-    counts.open_commands = commands_.size();
+    counts.device_commands_open = device_commands_.size();
     counts.outbox = outbox_.size();
     counts.outbox_bytes = outbox_.bytes();
     counts.lanes = producers_.lanes();

@@ -106,9 +106,9 @@ struct ShardCounters {
     uint64_t events_session_ended = 0;
     uint64_t events_skipped = 0;  // too many were pending
     uint64_t queue_dead_letters = 0;
-    uint64_t commands_delivered = 0;  // these three are of commands to devices
-    uint64_t commands_expired = 0;
-    uint64_t commands_dropped = 0;
+    uint64_t device_commands_delivered = 0;  // these three are of commands to devices
+    uint64_t device_commands_expired = 0;
+    uint64_t device_commands_dropped = 0;
     uint64_t delayed_released = 0;
 };
 
@@ -136,7 +136,7 @@ struct ShardCounts {
     uint64_t events_pending = 0;    // of the outbox's entries
     uint64_t retained_exempt = 0;   // of the retained messages, those that no limit counts
     uint64_t delayed = 0;
-    uint64_t open_commands = 0;
+    uint64_t device_commands_open = 0;
 };
 
 // What the queues of a shard take of a node's budgets, in bytes.
@@ -559,9 +559,9 @@ class ShardState {
                                       const std::function<bool(const DelayedView&)>& visit) const;
 
     // The commands to devices that have not ended, by their bodies above `after`.
-    using VisitCommand =
-        std::function<bool(BodyId, const OpenCommands::Open&, const mqtt::MessageView&)>;
-    [[nodiscard]] Status read_commands(BodyId after, const VisitCommand& visit) const;
+    using VisitDeviceCommand =
+        std::function<bool(BodyId, const DeviceCommands::Open&, const mqtt::MessageView&)>;
+    [[nodiscard]] Status read_device_commands(BodyId after, const VisitDeviceCommand& visit) const;
 
     // Topics.
     [[nodiscard]] const RouteTable& routes() const;
@@ -607,8 +607,8 @@ class ShardState {
         MessageNumber last{};   // the newest that is queued; 0: none
         MessageNumber first{};  // the oldest
         GroupRole role = GroupRole::Whole;
-        bool has_rules = false;                // of some member
-        const QueueTerms* declared = nullptr;  // lives until the next apply()
+        bool has_rules = false;                   // of some member
+        const QueueSettings* declared = nullptr;  // lives until the next apply()
         uint64_t held = 0;  // in the outbox: they count against the cap, but not the limits
         uint64_t held_bytes = 0;
         bool never_drops = false;  // When it is full it refuses, also without a connected member.
@@ -626,8 +626,8 @@ class ShardState {
     // The tenants whose messages the group stores. A part knows only its own members.
     [[nodiscard]] mqtt::TenantGrant group_grant(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
-    // Those whose home is here, by their groups, with the terms that they were declared with.
-    [[nodiscard]] std::map<std::string, QueueTerms> declared_queues() const;
+    // Those whose home is here, by their groups, with the settings that they were declared with.
+    [[nodiscard]] std::map<std::string, QueueSettings> declared_queues() const;
     // Adds the messages of each declared queue, also in parts, under its share name.
     void add_declared_backlogs(std::map<std::string, uint64_t>& sums) const;
     // Parts too.

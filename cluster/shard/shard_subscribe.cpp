@@ -281,7 +281,7 @@ void ShardState::Impl::set_queue_limits(Session& session, std::optional<QueueLim
             limits->policy = QueuePolicy::DropOldest;
     }
     const Selector before = flow.selector();
-    const bool changes = terms_of(session).limits != limits;
+    const bool changes = settings_of(session).limits != limits;
     flow.limits = limits;
     if (changes && options_.has(ShardRules::Isolation)) renew_memberships(session);
     if (flow.selector() == before || mutated(RuleMutant::SelectorKeptAtAttach)) return;
@@ -490,7 +490,7 @@ void ShardState::Impl::change_member(const Route& body) {
     if (known || !body.remove) {
         SharedGroup& group = groups_.get(name);
         const GroupMember member{body.destination, body.best_qos, body.serial, body.window,
-                                 body.terms};
+                                 body.settings};
         const GroupMember* present = group.find(body.destination);
         const auto before = present != nullptr ? std::optional(*present) : std::nullopt;
         // Its loop refuses a member of QoS 0, unless that has not heard of the queue yet.

@@ -210,14 +210,14 @@ void ShardState::Impl::restore_suspended(Session& session, MessageNumber number)
     const EntryRecord entry = suspended_.take(session.id, number, *batch_);
     EnqueueResult counted;
     // A limit that was lowered meanwhile may drop it.
-    if (append(session, entry, {}, counted) == MessageNumber() && !commands_.empty())
-        end_command(entry.body, Ending::reason_of(DropReason::QueueMessages));
+    if (append(session, entry, {}, counted) == MessageNumber() && !device_commands_.empty())
+        end_device_command(entry.body, Ending::reason_of(DropReason::QueueMessages));
     bodies_.release(entry.body);
 }
 
 void ShardState::Impl::end_suspended(Session& session, MessageNumber number, Ending why) {
     const BodyId body = suspended_.take(session.id, number, *batch_).body;
-    if (!commands_.empty()) end_command(body, why.reason());
+    if (!device_commands_.empty()) end_device_command(body, why.reason());
     holds_.dropped(session.id, number, *batch_);
     bodies_.release(body);
 }

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::string_view kShare = "$share/";
 constexpr uint8_t kHasWindow = 0x80;  // in a member's QoS
-constexpr uint8_t kHasTerms = 0x40;
+constexpr uint8_t kHasSettings = 0x40;
 
 // The first `levels` levels of a topic, or all of it when it has no more.
 std::string_view first_levels(std::string_view topic, uint32_t levels) {
@@ -124,41 +124,41 @@ Destination Destination::read(RecordReader& in) {
     }
 }
 
-void MemberTerms::write(RecordWriter& out) const {
+void MemberSettings::write(RecordWriter& out) const {
     out.u64(user);
     out.u8(static_cast<uint8_t>((limits ? 1U : 0U) | (grant ? 2U : 0U)));
     if (limits) limits->write(out);
     if (grant) grant->write(out);
 }
 
-MemberTerms MemberTerms::read(RecordReader& in) {
-    MemberTerms terms{in.u64()};
+MemberSettings MemberSettings::read(RecordReader& in) {
+    MemberSettings settings{in.u64()};
     const unsigned flags = in.u8();
-    if ((flags & 1U) != 0) terms.limits = QueueLimits::read(in);
-    if ((flags & 2U) != 0) terms.grant = mqtt::TenantGrant::read(in);
-    if (flags > 3 || terms.empty()) in.fail();
-    return terms;
+    if ((flags & 1U) != 0) settings.limits = QueueLimits::read(in);
+    if ((flags & 2U) != 0) settings.grant = mqtt::TenantGrant::read(in);
+    if (flags > 3 || settings.empty()) in.fail();
+    return settings;
 }
 
 void GroupMember::write(RecordWriter& out) const {
     member.write(out);
     out.u8(static_cast<uint8_t>(static_cast<unsigned>(qos) | (window != 0 ? kHasWindow : 0U) |
-                                (terms.empty() ? 0U : kHasTerms)));
+                                (settings.empty() ? 0U : kHasSettings)));
     out.id(serial);
     if (window != 0) out.u16(window);
-    if (!terms.empty()) terms.write(out);
+    if (!settings.empty()) settings.write(out);
 }
 
 GroupMember GroupMember::read(RecordReader& in) {
     GroupMember out;
     out.member = Destination::read(in);
     const uint8_t flags = in.u8();
-    const auto level = static_cast<uint8_t>(flags & ~(kHasWindow | kHasTerms));
+    const auto level = static_cast<uint8_t>(flags & ~(kHasWindow | kHasSettings));
     out.qos = static_cast<mqtt::QoS>(level);
     out.serial = in.id<RouteSerial>();
     const bool has_window = (flags & kHasWindow) != 0;
     if (has_window) out.window = in.u16();
-    if ((flags & kHasTerms) != 0) out.terms = MemberTerms::read(in);
+    if ((flags & kHasSettings) != 0) out.settings = MemberSettings::read(in);
     if (level > 2 || (has_window && out.window == 0)) in.fail();
     return out;
 }

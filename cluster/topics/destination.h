@@ -50,7 +50,7 @@ struct Destination {
 };
 
 // What a member of a shared group brings to the group's limits and to its grant.
-struct MemberTerms {
+struct MemberSettings {
     uint64_t user = 0;                    // hash64 of its name; 0: anonymous
     std::optional<QueueLimits> limits{};  // by a rule
     // None: it is a tenant's or a connector, or has subscribed below level 18.
@@ -62,7 +62,7 @@ struct MemberTerms {
     }
     // Requires: !empty().
     void write(RecordWriter& out) const;
-    [[nodiscard]] static MemberTerms read(RecordReader& in);
+    [[nodiscard]] static MemberSettings read(RecordReader& in);
 };
 
 // A member of a shared group. Spec: MQTT 5 §4.8.2; rules, "Shared groups".
@@ -71,7 +71,7 @@ struct GroupMember {
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;
     RouteSerial serial;   // of the member's route changes
     uint16_t window = 0;  // of a connection; 0: it has not told it
-    MemberTerms terms{};
+    MemberSettings settings{};
 
     [[nodiscard]] bool durable() const { return member.kind == DestinationKind::Session; }
 

@@ -45,7 +45,7 @@ enum class Family : uint8_t {
     HistoryIndex = 36,    // session, segment, topic, 0, number -> wall time
     Timeline = 37,        // session -> its Timelines; with session 0 -> the present one
     Delayed = 38,         // due, body -> the shard of its topic, and its holder
-    OpenCommand = 39,     // body -> its session, and who is told of its end
+    DeviceCommand = 39,   // body -> its session, and who is told of its end
     Meta = 40,            // -> the cluster; 1, node; 2, group; 3, user
     Suspended = 48,       // session, part, number -> see suspended_messages.h
     Grant = 49,           // session -> the tenants whose messages it stores

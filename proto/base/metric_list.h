@@ -198,7 +198,7 @@
     LABEL(SessionStateLabel, "state", QUORATE_LABEL_SESSION_STATE) \
     LABEL(QosLabel, "qos", QUORATE_LABEL_QOS) \
     LABEL(DropReason, "reason", QUORATE_LABEL_DROP_REASON) \
-    LABEL(CommandOutcome, "outcome", QUORATE_LABEL_COMMAND_OUTCOME) \
+    LABEL(DeviceCommandOutcome, "outcome", QUORATE_LABEL_COMMAND_OUTCOME) \
     LABEL(ClientEventLabel, "event", QUORATE_LABEL_CLIENT_EVENT) \
     LABEL(EventSkipLabel, "reason", QUORATE_LABEL_EVENT_SKIP) \
     LABEL(RefusalReason, "reason", QUORATE_LABEL_REFUSAL_REASON) \
@@ -427,9 +427,10 @@
            "Client events and notices made for $events/.") \
     METRIC(QueueDeadLettersMade, Counter, None, "quorate_declared_queue_dead_letters_total", \
            NoLabel, "Messages of declared queues that have used up their deliveries.") \
-    METRIC(CommandsOpen, Gauge, None, "quorate_device_commands_open", NoLabel, \
+    METRIC(DeviceCommandsOpen, Gauge, None, "quorate_device_commands_open", NoLabel, \
            "Commands that wait for their device or for its acknowledgement.") \
-    METRIC(CommandsEnded, Counter, None, "quorate_device_commands_total", CommandOutcome, \
+    METRIC(DeviceCommandsEnded, Counter, None, "quorate_device_commands_total", \
+           DeviceCommandOutcome, \
            "Accepted commands that have ended.") \
     METRIC(DelayedWaiting, Gauge, None, "quorate_delayed_messages", NoLabel, \
            "Delayed messages that wait for their time.") \

@@ -30,7 +30,7 @@ Envelope open_delayed(std::string_view topic) {
 }
 
 std::optional<Envelope> open_command(std::string_view topic, std::string_view forward) {
-    Envelope envelope{Envelope::Kind::Command, topic.substr(kCommandPrefix.size())};
+    Envelope envelope{Envelope::Kind::Command, topic.substr(kDeviceCommandPrefix.size())};
     bool targeted = false;
     Property each;
     for (std::string_view rest = forward; next_property(rest, each); forward = rest) {
@@ -42,9 +42,9 @@ std::optional<Envelope> open_command(std::string_view topic, std::string_view fo
             envelope.receipt_topic = each.value;
             if (!valid_topic_name(each.value))
                 envelope.fault = "expected a receipt topic that is not empty and has no + or #";
-        } else if (name == kCommandIdProperty) {
+        } else if (name == kDeviceCommandIdProperty) {
             envelope.command_id = each.value;
-            if (each.value.size() > kCommandIdBytesMax)
+            if (each.value.size() > kDeviceCommandIdBytesMax)
                 envelope.fault = "expected a command ID of at most 128 bytes";
         } else if (name == kWaitProperty) {
             if (!read_decimal(each.value, envelope.wait_s) || envelope.wait_s > kWaitSecondsMax)
@@ -65,10 +65,10 @@ std::optional<Envelope> open_command(std::string_view topic, std::string_view fo
 
 std::optional<Envelope> open_envelope(std::string_view topic, std::string_view forward,
                                       bool delays) {
-    if (topic.starts_with(kCommandPrefix)) return open_command(topic, forward);
+    if (topic.starts_with(kDeviceCommandPrefix)) return open_command(topic, forward);
     if (!delays || !topic.starts_with(kDelayedPrefix)) return std::nullopt;
     Envelope envelope = open_delayed(topic);
-    if (envelope.topic.starts_with(kCommandPrefix) && open_command(envelope.topic, forward))
+    if (envelope.topic.starts_with(kDeviceCommandPrefix) && open_command(envelope.topic, forward))
         envelope.fault = "a command cannot be delayed";
     return envelope;
 }
@@ -80,8 +80,8 @@ std::optional<uint32_t> delay_of(uint64_t seconds, uint64_t unix_time_s) {
     return static_cast<uint32_t>(seconds > unix_time_s ? distance : 0);
 }
 
-MessageView CommandEnd::message() const {
-    return {.topic = kCommandPrefix,
+MessageView DeviceCommandEnd::message() const {
+    return {.topic = kDeviceCommandPrefix,
             .payload = reason,
             .forward = {},
             .message_expiry_s = {},
@@ -90,9 +90,9 @@ MessageView CommandEnd::message() const {
             .author = kTrustedAuthor};
 }
 
-std::optional<CommandEnd> CommandEnd::of(const MessageView& message) {
+std::optional<DeviceCommandEnd> DeviceCommandEnd::of(const MessageView& message) {
     if (message.author.empty()) return std::nullopt;
-    return CommandEnd{message.publisher, message.payload};
+    return DeviceCommandEnd{message.publisher, message.payload};
 }
 
 }  // namespace quorate::mqtt

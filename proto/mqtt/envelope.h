@@ -20,17 +20,17 @@
 namespace quorate::mqtt {
 
 inline constexpr std::string_view kDelayedPrefix = "$delayed/";
-inline constexpr std::string_view kCommandPrefix = "$command/";
+inline constexpr std::string_view kDeviceCommandPrefix = "$command/";
 // A larger number is a Unix time, which may be this far away.
 inline constexpr uint32_t kDelaySecondsMax = 42'949'669;
 
 // The user properties of a command. The device does not get them.
 inline constexpr std::string_view kTargetProperty = "quorate-target";
 inline constexpr std::string_view kReceiptProperty = "quorate-receipt-topic";
-inline constexpr std::string_view kCommandIdProperty = "quorate-command-id";
+inline constexpr std::string_view kDeviceCommandIdProperty = "quorate-command-id";
 inline constexpr std::string_view kWaitProperty = "quorate-wait";  // seconds
 inline constexpr uint32_t kWaitSecondsMax = 300;
-inline constexpr std::size_t kCommandIdBytesMax = 128;
+inline constexpr std::size_t kDeviceCommandIdBytesMax = 128;
 
 // Views point into the packet.
 struct Envelope {
@@ -54,13 +54,13 @@ struct Envelope {
 [[nodiscard]] std::optional<uint32_t> delay_of(uint64_t seconds, uint64_t unix_time_s);
 
 // What a shard tells the loop of a caller who waits for the end of a command.
-struct CommandEnd {
+struct DeviceCommandEnd {
     uint64_t ticket = 0;
     std::string_view reason;  // why it was not delivered; empty: it was
 
     // It has an author, which no command has.
     [[nodiscard]] MessageView message() const;
-    [[nodiscard]] static std::optional<CommandEnd> of(const MessageView& message);
+    [[nodiscard]] static std::optional<DeviceCommandEnd> of(const MessageView& message);
 };
 
 }  // namespace quorate::mqtt

@@ -103,7 +103,7 @@ void decode(std::string_view bytes) {
     }
 }
 
-void read_commands(std::string_view bytes) {
+void read_device_commands(std::string_view bytes) {
     cluster::CommandReader reader(bytes);
     cluster::CommandBatch again;
     const ClusterTime time = reader.time();
@@ -190,7 +190,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
             decode(bytes);
             break;
         case 3:
-            read_commands(bytes);
+            read_device_commands(bytes);
             break;
         case 4:
             inspect(bytes);

@@ -59,12 +59,12 @@ grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest
             return {kRefused, fmt::format("the filter of queue {} cannot change; use another name",
                                           each.name())};
         // A file without `full` does not take back a choice that a command has made.
-        if (stored && stored->terms.chosen) wanted->terms.chosen = true;
+        if (stored && stored->settings.chosen) wanted->settings.chosen = true;
         // Nor does a file without `cross_tenant` take the tenants from a queue of an older level.
-        if (stored && stored->terms.cross_tenant == cluster::CrossTenant::Unmarked &&
+        if (stored && stored->settings.cross_tenant == cluster::CrossTenant::Unmarked &&
             !each.settings().has_cross_tenant())
-            wanted->terms.cross_tenant = cluster::CrossTenant::Unmarked;
-        if (!stored || stored->terms.cross_tenant != wanted->terms.cross_tenant) {
+            wanted->settings.cross_tenant = cluster::CrossTenant::Unmarked;
+        if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
             if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
                 return status_of(reach.error());
         }

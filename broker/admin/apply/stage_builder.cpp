@@ -49,7 +49,7 @@ uint64_t fingerprint_of_settings(const AdminTarget& target, const StageBuilder::
                      ? cluster::QueueRecord::parse(wanted.name, text)
                      : std::nullopt;
     if (!queue) return target.fingerprint(wanted.kind, text);
-    queue->terms.chosen = false;
+    queue->settings.chosen = false;
     return target.fingerprint(wanted.kind, queue->text());
 }
 

@@ -63,8 +63,8 @@ grpc::Status finish_queue_removal(const AdminTarget& target, const grpc::ServerC
     for (ChangeWait wait(context); !left.empty();) {
         const QueueSurvey survey(target, {}, QueueSurvey::Shards::All);
         std::erase_if(left, [&survey](const cluster::QueueRecord& each) {
-            return survey.missing().empty() && survey.group(each.group()).terms().empty() &&
-                   survey.group(cluster::dead_letter_group(each.group())).terms().empty();
+            return survey.missing().empty() && survey.group(each.group()).settings().empty() &&
+                   survey.group(cluster::dead_letter_group(each.group())).settings().empty();
         });
         if (left.empty()) break;
         if (delete_data) {

@@ -26,34 +26,34 @@ constexpr std::size_t kDeclaredFilterBytesMax = 1024;
 
 // Null: they are valid, and `record` has them.
 const char* take_settings(const v1::QueueSettings& given, cluster::QueueRecord& record) {
-    cluster::QueueTerms& terms = record.terms;
+    cluster::QueueSettings& settings = record.settings;
     // The default count must not end a queue before the size that it was given.
     if (given.has_max_bytes() &&
-        terms.limits.messages_max == cluster::QueueRecord().terms.limits.messages_max)
-        terms.limits.messages_max = kDeclaredMessagesMax;
-    if (given.has_max_messages()) terms.limits.messages_max = given.max_messages();
-    if (given.has_max_bytes()) terms.limits.bytes_max = given.max_bytes();
-    if (given.has_max_age_seconds()) terms.age_s = given.max_age_seconds();
-    if (given.has_max_deliveries()) terms.deliveries_max = given.max_deliveries();
+        settings.limits.messages_max == cluster::QueueRecord().settings.limits.messages_max)
+        settings.limits.messages_max = kDeclaredMessagesMax;
+    if (given.has_max_messages()) settings.limits.messages_max = given.max_messages();
+    if (given.has_max_bytes()) settings.limits.bytes_max = given.max_bytes();
+    if (given.has_max_age_seconds()) settings.age_s = given.max_age_seconds();
+    if (given.has_max_deliveries()) settings.deliveries_max = given.max_deliveries();
     if (given.has_emqx()) record.emqx = given.emqx();
     if (given.has_full()) {
         const auto* const found = std::ranges::find(kFullNames, given.full());
         if (found == kFullNames.end())
             return "full: expected pace, reject, drop_oldest or drop_newest";
-        terms.limits.policy = static_cast<cluster::QueuePolicy>(found - kFullNames.begin());
+        settings.limits.policy = static_cast<cluster::QueuePolicy>(found - kFullNames.begin());
     }
-    if (terms.limits.messages_max == 0 || terms.limits.messages_max > kDeclaredMessagesMax)
+    if (settings.limits.messages_max == 0 || settings.limits.messages_max > kDeclaredMessagesMax)
         return "max_messages: expected 1 to 12000000";
-    if (terms.limits.bytes_max == 0 || terms.limits.bytes_max > uint64_t{1} << 50U)
+    if (settings.limits.bytes_max == 0 || settings.limits.bytes_max > uint64_t{1} << 50U)
         return "max_bytes: expected 1 byte to 1 PiB";
-    return terms.deliveries_max > cluster::QueueTerms::kDeliveriesMax
+    return settings.deliveries_max > cluster::QueueSettings::kDeliveriesMax
                ? "max_deliveries: expected 0 to 1000"
                : nullptr;
 }
 
-// Null: it is valid, and `terms` has it.
+// Null: it is valid, and `settings` has it.
 const char* take_cross_tenant(const AdminTarget& target, const v1::DeclaredQueuePutRequest& request,
-                              bool is_new, cluster::QueueTerms& terms) {
+                              bool is_new, cluster::QueueSettings& settings) {
     using enum cluster::CrossTenant;
     const v1::QueueSettings& given = request.settings();
     if (!request.tenant().empty())
@@ -64,8 +64,8 @@ const char* take_cross_tenant(const AdminTarget& target, const v1::DeclaredQueue
         return given.has_cross_tenant() && !given.cross_tenant()
                    ? "cross_tenant: false requires feature level 18; finish the upgrade first"
                    : nullptr;
-    if (is_new) terms.cross_tenant = NotAsked;
-    if (given.has_cross_tenant()) terms.cross_tenant = given.cross_tenant() ? Yes : No;
+    if (is_new) settings.cross_tenant = NotAsked;
+    if (given.has_cross_tenant()) settings.cross_tenant = given.cross_tenant() ? Yes : No;
     return nullptr;
 }
 
@@ -95,13 +95,13 @@ std::optional<WaitingId> WaitingId::parse(std::string_view text) {
                      {ClusterTime(numbers[1]), cluster::BodyId(numbers[2])}};
 }
 
-std::string comparable_terms(cluster::QueueTerms terms) {
-    terms.cluster = 0;
-    terms.chosen = false;
-    terms.keeps_old_policy = false;
+std::string comparable_settings(cluster::QueueSettings settings) {
+    settings.cluster = 0;
+    settings.chosen = false;
+    settings.keeps_old_policy = false;
     std::string bytes;
     RecordWriter out(bytes);
-    terms.write(out);
+    settings.write(out);
     return bytes;
 }
 
@@ -147,15 +147,15 @@ Result<cluster::QueueRecord> wanted_queue(const AdminTarget& target,
     }
     if (const char* const fault = take_settings(request.settings(), record)) return invalid(fault);
     if (request.settings().has_full() && target.has(cluster::Feature::KeptMessages))
-        record.terms.chosen = true;
-    if (const char* const fault = take_cross_tenant(target, request, !base, record.terms))
+        record.settings.chosen = true;
+    if (const char* const fault = take_cross_tenant(target, request, !base, record.settings))
         return invalid(fault);
     return record;
 }
 
 Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenants) {
     const Tenant* const owner = tenants != nullptr ? tenants->owner_of(record.filter) : nullptr;
-    if (owner == nullptr || !record.terms.skips_tenants()) return {};
+    if (owner == nullptr || !record.settings.skips_tenants()) return {};
     return Error{
         ErrorCode::InvalidArgument,
         fmt::format("queue {} would store nothing, because all its topics belong to tenant "
@@ -165,7 +165,7 @@ Status check_reach(const cluster::QueueRecord& record, const TenantTable* tenant
 }
 
 std::string reach_warning(const cluster::QueueRecord& record, const TenantTable* tenants) {
-    if (tenants == nullptr || record.terms.cross_tenant != cluster::CrossTenant::NotAsked)
+    if (tenants == nullptr || record.settings.cross_tenant != cluster::CrossTenant::NotAsked)
         return {};
     if (!tenants->all().empty() && mqtt::reaches_below(record.filter, "$dead-letter/"))
         return "the queue stores the dead letters of tenants' messages only with --cross-tenant";
@@ -181,15 +181,15 @@ std::string reach_warning(const cluster::QueueRecord& record, const TenantTable*
 
 std::string audited_queue(const std::optional<cluster::QueueRecord>& record) {
     if (!record) return "none";
-    const cluster::QueueTerms& terms = record->terms;
+    const cluster::QueueSettings& settings = record->settings;
     constexpr std::array kCrossing{"", "", ", cross_tenant false", ", cross_tenant true"};
     return fmt::format(
         "filter {}, max_messages {}, max_bytes {}, full {}, max_age {}s, max_deliveries {}, emqx "
         "{}{}",
-        record->filter, terms.limits.messages_max, terms.limits.bytes_max,
-        kFullNames.at(static_cast<std::size_t>(terms.limits.policy)), terms.age_s,
-        terms.deliveries_max, record->emqx,
-        kCrossing.at(static_cast<std::size_t>(terms.cross_tenant)));
+        record->filter, settings.limits.messages_max, settings.limits.bytes_max,
+        kFullNames.at(static_cast<std::size_t>(settings.limits.policy)), settings.age_s,
+        settings.deliveries_max, record->emqx,
+        kCrossing.at(static_cast<std::size_t>(settings.cross_tenant)));
 }
 
 QueueSurvey::QueueSurvey(const AdminTarget& target, std::span<const cluster::QueueRecord> queues,
@@ -258,7 +258,7 @@ std::map<ShardId, uint64_t> QueueSurvey::backlog_ends(const std::string& group) 
 std::optional<cluster::QueueRecord> QueueSurvey::undefined(const std::string& name) const {
     for (const auto& [group, found] : groups_) {
         const std::string_view share = std::string_view(group).substr(0, group.find('/'));
-        if (found.terms().empty() ||
+        if (found.settings().empty() ||
             (share != name && share != name + std::string(cluster::kDeadLetterSuffix)))
             continue;
         cluster::QueueRecord record;
@@ -283,25 +283,26 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
     out.set_filter(std::string(mount.own_topic(record.filter)));
     out.set_tenant(std::string(mount.tenant()));
     v1::QueueSettings& settings = *out.mutable_settings();
-    settings.set_max_messages(record.terms.limits.messages_max);
-    settings.set_max_bytes(record.terms.limits.bytes_max);
+    settings.set_max_messages(record.settings.limits.messages_max);
+    settings.set_max_bytes(record.settings.limits.bytes_max);
     settings.set_full(
-        std::string(kFullNames.at(static_cast<std::size_t>(record.terms.limits.policy))));
-    settings.set_max_age_seconds(record.terms.age_s);
-    settings.set_max_deliveries(record.terms.deliveries_max);
+        std::string(kFullNames.at(static_cast<std::size_t>(record.settings.limits.policy))));
+    settings.set_max_age_seconds(record.settings.age_s);
+    settings.set_max_deliveries(record.settings.deliveries_max);
     settings.set_emqx(record.emqx);
-    const cluster::CrossTenant crossing = record.terms.cross_tenant;
+    const cluster::CrossTenant crossing = record.settings.cross_tenant;
     if (crossing == cluster::CrossTenant::Yes || crossing == cluster::CrossTenant::No)
         settings.set_cross_tenant(crossing == cluster::CrossTenant::Yes);
-    out.set_stores_tenants(mount.tenant().empty() && !record.terms.skips_tenants());
+    out.set_stores_tenants(mount.tenant().empty() && !record.settings.skips_tenants());
     out.set_owner(target_.owner_of(cluster::RecordKind::User, record.key()));
     const std::string dead = cluster::dead_letter_group(record.group());
     out.set_group("$share/" + record.group());
     out.set_dead_letter_group("$share/" + dead);
     const v1::WaitingPart::Group& own = group(record.group());
     out.set_keeps_old_policy(own.keeps_old_policy() || group(dead).keeps_old_policy());
-    out.set_ready(own.routed() && own.terms() == comparable_terms(record.terms) &&
-                  !group(dead).terms().empty() && !(record.terms.chosen && out.keeps_old_policy()));
+    out.set_ready(own.routed() && own.settings() == comparable_settings(record.settings) &&
+                  !group(dead).settings().empty() &&
+                  !(record.settings.chosen && out.keeps_old_policy()));
     out.set_passed_over(own.passed_over());
     out.set_members(own.members());
     out.set_queued(own.queued());

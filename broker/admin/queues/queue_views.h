@@ -36,8 +36,8 @@ struct WaitingId {
     [[nodiscard]] static std::optional<WaitingId> parse(std::string_view text);
 };
 
-// Returns the terms as they are stored, but without the cluster and the origin of the policy.
-[[nodiscard]] std::string comparable_terms(cluster::QueueTerms terms);
+// Returns the settings as they are stored, but without the cluster and the origin of the policy.
+[[nodiscard]] std::string comparable_settings(cluster::QueueSettings settings);
 [[nodiscard]] std::string stored_queue_name(std::string_view name, std::string_view tenant);
 [[nodiscard]] std::optional<cluster::QueueRecord> stored_queue(const cluster::UserTable& records,
                                                                std::string_view stored_name);

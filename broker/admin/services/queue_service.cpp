@@ -181,7 +181,7 @@ class QueueService final : public v1::Queues::Service {
             if (!wanted.ok()) return status_of(wanted.error());
             if (stored && stored->filter != wanted->filter)
                 return queue_conflict("the filter of a queue cannot change; create another queue");
-            if (!stored || stored->terms.cross_tenant != wanted->terms.cross_tenant) {
+            if (!stored || stored->settings.cross_tenant != wanted->settings.cross_tenant) {
                 const auto tenants = TenantTable::read(*records);
                 if (const Status reach = check_reach(*wanted, tenants.get()); !reach.ok())
                     return status_of(reach.error());
@@ -197,8 +197,8 @@ class QueueService final : public v1::Queues::Service {
                     fmt::format("the group has {} members with QoS 0, which get no more messages "
                                 "until they subscribe with QoS 1 or 2",
                                 lossy));
-            if (const uint32_t count = wanted->terms.limits.messages_max;
-                stored && stored->terms.limits.messages_max != count &&
+            if (const uint32_t count = wanted->settings.limits.messages_max;
+                stored && stored->settings.limits.messages_max != count &&
                 !request.settings().has_max_messages())
                 reply.add_warnings(fmt::format(
                     "max_messages rises from its default to {}, so that max_bytes is the limit",
@@ -240,7 +240,7 @@ class QueueService final : public v1::Queues::Service {
             step.set_group(dead);
             step.set_to(redrives ? record.group() : "");
             step.set_before(request.dry_run() ? 0 : survey.group(dead).next());
-            if (survey.group(dead).terms().empty())
+            if (survey.group(dead).settings().empty())
                 return {grpc::StatusCode::UNAVAILABLE,
                         "the shard of the dead letters is not ready; try again"};
             for (ChangeWait wait(context);;) {

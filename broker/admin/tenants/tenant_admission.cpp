@@ -75,7 +75,7 @@ grpc::Status check_no_queue_inside(const cluster::UserTable& records,
     const auto queues = cluster::QueueTable::read(records);
     for (const cluster::QueueRecord& each : queues->all()) {
         const Tenant* const owner = fresh.owner_of(each.filter);
-        if (owner == nullptr || !each.terms.skips_tenants() || later_queues.contains(each.name))
+        if (owner == nullptr || !each.settings.skips_tenants() || later_queues.contains(each.name))
             continue;
         return not_admitted(fmt::format(
             "queue {0} would store nothing, because all its topics would belong to tenant {1}; run "
@@ -91,7 +91,7 @@ void warn_of_skipping_queues(const cluster::UserTable& records, const mqtt::Tena
                              std::vector<std::string>& warnings) {
     const auto queues = cluster::QueueTable::read(records);
     for (const cluster::QueueRecord& each : queues->all()) {
-        if (each.terms.cross_tenant != cluster::CrossTenant::NotAsked ||
+        if (each.settings.cross_tenant != cluster::CrossTenant::NotAsked ||
             each.filter.find_first_of("+#") == 0 || later_queues.contains(each.name) ||
             !mqtt::reaches_tenant(each.filter, tenant.name, tenant.prefix))
             continue;

@@ -63,7 +63,7 @@ std::string command_properties(const MqttRequest& as) {
     };
     add(mqtt::kTargetProperty, as.target);
     add(mqtt::kReceiptProperty, as.receipt_topic);
-    add(mqtt::kCommandIdProperty, as.command_id);
+    add(mqtt::kDeviceCommandIdProperty, as.command_id);
     if (as.wait) add(mqtt::kWaitProperty, whole_seconds(*as.wait));
     return properties;
 }
@@ -212,7 +212,7 @@ class Client {
         mqtt::PublishFields fields;
         const MqttRequest& as = request_.mqtt;
         std::string topic = request_.name;
-        if (!as.target.empty()) topic.insert(0, mqtt::kCommandPrefix);
+        if (!as.target.empty()) topic.insert(0, mqtt::kDeviceCommandPrefix);
         if (as.delay)
             topic.insert(0, fmt::format("{}{}/", mqtt::kDelayedPrefix, whole_seconds(*as.delay)));
         const std::string properties = command_properties(as);

@@ -56,13 +56,13 @@ Outcome wrap_in_envelope(Message& message, const ChannelLimits& limits) {
     }
     if (!message.target) return {};
     if (!message.command_id) message.command_id = fmt::format("{:016x}", system_seed());
-    message.topic.insert(0, mqtt::kCommandPrefix);
+    message.topic.insert(0, mqtt::kDeviceCommandPrefix);
     const auto add = [&message](std::string_view name, const std::optional<std::string>& value) {
         return !value || message.add_user_property(name, *value);
     };
     const bool fit = add(mqtt::kTargetProperty, message.target) &&
                      add(mqtt::kReceiptProperty, message.receipt_topic) &&
-                     add(mqtt::kCommandIdProperty, message.command_id) &&
+                     add(mqtt::kDeviceCommandIdProperty, message.command_id) &&
                      (!message.wait_s || add(mqtt::kWaitProperty, std::to_string(*message.wait_s)));
     return fit ? Outcome() : bad("target, receipt_topic or command_id exceeds 65535 bytes");
 }

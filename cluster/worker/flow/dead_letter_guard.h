@@ -31,7 +31,7 @@ class DeadLetterGuard {
                                ClusterTime now);
     // A node has found the connector's dead letters above their share of a budget.
     void over_budget(SessionId connector, ClusterTime now);
-    // The group's messages or terms have changed. It need not be one of dead letters.
+    // The group's messages or settings have changed. It need not be one of dead letters.
     void touch(const ShardState& state, std::string_view group, ClusterTime now);
     void tick(const ShardState& state, ClusterTime now);
     [[nodiscard]] bool active() const { return !watched_.empty(); }

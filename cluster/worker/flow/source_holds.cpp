@@ -118,7 +118,7 @@ std::optional<SourceHolds::Refusal> SourceHolds::refusal(const ShardState& state
     bool waits = false;
     if (const auto* put = std::get_if<OutboxPut>(&command.body)) {
         hold = covering(put->message, false);
-    } else if (const auto* sent = std::get_if<SendCommand>(&command.body)) {
+    } else if (const auto* sent = std::get_if<SendToDevice>(&command.body)) {
         hold = covering(sent->audience.receipt, false);
     } else if (const auto* forward = std::get_if<Forward>(&command.body)) {
         waits = holds_rule(state, forward->session, forward->outputs);

@@ -28,7 +28,7 @@ void add(ShardCounts& sum, const ShardCounts& part) {
     sum.events_pending += part.events_pending;
     sum.retained_exempt += part.retained_exempt;
     sum.delayed += part.delayed;
-    sum.open_commands += part.open_commands;
+    sum.device_commands_open += part.device_commands_open;
 }
 
 void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& since) {
@@ -51,9 +51,10 @@ void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& sin
     sum.events_session_ended += part.events_session_ended - since.events_session_ended;
     sum.events_skipped += part.events_skipped - since.events_skipped;
     sum.queue_dead_letters += part.queue_dead_letters - since.queue_dead_letters;
-    sum.commands_delivered += part.commands_delivered - since.commands_delivered;
-    sum.commands_expired += part.commands_expired - since.commands_expired;
-    sum.commands_dropped += part.commands_dropped - since.commands_dropped;
+    sum.device_commands_delivered +=
+        part.device_commands_delivered - since.device_commands_delivered;
+    sum.device_commands_expired += part.device_commands_expired - since.device_commands_expired;
+    sum.device_commands_dropped += part.device_commands_dropped - since.device_commands_dropped;
     sum.delayed_released += part.delayed_released - since.delayed_released;
 }
 

@@ -24,7 +24,7 @@ class PromotionBudget {
     // Returns the token for a message of this size, or nothing if there is no room. A message
     // always fits while no other is unanswered.
     [[nodiscard]] std::optional<uint64_t> take(uint64_t message_bytes, bool may_grow = true) {
-        const uint64_t cost = message_bytes + kCommandBytes;
+        const uint64_t cost = message_bytes + kDeviceCommandBytes;
         if (messages_ > 0 && (!may_grow || bytes_ + cost > bytes_max_)) return std::nullopt;
         ++messages_;
         ++taken_;
@@ -62,7 +62,7 @@ class PromotionBudget {
     }
 
   private:
-    static constexpr uint64_t kCommandBytes = 64;
+    static constexpr uint64_t kDeviceCommandBytes = 64;
     // The tag sets these tokens apart from the leader's others: picks of groups count from 1.
     static constexpr uint64_t kTokenTag = 0xFE;
     static constexpr unsigned kTagShift = 56;

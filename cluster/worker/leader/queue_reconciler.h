@@ -27,7 +27,7 @@ class QueueDefinitions {
   public:
     struct Known {
         QueueTable::Shared table;    // null: `meta` has not been read yet
-        uint64_t cluster = 0;        // see QueueTerms
+        uint64_t cluster = 0;        // see QueueSettings
         uint64_t rules_version = 0;  // changes with the ACL rules
 
         bool operator==(const Known&) const = default;
@@ -76,14 +76,15 @@ class QueueReconciler {
     }
 
   private:
-    using Terms = std::map<std::string, QueueTerms>;
-    [[nodiscard]] Terms wanted_terms(const QueueDefinitions::Known& known, ShardRules rules) const;
+    using Settings = std::map<std::string, QueueSettings>;
+    [[nodiscard]] Settings wanted_settings(const QueueDefinitions::Known& known,
+                                           ShardRules rules) const;
     void end_deleted(const ShardState& state, const Propose& propose);
 
     ShardState::Identity identity_;
     const Log& log_;
     // The declared queues that the state will hold once this leader's proposals are applied.
-    std::optional<std::map<std::string, QueueTerms>> proposed_;
+    std::optional<std::map<std::string, QueueSettings>> proposed_;
     std::map<std::string, uint32_t, std::less<>> deleted_;  // with the calls since their deletion
     std::set<std::string, std::less<>> restored_;
     uint64_t rules_version_ = 0;

@@ -1173,7 +1173,7 @@ ShardLimits ShardRunner::wanted_limits() const {
 void ShardRunner::propose_limits() {
     const ShardLimits wanted = wanted_limits();
     if (wanted == limits_) return;
-    // The terms of dead letters depend on the rules.
+    // The settings of dead letters depend on the rules.
     queues_due_ = queues_due_ || wanted.rules != limits_.rules;
     limits_ = wanted;
     propose_own(SetLimits{wanted});

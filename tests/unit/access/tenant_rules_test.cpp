@@ -96,7 +96,7 @@ TEST_CASE("Only its mark opens a tenant, and a deny that names a client binds it
         CHECK(acl.reads_any(who, "a/#") == (mark != Closed));
         CHECK(sends(acl, who, "a/secret/x") == (mark == Unmarked));
         CHECK(subscribes("a/#") == (mark == Unmarked));
-        CHECK_FALSE(acl.decide_command(who, "a/x", kAllPublish, "pump").allowed);
+        CHECK_FALSE(acl.decide_device_command(who, "a/x", kAllPublish, "pump").allowed);
         who.access = &token;
         CHECK(sends(acl, who, "a/own"));
         CHECK_FALSE(sends(acl, who, "a/x"));

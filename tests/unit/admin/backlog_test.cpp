@@ -165,7 +165,7 @@ TEST_CASE("a named policy is stored as chosen once every node can read that", "[
     CHECK(wanted().text() == "3 1000000 1073741824 3 0 0 0 0 1 jobs/#");
     request.mutable_settings()->set_full("pace");
     const cluster::QueueRecord chosen = wanted();
-    CHECK(chosen.terms.chosen);
+    CHECK(chosen.settings.chosen);
     CHECK(chosen.text() == "3 1000000 1073741824 3 0 0 0 1 1 jobs/#");
     CHECK(cluster::QueueRecord::parse(chosen.key(), chosen.text()) == chosen);
     CHECK_FALSE(cluster::QueueRecord::parse(chosen.key(), "3" + plain.substr(1)));

@@ -27,9 +27,9 @@ TEST_CASE("Grants keep their bytes", "[formats]") {
                               .destination = Destination::to_connection(sample_connection()),
                               .best_qos = mqtt::QoS::AtLeastOnce,
                               .serial = RouteSerial(1),
-                              .terms = {.grant = mqtt::TenantGrant::for_all()}});
-    shard.add("DeclareQueue", DeclareQueue{"g/#", QueueTerms{.limits = {9, 4096},
-                                                             .cross_tenant = CrossTenant::No}});
+                              .settings = {.grant = mqtt::TenantGrant::for_all()}});
+    shard.add("DeclareQueue", DeclareQueue{"g/#", QueueSettings{.limits = {9, 4096},
+                                                                .cross_tenant = CrossTenant::No}});
     shard.add("HoldRule", HoldRule{0, 7, false, TopicHold{.filters = {"#"}, .grant = grant}});
     check_golden("level18/grant_commands.txt", shard.lines);
     check_golden("level18/grant_records.txt", dump_records(shard.store));
@@ -47,9 +47,9 @@ TEST_CASE("Grants keep their bytes", "[formats]") {
 TEST_CASE("A queue's record says whether it stores the messages of tenants", "[formats]") {
     const auto parse = [](const char* text) { return QueueRecord::parse("#queue g", text); };
     for (const char* text : {"1 5 9 3 0 0 0 #", "2 5 9 3 0 0 0 #", "3 5 9 3 0 0 0 1 3 #"})
-        CHECK((parse(text)->text() == text && !parse(text)->terms.skips_tenants()));
+        CHECK((parse(text)->text() == text && !parse(text)->settings.skips_tenants()));
     for (const char* text : {"3 5 9 3 0 0 0 0 1 #", "3 5 9 3 0 0 0 1 2 #"})
-        CHECK((parse(text)->text() == text && parse(text)->terms.skips_tenants()));
+        CHECK((parse(text)->text() == text && parse(text)->settings.skips_tenants()));
     for (const char* text : {"3 5 9 3 0 0 0 0 0 #", "3 5 9 3 0 0 0 0 4 #", "3 5 9 3 0 0 0 2 1 #"})
         CHECK_FALSE(parse(text));
 }

@@ -7,7 +7,7 @@ namespace quorate::cluster::formats {
 namespace {
 
 constexpr std::string_view kJobs = "g/t/#";
-constexpr QueueTerms kSmallQueue{.limits = {4, 4096, QueuePolicy::Pace}};
+constexpr QueueSettings kSmallQueue{.limits = {4, 4096, QueuePolicy::Pace}};
 
 OutboxSource from_outbox(uint64_t number, OutboxMark mark = OutboxMark::None) {
     return {{ShardId(0), Generation(1), {}}, OutboxNumber(number), {}, {}, mark};
@@ -21,10 +21,10 @@ AnswerCode offer(RecordedShard& shard, std::string_view group,
 
 TEST_CASE("Holds, marks and kept policies keep their bytes", "[formats]") {
     RecordedShard shard;
-    shard.add("DeclareQueue", DeclareQueue{kJobs, QueueTerms{.limits = {1, 4096}}});
+    shard.add("DeclareQueue", DeclareQueue{kJobs, QueueSettings{.limits = {1, 4096}}});
     REQUIRE(offer(shard, kJobs) == AnswerCode::Applied);
     shard.set_rules(ShardRules::KeptMessages);
-    shard.add("Chosen", DeclareQueue{"h/t", QueueTerms{.limits = {9, 4096}, .chosen = true}});
+    shard.add("Chosen", DeclareQueue{"h/t", QueueSettings{.limits = {9, 4096}, .chosen = true}});
     shard.add("OnlyIfEmpty", DeclareQueue{kJobs, std::nullopt, true});
     const std::string message = testing::flat("t/a", "x");
     shard.add("Sourceless", Enqueue{message, from_outbox(1, OutboxMark::Sourceless), {}});
@@ -67,7 +67,7 @@ TEST_CASE("Only a queue that is over half full keeps its policy, and only until 
         CHECK(offer(shard, kJobs) == AnswerCode::Applied);
         CHECK(offer(shard, "half/t") == (i < 2 ? AnswerCode::Applied : AnswerCode::LimitExceeded));
     }
-    QueueTerms chosen = kSmallQueue;
+    QueueSettings chosen = kSmallQueue;
     chosen.chosen = true;
     shard.add("DeclareQueue", DeclareQueue{kJobs, chosen});
     CHECK(offer(shard, kJobs) == AnswerCode::LimitExceeded);

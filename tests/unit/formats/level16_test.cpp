@@ -64,12 +64,12 @@ TEST_CASE("Prompt removal of level 16 keeps its bytes, and leaves no entry", "[f
     check_golden("level16/removal_records.txt", dump_records(shard.store));
 }
 
-TEST_CASE("Totals, terms, holds and crashes of level 16 keep their bytes", "[formats]") {
+TEST_CASE("Totals, settings, holds and crashes of level 16 keep their bytes", "[formats]") {
     RecordedShard shard;
     shard.set_rules(ShardRules::Isolation);
     Route member{"$share/g/t", Destination::to_session(ShardId(0), SessionId(1)),
                  mqtt::QoS::AtLeastOnce, false, RouteSerial(1)};
-    member.terms = {
+    member.settings = {
         7, QueueLimits{.messages_max = 5, .bytes_max = 2048, .total_bytes = 4096, .account = 9}};
     shard.add("Route", member);
     shard.add("CapQueue", CapQueue{{}, "g/t", 1, QueueBudget::Total});

@@ -141,12 +141,12 @@ TEST_CASE("Queues, commands and delayed messages keep their bytes", "[formats]")
           queue);
     const std::string message = testing::flat("t/a", "x");
     const std::string receipt = testing::flat("r", "{", mqtt::QoS::ExactlyOnce);
-    shard.add("DeclareQueue", DeclareQueue{"g/t/#", queue.terms});
+    shard.add("DeclareQueue", DeclareQueue{"g/t/#", queue.settings});
     shard.add("EnqueueGroup", EnqueueGroup{"g/t/#", message, {}});
     shard.add("TakeFromGroup", TakeFromGroup{"g/t/#", MessageNumber(1), "h/t"});
     shard.attach("Attach", "c", {});
     for (const char* name : {"SendCommand", "SendCommand2"})
-        shard.add(name, SendCommand{"c", false, message, {receipt, 9, sample_connection()}});
+        shard.add(name, SendToDevice{"c", false, message, {receipt, 9, sample_connection()}});
     shard.add("Ack", Ack{SessionId(1), Epoch(1), {{MessageNumber(1), AckKind::Puback}}});
     shard.add("Delay", Delay{message, 60, {"acme"}, 999, PacketId(1), SessionId(1), Epoch(1)});
     shard.add("ReleaseDelayed", ReleaseDelayed{1});
@@ -166,21 +166,21 @@ TEST_CASE("Queues, commands and delayed messages keep their bytes", "[formats]")
     REQUIRE(loaded.load(stored).ok());
     CHECK(loaded.digest() == shard.state.digest());
     CHECK(loaded.group_queue("g/t/#").messages == 1);
-    CHECK(loaded.counts().open_commands == 1);
+    CHECK(loaded.counts().device_commands_open == 1);
     CHECK(loaded.counts().delayed == 1);
 }
 
 TEST_CASE("A queue without a definition is deleted, unless another cluster has declared it",
           "[G18][R-17]") {
     RecordedShard shard;
-    shard.add("DeclareQueue", DeclareQueue{"g/t", QueueTerms{.limits = {1, 1}, .cluster = 7}});
+    shard.add("DeclareQueue", DeclareQueue{"g/t", QueueSettings{.limits = {1, 1}, .cluster = 7}});
     const auto logger = Logger::open({.level = LogLevel::Error});
     const Log log(*logger.value(), "test");
     const auto deletions = [&](uint64_t cluster) {
         QueueReconciler reconciler({ShardId(0), {1, 0}}, log);
         uint32_t count = 0;
         reconciler.follow({QueueTable::read({}), cluster}, shard.state,
-                          [&count](const DeclareQueue& each) { count += each.terms ? 0U : 1U; });
+                          [&count](const DeclareQueue& each) { count += each.settings ? 0U : 1U; });
         return count;
     };
     CHECK(deletions(7) == 1);

@@ -113,11 +113,11 @@ TEST_CASE("A tenant's session, will and command keep their bytes", "[formats]") 
     shard.add("Attach", attach);
     shard.add("Detached", Detached{SessionId(1), Epoch(1), DetachHow::Lost, {}, {}});
     const std::string command = flatten(sample_message("tenants/acme/stop", "now"));
-    shard.add("SendCommand", SendCommand{attach.client_id, true, command});
+    shard.add("SendCommand", SendToDevice{attach.client_id, true, command});
     check_level17_shard(shard, "tenant", 1);
     CHECK(shard.state.session(attach.client_id)->of_tenant);
     CHECK(shard.state.counts().wills_pending == 1);
-    CHECK(shard.state.counts().open_commands == 1);
+    CHECK(shard.state.counts().device_commands_open == 1);
 }
 
 TEST_CASE("A queue's part and the outbox entries of level 17 keep their bytes", "[formats]") {
@@ -129,8 +129,8 @@ TEST_CASE("A queue's part and the outbox entries of level 17 keep their bytes", 
         group += 't';
     const Destination worker = Destination::to_connection(sample_connection());
     const GroupMember member{worker, mqtt::QoS::AtLeastOnce, RouteSerial(8), 20};
-    const QueueTerms terms{{500, 1U << 20U, QueuePolicy::Reject}, 60, 3, false, 77};
-    shard.add("SetPart", SetPart{group, 7, {member}, terms});
+    const QueueSettings settings{{500, 1U << 20U, QueuePolicy::Reject}, 60, 3, false, 77};
+    shard.add("SetPart", SetPart{group, 7, {member}, settings});
     const std::string message = flatten(sample_message("t", "m"));
     const std::string tried = Denials::add_attempt(sample_message("t", "m"));
     for (const std::string* flat : {&message, &tried}) {
@@ -151,15 +151,15 @@ TEST_CASE("A queue's part and the outbox entries of level 17 keep their bytes", 
     for (const ReturnCause cause :
          {ReturnCause::Rejected, ReturnCause::TooLarge, ReturnCause::Dropped}) {
         const std::string suffix = "." + std::to_string(++number);
-        shard.add("SendCommand" + suffix, SendCommand{"c", false, message});
+        shard.add("SendCommand" + suffix, SendToDevice{"c", false, message});
         shard.add("OutboxReturn" + suffix, OutboxReturn{node, {OutboxNumber(number)}, cause});
     }
-    shard.add("SendCommand", SendCommand{"c", false, message});
+    shard.add("SendCommand", SendToDevice{"c", false, message});
     shard.add("Delay", Delay{message, 1});
     shard.now = ClusterTime(3000);
     shard.add("ReleaseDelayed", ReleaseDelayed{1});
     check_level17_shard(shard, "outbox", kShards);
-    CHECK(shard.state.counts().open_commands == 1);
+    CHECK(shard.state.counts().device_commands_open == 1);
     CHECK(shard.state.counts().delayed == 0);
     CHECK(shard.state.counts().outbox == 3);
     CHECK(shard.state.group_queue(group).messages == 1);

@@ -100,7 +100,7 @@ std::vector<CommandBody> examples() {
     std::vector<CommandBody> all = examples_below_level17();
     all.insert(all.end(), {DeclareQueue{"g/t", std::nullopt},
                            TakeFromGroup{"g:dead/t", MessageNumber(2), "g/t"},
-                           SendCommand{"c", true, "message", {"", 7, {}}},
+                           SendToDevice{"c", true, "message", {"", 7, {}}},
                            Delay{"message", 1, {"tenant"}, 2, PacketId(3), SessionId(4), Epoch(5)},
                            ReleaseDelayed{3}, CancelDelayed{{{ClusterTime(1), BodyId(2)}}}});
     all.emplace_back(Suspend{SessionId(1),

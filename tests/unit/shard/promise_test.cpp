@@ -124,13 +124,13 @@ TEST_CASE("An outbox entry that a shard refuses for any reason is counted and lo
     CHECK(shard.state().counters().dropped.total() == 1);
 }
 
-TEST_CASE("A group has the widest terms of its members, and keeps its length when one leaves",
+TEST_CASE("A group has the widest settings of its members, and keeps its length when one leaves",
           "[G17]") {
     Harness shard;
     const auto change = [&](uint64_t id, const std::optional<QueueLimits>& limits) {
         Route route{"$share/g/t", Destination::to_session(ShardId(0), SessionId(id)),
                     mqtt::QoS::AtLeastOnce, !limits, RouteSerial(limits ? 1 : 2)};
-        route.terms.limits = limits;
+        route.settings.limits = limits;
         shard.apply(shard.header(), route);
         shard.restart();
     };

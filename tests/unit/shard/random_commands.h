@@ -367,19 +367,20 @@ class RandomCommands {
         const uint64_t choice = below_(30);
         if (choice < 2) {
             const bool dead = below_(3) == 0;
-            const QueueTerms terms{{1 + few(6), 1U << 20U, static_cast<QueuePolicy>(below_(4))},
-                                   few(3),
-                                   dead ? 0 : few(3),
-                                   dead};
-            body =
-                DeclareQueue{dead ? "g:dead/t/+" : group(),
-                             below_(5) == 0 ? std::nullopt : std::optional(terms), below_(2) == 0};
+            const QueueSettings settings{
+                {1 + few(6), 1U << 20U, static_cast<QueuePolicy>(below_(4))},
+                few(3),
+                dead ? 0 : few(3),
+                dead};
+            body = DeclareQueue{dead ? "g:dead/t/+" : group(),
+                                below_(5) == 0 ? std::nullopt : std::optional(settings),
+                                below_(2) == 0};
         } else if (choice == 2) {
             body = TakeFromGroup{"g:dead/t/+", MessageNumber(below_(9)),
                                  below_(2) == 0 ? "g/t/+" : ""};
         } else if (choice < 6) {
             const std::string receipt(below_(2) == 0 ? message() : "");
-            body = SendCommand{client(), false, message(), {receipt, below_(2), connection()}};
+            body = SendToDevice{client(), false, message(), {receipt, below_(2), connection()}};
         } else if (choice < 8) {
             body = Delay{message(),
                          few(4),

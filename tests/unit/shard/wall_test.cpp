@@ -147,15 +147,15 @@ TEST_CASE("A member's route carries its grant, and the grant ends with its sessi
     const auto route = [&] { return harness.state().wanted_routes({}, 9).at(0).route; };
     Subscribe body{view.id, view.epoch, {{"$share/g/#", mqtt::QoS::AtLeastOnce}}};
     harness.apply(harness.header(), body);
-    CHECK_FALSE(route().terms.grant);
+    CHECK_FALSE(route().settings.grant);
     RouteSerial serial = route().serial;
     body.grant.emplace();
     harness.apply(harness.header(), body);
-    CHECK((route().terms.grant == TenantGrant()));
+    CHECK((route().settings.grant == TenantGrant()));
     CHECK(route().serial > std::exchange(serial, route().serial));
     harness.apply(harness.header(),
                   Subscribe{view.id, view.epoch, {}, 0, GrantChange{TenantGrant::for_all(), 0}});
-    CHECK((route().terms.grant == TenantGrant::for_all()));
+    CHECK((route().settings.grant == TenantGrant::for_all()));
     const auto& result = std::get<SubscribeResult>(harness.actions.answers.at(0).result);
     CHECK(result.filters.at(0).wait_for == route().serial);
     harness.apply(harness.header(), Detached{view.id, view.epoch, DetachHow::Normal, 0, {}});
@@ -167,7 +167,7 @@ TEST_CASE("No strategy picks a member without the grant, and a hash keeps to one
     std::vector<GroupMember> members(4);
     for (std::size_t at = 0; at < members.size(); ++at) {
         members[at].member = Destination::to_session(ShardId(0), SessionId(at + 1));
-        members[at].terms.grant = grant_for({kTenants.at(at % 2)});
+        members[at].settings.grant = grant_for({kTenants.at(at % 2)});
     }
     for (const SharedStrategy strategy : {RoundRobin, Random, HashClientId, HashTopic, Sticky}) {
         SharedDispatcher dispatcher(strategy, 1);
@@ -176,7 +176,7 @@ TEST_CASE("No strategy picks a member without the grant, and a hash keeps to one
         for (int turn = 0; turn < 20; ++turn) {
             const auto member = dispatcher.pick({.tenant = kTenants[1]});
             REQUIRE(member);
-            CHECK(member->terms.stores(kTenants[1]));
+            CHECK(member->settings.stores(kTenants[1]));
             picked.insert(member->member.session);
             dispatcher.unpick(member->member);
         }
@@ -188,11 +188,11 @@ TEST_CASE("No strategy picks a member without the grant, and a hash keeps to one
 
 TEST_CASE("A full queue holds back only the tenants that it stores", "[G1][R-21][R-22]") {
     Harness harness;
-    QueueTerms terms{.limits = {1, 4096}, .cross_tenant = CrossTenant::Yes};
+    QueueSettings settings{.limits = {1, 4096}, .cross_tenant = CrossTenant::Yes};
     const std::string message = flat("t", "x");
     uint64_t number = 0;
     const auto overfill = [&] {
-        harness.apply(harness.header(), DeclareQueue{"g/#", terms});
+        harness.apply(harness.header(), DeclareQueue{"g/#", settings});
         for (int i = 0; i < 2; ++i) {
             const OutboxSource source{
                 {ShardId(0), Generation(1), {}}, OutboxNumber(++number), {}, {}};
@@ -203,7 +203,7 @@ TEST_CASE("A full queue holds back only the tenants that it stores", "[G1][R-21]
     const mqtt::MessageView view = *mqtt::decode_message(message);
     const CrowdedQueue wide = overfill();
     CHECK(wide.topics->covers(view, kTenants[0]));
-    terms.cross_tenant = CrossTenant::No;
+    settings.cross_tenant = CrossTenant::No;
     const CrowdedQueue narrow = overfill();
     CHECK_FALSE(narrow.topics->covers(view, kTenants[0]));
     CHECK(narrow.topics->covers(view, TenantKey::None));

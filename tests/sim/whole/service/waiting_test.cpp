@@ -33,8 +33,8 @@ class WaitingScenario {
         for (uint32_t i = 0; i < kDevices; ++i)
             devices_.emplace_back(stage_, nodes_.lines(), fmt::format("device-{}", i));
         cluster::QueueRecord queue{"jobs", "jobs/#"};
-        queue.terms.deliveries_max = 3;
-        if (full) queue.terms.limits.messages_max = 2;
+        queue.settings.deliveries_max = 3;
+        if (full) queue.settings.limits.messages_max = 2;
         const std::string key = queue.key();
         const std::string text = queue.text();
         const uint32_t leader = nodes_.leader(cluster::kMetaGroup);
@@ -129,7 +129,7 @@ class WaitingScenario {
             mqtt::PropertyWriter writer(properties);
             writer.user(mqtt::kTargetProperty, fmt::format("device-{}", below(kDevices)));
             writer.user(mqtt::kReceiptProperty, "receipts");
-            writer.user(mqtt::kCommandIdProperty, open.payload);
+            writer.user(mqtt::kDeviceCommandIdProperty, open.payload);
             sender.publish("$command/stop", open.payload, below(2) == 0 ? 2 : 3600, properties);
         } else if (kind == Kind::Delayed) {
             const uint32_t delay_s = below(5);

@@ -19,7 +19,7 @@ enum class CrossTenant : uint8_t {
     Yes,
 };
 
-struct QueueTerms {
+struct QueueSettings {
     static constexpr uint32_t kDeliveriesMax = 1000;
 
     QueueLimits limits;
@@ -41,7 +41,7 @@ struct QueueTerms {
         return cross_tenant == CrossTenant::NotAsked || cross_tenant == CrossTenant::No;
     }
 
-    bool operator==(const QueueTerms&) const = default;
+    bool operator==(const QueueSettings&) const = default;
 
     void write(RecordWriter& out) const {
         limits.write(out);
@@ -53,16 +53,16 @@ struct QueueTerms {
         out.u64(cluster);
     }
 
-    [[nodiscard]] static QueueTerms read(RecordReader& in) {
-        QueueTerms terms{QueueLimits::read(in), in.u32(), in.u32()};
+    [[nodiscard]] static QueueSettings read(RecordReader& in) {
+        QueueSettings settings{QueueLimits::read(in), in.u32(), in.u32()};
         const uint8_t flags = in.u8();
-        if (flags > 31 || terms.deliveries_max > kDeliveriesMax) in.fail();
-        terms.dead_letters = (flags & 1U) != 0;
-        terms.chosen = (flags & 2U) != 0;
-        terms.keeps_old_policy = (flags & 4U) != 0;
-        terms.cross_tenant = static_cast<CrossTenant>((flags >> 3U) & 3U);
-        terms.cluster = in.u64();
-        return terms;
+        if (flags > 31 || settings.deliveries_max > kDeliveriesMax) in.fail();
+        settings.dead_letters = (flags & 1U) != 0;
+        settings.chosen = (flags & 2U) != 0;
+        settings.keeps_old_policy = (flags & 4U) != 0;
+        settings.cross_tenant = static_cast<CrossTenant>((flags >> 3U) & 3U);
+        settings.cluster = in.u64();
+        return settings;
     }
 };
 

@@ -18,7 +18,7 @@
 namespace quorate::cluster {
 
 // The end of a command is reported to a receipt topic, to a waiting caller, or to both.
-struct CommandAudience {
+struct ReceiptAudience {
     // This is the encoded message for the receipt topic, or empty if there is no receipt. Its
     // payload is a JSON object that still lacks the outcome and the closing brace.
     std::string receipt{};
@@ -26,14 +26,14 @@ struct CommandAudience {
     ConnectionRef waiter{};
 
     void write(RecordWriter& out) const;
-    [[nodiscard]] static CommandAudience read(RecordReader& in);
+    [[nodiscard]] static ReceiptAudience read(RecordReader& in);
 };
 
-class OpenCommands {
+class DeviceCommands {
   public:
     struct Open {
         SessionId session;
-        CommandAudience audience;
+        ReceiptAudience audience;
     };
 
     void add(BodyId body, Open command, storage::StateBatch& batch);

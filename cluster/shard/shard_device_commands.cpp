@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view kExpiredReason = "expired";
 // A clean session has no queue in the shard whose limits would apply, so this bounds its open
 // commands. It is part of the stored format.
-constexpr uint32_t kCommandsOfCleanMax = 1000;
+constexpr uint32_t kDeviceCommandsOfCleanMax = 1000;
 
 // An entry for a connection that names no group is for that connection alone.
 OutboxEntry direct_entry(BodyId body, std::string_view flat, mqtt::QoS qos,
@@ -32,25 +32,25 @@ OutboxTarget node_target(const ConnectionRef& to) {
 
 }  // namespace
 
-bool ShardState::Impl::takes_commands(const Session* session, const SendCommand& body) {
+bool ShardState::Impl::takes_device_commands(const Session* session, const SendToDevice& body) {
     return session != nullptr && session->of_tenant == body.of_tenant &&
            (session->durable || session->attached()) &&
            !body.client_id.starts_with(kConnectorIdPrefix);
 }
 
-void ShardState::Impl::on(const SendCommand& body) {
+void ShardState::Impl::on(const SendToDevice& body) {
     const auto view = decode(body.message);
     if (!view || view->qos == mqtt::QoS::AtMostOnce || !view->author.empty())
         return answer(AnswerCode::Malformed);
     Session* session = bring_up_to_now(sessions_.find(body.client_id));
-    if (!takes_commands(session, body)) {
+    if (!takes_device_commands(session, body)) {
         // Record the refusal, so that a resent command is not answered as a duplicate of a success.
         producers_.note_refused(*header_);
         return answer(AnswerCode::NotFound);
     }
     // A receipt cannot be refused later, so the outbox must have room for it now.
     if ((!body.audience.receipt.empty() && outbox_.full(body.audience.receipt.size())) ||
-        (!session->durable && commands_.size(session->id) >= kCommandsOfCleanMax))
+        (!session->durable && device_commands_.size(session->id) >= kDeviceCommandsOfCleanMax))
         return answer(AnswerCode::LimitExceeded);
     const BodyId id = bodies_.add(body.message, *batch_);
     const ClusterTime expires_at = expiry_of(view->message_expiry_s);
@@ -75,27 +75,27 @@ void ShardState::Impl::on(const SendCommand& body) {
         entry.account = account_of(*session);
         put_outbox(node_target(device), std::move(entry));
     }
-    commands_.add(id, {session->id, body.audience}, *batch_);
+    device_commands_.add(id, {session->id, body.audience}, *batch_);
     answer(AnswerCode::Applied);
 }
 
-void ShardState::Impl::duplicate_command(const SendCommand& body) {
+void ShardState::Impl::duplicate_to_device(const SendToDevice& body) {
     if (!producers_.was_refused(*header_)) return answer(AnswerCode::Duplicate);
-    answer(takes_commands(sessions_.find(body.client_id), body) ? AnswerCode::LimitExceeded
-                                                                : AnswerCode::NotFound);
+    answer(takes_device_commands(sessions_.find(body.client_id), body) ? AnswerCode::LimitExceeded
+                                                                       : AnswerCode::NotFound);
 }
 
 // Every path that removes a command from a queue or the outbox calls this in the same Raft entry,
 // so the receipt is sent exactly once (R-18).
-void ShardState::Impl::end_command(BodyId id, std::string_view reason) {
-    const std::optional<OpenCommands::Open> command = commands_.take(id, *batch_);
+void ShardState::Impl::end_device_command(BodyId id, std::string_view reason) {
+    const std::optional<DeviceCommands::Open> command = device_commands_.take(id, *batch_);
     if (!command || (mutated(RuleMutant::NoReceiptAtEnd) && reason == "session_ended")) return;
     std::string outcome = reason.empty() ? "delivered" : reason == kExpiredReason ? "expired" : "";
-    ++(reason.empty()
-           ? counters_.commands_delivered
-           : (outcome.empty() ? counters_.commands_dropped : counters_.commands_expired));
+    ++(reason.empty() ? counters_.device_commands_delivered
+                      : (outcome.empty() ? counters_.device_commands_dropped
+                                         : counters_.device_commands_expired));
     if (outcome.empty()) outcome = std::string(R"(dropped","reason":")").append(reason);
-    const CommandAudience& audience = command->audience;
+    const ReceiptAudience& audience = command->audience;
     std::string flat;
     if (auto receipt = mqtt::decode_message(audience.receipt)) {
         const std::string payload =
@@ -109,14 +109,14 @@ void ShardState::Impl::end_command(BodyId id, std::string_view reason) {
     }
     if (audience.ticket == 0 || producers_.down(audience.waiter.incarnation)) return;
     flat.clear();
-    mqtt::encode_message(flat, mqtt::CommandEnd{audience.ticket, reason}.message());
+    mqtt::encode_message(flat, mqtt::DeviceCommandEnd{audience.ticket, reason}.message());
     put_outbox(node_target(audience.waiter), direct_entry(bodies_.add(flat, *batch_), flat,
                                                           mqtt::QoS::AtLeastOnce, audience.waiter));
 }
 
 // Handles an entry for a single connection that has left the outbox without an acknowledgement.
 void ShardState::Impl::return_direct(OutboxEntry entry, ReturnCause cause) {
-    const OpenCommands::Open* const command = commands_.find(entry.body);
+    const DeviceCommands::Open* const command = device_commands_.find(entry.body);
     // An entry without a record reported an outcome to a waiting caller, and that caller is gone.
     if (command == nullptr) return bodies_.release(entry.body);
     const Session* const session = sessions_.find(command->session);
@@ -141,12 +141,12 @@ void ShardState::Impl::return_direct(OutboxEntry entry, ReturnCause cause) {
             cause == ReturnCause::Denied ? DropReason::Denied : DropReason::SessionEnded;
         reason = drop(why, discarded(owner_name(identity_.shard))).reason();
     }
-    end_command(entry.body, reason);
+    end_device_command(entry.body, reason);
     bodies_.release(entry.body);
 }
 
-Status ShardState::read_commands(BodyId after, const VisitCommand& visit) const {
-    const auto& all = impl_->commands_.all();
+Status ShardState::read_device_commands(BodyId after, const VisitDeviceCommand& visit) const {
+    const auto& all = impl_->device_commands_.all();
     std::string scratch;
     for (auto at = all.upper_bound(after); at != all.end(); ++at) {
         const auto flat = impl_->bodies_.read(at->first, *impl_->store_, scratch);
