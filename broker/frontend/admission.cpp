@@ -160,7 +160,7 @@ void Admission::return_rate(Client& client, std::size_t bytes) {
 bool Admission::shares_rates(const Client& client) const {
     const FrontEndOptions& options = loop_.options;
     return options.shared.of_publishes() ||
-           (client.rate.of_tenant && client.tenant_account()->publish_cost().count() != 0) ||
+           (client.rate.of_tenant && client.tenant_usage()->publish_cost().count() != 0) ||
            (options.queue_rules != nullptr && options.queue_rules->has_rates());
 }
 
@@ -169,7 +169,7 @@ SharedBudgets::Publish Admission::share_of(Client& client, std::size_t bytes) {
     if (client.auth.proof != nullptr) publish.user = client.auth.proof->username;
     if (client.transport() != nullptr) publish.listener = client.transport()->listener();
     publish.bytes = bytes;
-    if (const TenantAccount* const tenant = client.tenant_account()) {
+    if (const TenantUsage* const tenant = client.tenant_usage()) {
         publish.tenant = tenant->holder();
         publish.tenant_cost = tenant->publish_cost();
     }
@@ -190,7 +190,7 @@ bool Admission::take_share(Client& client, std::size_t bytes) {
     const auto limit =
         loop_.status.budgets.take(loop_.options.shared, share_of(client, bytes), loop_.now);
     if (limit) throttle(client, over_share_, *limit);
-    if (limit == LimitLabel::TenantPublishRate) client.tenant_account()->note_wait();
+    if (limit == LimitLabel::TenantPublishRate) client.tenant_usage()->note_wait();
     return !limit;
 }
 
@@ -243,7 +243,7 @@ void Admission::end_over_rate() {
 }
 
 bool Admission::enter_tenant(Client& client) {
-    TenantAccount* const tenant = client.tenant_account();
+    TenantUsage* const tenant = client.tenant_usage();
     if (tenant == nullptr || client.rate.counted_tenant) return true;
     client.rate.counted_tenant = tenant->enter(hash64(client.client_id()));
     if (client.rate.counted_tenant) return true;
@@ -267,7 +267,7 @@ bool Admission::sessions_full(std::string_view user) const {
 }
 
 void Admission::note_session_refused(Client& client) {
-    if (TenantAccount* const tenant = client.tenant_account(); tenant && tenant->sessions_full()) {
+    if (TenantUsage* const tenant = client.tenant_usage(); tenant && tenant->sessions_full()) {
         tenant->note_refused();
         loop_.metrics.add<Metric::Throttled>(LimitLabel::TenantSessions);
         return log_limit_on(
@@ -353,7 +353,7 @@ bool Admission::on_address_changed(Client& client, const PeerAddress& before) {
 
 void Admission::on_closed(Client& client) {
     leave_unauthenticated(client);
-    if (client.rate.counted_tenant) client.tenant_account()->leave(hash64(client.client_id()));
+    if (client.rate.counted_tenant) client.tenant_usage()->leave(hash64(client.client_id()));
     client.rate.counted_tenant = false;
     if (client.rate.counted_address) loop_.status.budgets.leave(client.transport()->peer());
 }

@@ -388,7 +388,7 @@ std::optional<AuthOutcome> Authenticator::place(Client& client, const Attempt& a
     if (again) return std::nullopt;
     if (tenant != nullptr) {
         client.extras().mount = tenant->mount;
-        client.extras().tenant_account = loop_.status.tenants.account(tenant->record.name);
+        client.extras().tenant_usage = loop_.status.tenants.of(tenant->record.name);
         client.rate.of_tenant = true;
     } else if (attempt.listener < options.mount_at.size() && options.mount_at[attempt.listener]) {
         client.extras().mount = options.mount_at[attempt.listener];

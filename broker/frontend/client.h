@@ -38,7 +38,7 @@ enum class DisconnectCause : uint8_t;
 namespace quorate::broker {
 
 class FrontEnd;
-class TenantAccount;
+class TenantUsage;
 
 // Names a client across turns: slots are reused, generations are not.
 struct ClientKey {
@@ -104,7 +104,7 @@ struct RateState {
     bool busy = false;                     // waits for credit
     bool held : 1 = false;                 // its input has waited for a lease
     bool catching_up : 1 = false;          // it is above its rate after a delay of the server's
-    bool of_tenant : 1 = false;            // it has Extras::tenant_account
+    bool of_tenant : 1 = false;            // it has Extras::tenant_usage
     bool counted_tenant : 1 = false;       // among that one's connections
     bool counted_unauthenticated = false;
     bool counted_address = false;
@@ -176,7 +176,7 @@ class Client : public ChannelHost {
         std::unique_ptr<Quota> quota;
         std::unique_ptr<std::map<PacketId, std::string>> refusals;  // until they are sent
         std::shared_ptr<const mqtt::Mount> mount;  // of its tenant or listener; by Authenticator
-        std::shared_ptr<TenantAccount> tenant_account;
+        std::shared_ptr<TenantUsage> tenant_usage;
         uint64_t acks_sent = 0;              // to its shard, on this connection
         LoopTime acks_since{0};              // of the oldest in `acks`
         LoopTime held_since{0};              // see RateState::held
@@ -220,8 +220,8 @@ class Client : public ChannelHost {
         return own != nullptr && !own->tenant().empty() ? own : nullptr;
     }
     // Null: the same.
-    [[nodiscard]] TenantAccount* tenant_account() const {
-        return rate.of_tenant ? extras_->tenant_account.get() : nullptr;
+    [[nodiscard]] TenantUsage* tenant_usage() const {
+        return rate.of_tenant ? extras_->tenant_usage.get() : nullptr;
     }
     [[nodiscard]] PaceAccount& pace_account();
     // Null: it was never held.

@@ -144,7 +144,7 @@ std::optional<PublishVerdict> EnvelopeSender::authorize_device_command(
 
 PublishVerdict EnvelopeSender::send(Client& client, const InboundPublish& publish) {
     const bool command = is_device_command(publish);
-    const TenantAccount* const tenant = client.tenant_account();
+    const TenantUsage* const tenant = client.tenant_usage();
     if (!command && tenant != nullptr && !tenant->takes_delayed() &&
         !may_be_accepted(client, publish))
         return refuse(client, publish, {Fate::Full, "the tenant is at its quota of queued bytes"});
@@ -178,7 +178,7 @@ bool EnvelopeSender::send_delayed(Client& client, const InboundPublish& publish,
     std::string flat;
     mqtt::encode_message(flat, message);
     cluster::Delay body{flat, delay_from_now(*publish.envelope).value_or(0)};
-    if (const TenantAccount* const tenant = client.tenant_account()) {
+    if (const TenantUsage* const tenant = client.tenant_usage()) {
         body.holder.tenant = client.tenant()->tenant();
         // No message fits into one byte, so at the quota the shard only recognizes a repeat.
         body.bytes_max = tenant->takes_delayed() ? tenant->queued_bytes_max() : 1;

@@ -232,7 +232,7 @@ void FrontEnd::adopt(AcceptedSocket accepted) {
     if (verdict.kind == PublishVerdict::Kind::Busy) {
         admission_.await_credit(client, bytes);
     } else if (client.rate.of_tenant) [[unlikely]] {
-        client.tenant_account()->note_published();
+        client.tenant_usage()->note_published();
     }
     if (sparkplug_.active() && verdict.kind != PublishVerdict::Kind::Busy) [[unlikely]]
         sparkplug_.after_publish(client, publish.message);
@@ -268,7 +268,7 @@ void FrontEnd::adopt(AcceptedSocket accepted) {
     if (verdict.kind == PublishVerdict::Kind::Busy) {
         admission_.await_credit(client, bytes);
     } else if (client.rate.of_tenant) {
-        client.tenant_account()->note_published();
+        client.tenant_usage()->note_published();
     }
     return verdict;
 }
@@ -297,7 +297,7 @@ void FrontEnd::watch_retained(const Client& client, const mqtt::MessageView& mes
     const uint64_t user = uint64_t{mqtt::charged_user(message)} << mqtt::kPublisherClientBits;
     if (auto full = retained_watch_.note(loop_.options.retained, client.client_id(), user))
         log_limit(*full);
-    const TenantAccount* const tenant = client.tenant_account();
+    const TenantUsage* const tenant = client.tenant_usage();
     if (const char* const quota =
             tenant != nullptr ? tenant->retained_obstacle(publish_bytes(message)) : nullptr) {
         log_limit({{"tenant_retained_full",

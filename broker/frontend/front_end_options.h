@@ -26,7 +26,7 @@
 #include "broker/history/history_directory.h"
 #include "broker/metrics/retained_watch.h"
 #include "broker/net/connect_limiter.h"
-#include "broker/tenants/tenant_ledger.h"
+#include "broker/tenants/usage_table.h"
 #include "broker/tracing/span_exporter.h"
 #include "broker/tracing/trace_hub.h"
 #include "proto/base/environment.h"
@@ -81,7 +81,7 @@ struct NodeStatus {
     std::function<bool()> disk_stopped = [] { return false; };
     const std::atomic<int64_t>* sessions = nullptr;  // the session count of the whole broker
     const cluster::UserTally* users = nullptr;       // Null if sessions are not counted by user.
-    TenantLedger tenants;
+    UsageTable tenants;
 };
 
 struct SubscriptionLimits {

@@ -213,7 +213,7 @@ void MemoryQueues::tick() {
         const uint64_t bytes = client->channel().queued_bytes();
         const uint32_t user = mqtt::publishing_user(client->publisher());
         uint64_t holder = user != 0 ? user : client->publisher();
-        if (const TenantAccount* const tenant = client->tenant_account()) {
+        if (const TenantUsage* const tenant = client->tenant_usage()) {
             holder = tenant->holder();
             if (const uint64_t most = tenant->queued_bytes_max(); most != 0)
                 tenants.add(holder, slot, bytes, most);

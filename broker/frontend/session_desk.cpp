@@ -244,7 +244,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     const InternalClient* const internal = client.internal_transport();
     body.no_new =
         (!client.policy().trusted && front_end_.admission().sessions_full(request.identity)) ||
-        (body.of_tenant && client.tenant_account()->sessions_full());
+        (body.of_tenant && client.tenant_usage()->sessions_full());
     body.adopts = loop_.mode->adopts_sessions();
     body.session_expiry_s = request.session_expiry_seconds;
     body.receive_maximum = request.window;

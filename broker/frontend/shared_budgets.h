@@ -50,7 +50,7 @@ class SharedBudgets {
         uint64_t bytes = 0;
         uint64_t account = 0;  // and its rates, by a queue rule
         SharedLimits::Rates rates{};
-        uint64_t tenant = 0;  // see TenantAccount
+        uint64_t tenant = 0;  // see TenantUsage
         Time tenant_cost{0};
     };
 

@@ -17,10 +17,10 @@
 #include "broker/inspect/queue_reader.h"
 #include "broker/inspect/rules_trial.h"
 #include "broker/inspect/shard_reader.h"
-#include "broker/inspect/tenant_accountant.h"
 #include "broker/inspect/tenant_holdings.h"
 #include "broker/inspect/topic_searcher.h"
 #include "broker/inspect/tree_reader.h"
+#include "broker/inspect/usage_exchange.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {

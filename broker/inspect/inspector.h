@@ -39,7 +39,7 @@ class UpkeepQuestion;
 namespace quorate::broker {
 
 class Rebalancer;
-class TenantAccountant;
+class UsageExchange;
 
 class Inspector {
   public:
@@ -59,7 +59,7 @@ class Inspector {
         const connector::Manager& connectors;
         const NodeMonitor& monitor;
         Rebalancer& rebalancer;
-        const TenantAccountant& tenants;
+        const UsageExchange& tenants;
     };
     explicit Inspector(Parts parts);
 

@@ -14,7 +14,7 @@ constexpr std::size_t kTenantsWithSeries = 100;
 
 struct RankedTenant {
     const mqtt::TenantRecord* record = nullptr;
-    const TenantUse* use = nullptr;
+    const UsageTotals* use = nullptr;
     double filled = 0;
 };
 
@@ -51,7 +51,7 @@ std::string tenant_metrics(const TenantReport& report) {
     std::vector<RankedTenant> ranked;
     ranked.reserve(report.uses.size());
     for (const Tenant& tenant : report.tenants->all()) {
-        const TenantUse& use = report.uses[report.tenants->index_of(tenant)];
+        const UsageTotals& use = report.uses[report.tenants->index_of(tenant)];
         const mqtt::TenantQuotas& quotas = tenant.record.quotas;
         ranked.push_back({&tenant.record, &use, use.filled(use.fullest(quotas), quotas)});
     }

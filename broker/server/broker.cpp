@@ -178,7 +178,7 @@ std::string Broker::metrics_page() {
     const bool serving = health_.serving() != nullptr;
     if (!serving) return collector_.metrics_page();
     return collector_.metrics_page() + connectors_->metrics_page() +
-           tenant_metrics(*tenant_accountant_->report()) +
+           tenant_metrics(*usage_exchange_->report()) +
            queue_metrics(cluster_->declared_backlogs()) + backlogs_.latest().metrics_text();
 }
 
@@ -273,7 +273,7 @@ void Broker::supervise() {
     supervise_rebalance();
     reconfigurer_->follow_rights();
     reconfigurer_->follow_orders();
-    tenant_accountant_->supervise();
+    usage_exchange_->supervise();
     tenant_marker_->supervise(credentials_->tenants().get());
     tenant_remover_->supervise(credentials_->tenants().get());
     event_warnings_.supervise(acl_->rules().get());
@@ -510,7 +510,7 @@ Status Broker::open_http() {
 
 void Broker::open_tenants() {
     node_.status.tenants.follow(credentials_->tenants());
-    tenant_accountant_.emplace(*cluster_, node_.status.tenants, node_door(*cluster_)).start();
+    usage_exchange_.emplace(*cluster_, node_.status.tenants, node_door(*cluster_)).start();
     tenant_marker_.emplace(admin_target(node_, *cluster_, *acl_, audit_), node_.log.as("admin"));
     AdminTarget target = admin_target(node_, *cluster_, *acl_, audit_);
     target.connectors = make_connector_target(*cluster_, *connectors_);
@@ -547,12 +547,12 @@ void Broker::open_inspector() {
     node_.status.ask_about_owner = std::bind_front(&OwnerSurvey::ask, &*owner_survey_);
     client_ids_ = std::make_shared<ClientIdLookup>(*cluster_);
     node_.status.ask_about_client_id = std::bind_front(&ClientIdLookup::ask, client_ids_.get());
-    inspector_ = std::make_unique<Inspector>(Inspector::Parts{
-        *cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status, node_.metrics,
-        [this] { return metrics_page(); },
-        fmt::format("quorate {} {} {}\n", node_.build.version, node_.build.revision,
-                    node_.build.compiler),
-        std::move(own), *connectors_, *monitor_, *rebalancer_, *tenant_accountant_});
+    inspector_ = std::make_unique<Inspector>(
+        Inspector::Parts{*cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status,
+                         node_.metrics, [this] { return metrics_page(); },
+                         fmt::format("quorate {} {} {}\n", node_.build.version,
+                                     node_.build.revision, node_.build.compiler),
+                         std::move(own), *connectors_, *monitor_, *rebalancer_, *usage_exchange_});
     cluster_->answer_brokers(std::bind_front(&Inspector::ask, inspector_.get()));
 }
 
@@ -603,7 +603,7 @@ Status Broker::start_admin(const AdminOptions& options) {
     target.rebalancer = &*rebalancer_;
     target.tombstone_in_force =
         std::bind_front(&LineTombstones::is_in_force, &credentials_->lines());
-    target.tenant_report = [this] { return tenant_accountant_->report(); };
+    target.tenant_report = [this] { return usage_exchange_->report(); };
     if (const auto& files = carried_.certificates->link_files()) {
         target.nodes.certificate_fault = std::bind_front(
             &LinkDiagnosis::explain, std::make_shared<LinkDiagnosis>(*cluster_, *files));
@@ -672,7 +672,7 @@ void Broker::stop() {
     if (client_ids_ != nullptr) client_ids_->stop();
     if (tenant_marker_) tenant_marker_->stop();
     if (tenant_remover_) tenant_remover_->stop();
-    if (tenant_accountant_) tenant_accountant_->stop();
+    if (usage_exchange_) usage_exchange_->stop();
     if (inspector_ != nullptr) inspector_->stop();
     if (credentials_) credentials_->stop();
     if (connectors_) connectors_->stop();

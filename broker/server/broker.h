@@ -22,7 +22,7 @@
 #include "broker/console/console_server.h"
 #include "broker/inspect/client_id_lookup.h"
 #include "broker/inspect/inspector.h"
-#include "broker/inspect/tenant_accountant.h"
+#include "broker/inspect/usage_exchange.h"
 #include "broker/metrics/http_server.h"
 #include "broker/server/drainer.h"
 #include "broker/server/event_warnings.h"
@@ -130,7 +130,7 @@ class Broker {
     std::optional<Rebalancer> rebalancer_;
     std::optional<OwnerSurvey> owner_survey_;
     std::shared_ptr<ClientIdLookup> client_ids_;
-    std::optional<TenantAccountant> tenant_accountant_;
+    std::optional<UsageExchange> usage_exchange_;
     std::optional<TenantRemover> tenant_remover_;
     std::optional<TenantMarker> tenant_marker_;
     std::unique_ptr<Inspector> inspector_;

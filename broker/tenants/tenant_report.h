@@ -13,7 +13,7 @@
 
 namespace quorate::broker {
 
-struct TenantUse {
+struct UsageTotals {
     mqtt::TenantQuotas amounts{};  // each in the unit of its quota; the rate is rounded
     double publish_rate = 0;
     bool waits = false;  // its publishers have waited for the rate
@@ -42,12 +42,12 @@ struct TenantUse {
 
 struct TenantReport {
     std::shared_ptr<const TenantTable> tenants;  // null: none exists
-    std::vector<TenantUse> uses;                 // in its order
+    std::vector<UsageTotals> uses;               // in its order
     std::vector<uint32_t> missing_nodes;         // whose connections and shards are not counted
 
-    [[nodiscard]] TenantUse use_of(std::string_view name) const {
+    [[nodiscard]] UsageTotals use_of(std::string_view name) const {
         const Tenant* const tenant = tenants != nullptr ? tenants->find(name) : nullptr;
-        return tenant != nullptr ? uses[tenants->index_of(*tenant)] : TenantUse();
+        return tenant != nullptr ? uses[tenants->index_of(*tenant)] : UsageTotals();
     }
 };
 

@@ -18,7 +18,7 @@
 #include "cluster/sessions/session.h"
 #include "cluster/sessions/session_index.h"
 #include "cluster/sessions/timers.h"
-#include "cluster/topics/tenant_meter.h"
+#include "cluster/topics/usage_tracker.h"
 #include "cluster/topics/user_counts.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -37,7 +37,7 @@ class SessionTable {
     enum Dirty : uint8_t { kRecord = 1, kCursor = 2, kReceived = 4 };
 
     // Either may be null: nobody asks.
-    explicit SessionTable(UserCounts* users = nullptr, TenantMeter* tenants = nullptr)
+    explicit SessionTable(UserCounts* users = nullptr, UsageTracker* tenants = nullptr)
         : users_(users), tenants_(tenants) {}
     ~SessionTable();
     SessionTable(const SessionTable&) = delete;
@@ -127,7 +127,7 @@ class SessionTable {
     [[nodiscard]] static bool load_topic(Session& session, uint16_t id, std::string_view value);
 
     UserCounts* users_;
-    TenantMeter* tenants_;
+    UsageTracker* tenants_;
     SessionId next_id_{1};
     MessageNumber first_number_{1};
     SessionIndex index_;

@@ -32,7 +32,7 @@
 #include "cluster/shard/holding.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/route_table.h"
-#include "cluster/topics/tenant_meter.h"
+#include "cluster/topics/usage_tracker.h"
 #include "cluster/topics/user_counts.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -75,9 +75,9 @@ struct ShardOptions : ShardLimits {
     uint64_t first_number = 1;
     uint64_t tail_cache_bytes = 4ULL << 20U;          // memory only, may differ between replicas
     std::chrono::milliseconds pace_delay_max{5'000};  // the leader's; may differ
-    uint64_t timeline = 0;           // random for each start of the node; 0: it begins none
-    UserCounts* users = nullptr;     // is told, for limits a user; null: nobody asks; may differ
-    TenantMeter* tenants = nullptr;  // the same for the quotas of tenants
+    uint64_t timeline = 0;            // random for each start of the node; 0: it begins none
+    UserCounts* users = nullptr;      // is told, for limits a user; null: nobody asks; may differ
+    UsageTracker* tenants = nullptr;  // the same for the quotas of tenants
 };
 
 // What a node's replica begins with, whatever the node is set to. Another node, or the last start

@@ -24,7 +24,7 @@ bool replaces_in_place(const ShardRunner& runner, const mqtt::MessageView& messa
     return topic == message.topic && size / kSlotBytes <= bytes / kSlotBytes;
 }
 
-bool within_quota(TenantMeter& tenants, const ShardRunner& runner,
+bool within_quota(UsageTracker& tenants, const ShardRunner& runner,
                   const mqtt::MessageView& message) {
     const auto [topic, bytes] = runner.state().retained_from(message.topic, runner.time());
     const std::size_t size = mqtt::encoded_message_size(message) - mqtt::uncounted_size(message);

@@ -92,7 +92,7 @@ std::string audited_tenant(const std::optional<mqtt::TenantRecord>& record) {
     return text;
 }
 
-void describe_tenant(const mqtt::TenantRecord& record, const TenantUse& use, v1::Tenant& out) {
+void describe_tenant(const mqtt::TenantRecord& record, const UsageTotals& use, v1::Tenant& out) {
     out.set_name(record.name);
     out.set_prefix(record.prefix);
     out.set_state(record.active() ? "active" : "removing");
@@ -106,7 +106,7 @@ void describe_tenant(const mqtt::TenantRecord& record, const TenantUse& use, v1:
     describe_usage(use, *out.mutable_usage());
 }
 
-void describe_usage(const TenantUse& use, v1::TenantUsage& out) {
+void describe_usage(const UsageTotals& use, v1::TenantUsage& out) {
     out.set_connections(use.amounts.connections);
     out.set_sessions(use.amounts.sessions);
     out.set_retained(use.amounts.retained);
@@ -117,7 +117,7 @@ void describe_usage(const TenantUse& use, v1::TenantUsage& out) {
     out.set_refused(use.refused);
 }
 
-void add_usage(const v1::TenantUsage& usage, TenantUse& sum) {
+void add_usage(const v1::TenantUsage& usage, UsageTotals& sum) {
     sum.amounts.connections += usage.connections();
     sum.amounts.sessions += usage.sessions();
     sum.amounts.retained += usage.retained();

@@ -40,9 +40,9 @@ inline constexpr int kLeftoversListedMax = 20;
 // For the audit log: "prefix tenants/acme/, max_connections 10".
 [[nodiscard]] std::string audited_tenant(const std::optional<mqtt::TenantRecord>& record);
 
-void describe_tenant(const mqtt::TenantRecord& record, const TenantUse& use, v1::Tenant& out);
-void describe_usage(const TenantUse& use, v1::TenantUsage& out);
-void add_usage(const v1::TenantUsage& usage, TenantUse& sum);
+void describe_tenant(const mqtt::TenantRecord& record, const UsageTotals& use, v1::Tenant& out);
+void describe_usage(const UsageTotals& use, v1::TenantUsage& out);
+void add_usage(const v1::TenantUsage& usage, UsageTotals& sum);
 
 void add_holdings(const v1::TenantHoldings& found, v1::TenantHoldings& sum);
 // Null: it is not listed.

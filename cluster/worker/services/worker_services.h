@@ -13,7 +13,7 @@
 #include "cluster/exchange/exchange.h"
 #include "cluster/routes/directory.h"
 #include "cluster/sessions/shared_dispatcher.h"
-#include "cluster/topics/tenant_meter.h"
+#include "cluster/topics/usage_tracker.h"
 #include "cluster/worker/services/body_cache.h"
 #include "cluster/worker/services/feed_budget.h"
 #include "cluster/worker/services/history_client.h"
@@ -59,7 +59,7 @@ class WorkerServices {
         std::optional<SharedStrategy> part_strategy = SharedStrategy::RoundRobin;
         mqtt::SightingSink* sightings = nullptr;   // null if nothing is traced
         const WillTracer* trace_will = nullptr;    // null if nothing is traced
-        TenantMeter* tenants = nullptr;            // null if there are no tenants
+        UsageTracker* tenants = nullptr;           // null if there are no tenants
         const QueueDefinitions* queues = nullptr;  // null if no queue is declared
         const DelayJudge* delays = nullptr;        // null if no delayed message waits for a right
     };

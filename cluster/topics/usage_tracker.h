@@ -1,4 +1,4 @@
-// `TenantMeter` counts what tenants store, and decides whether they may store more.
+// `UsageTracker` counts what tenants store, and decides whether they may store more.
 //
 // It also says which tenant owns a topic. No state machine's decision depends on it, so replicas
 // stay equal whether or not they have one.
@@ -18,12 +18,12 @@ namespace quorate::cluster {
 // Returns the tenant that owns a stored topic, be it removed. Thread: any.
 using TenantLookup = std::function<mqtt::TenantKey(std::string_view topic)>;
 
-class TenantMeter {
+class UsageTracker {
   public:
-    TenantMeter() = default;
-    virtual ~TenantMeter() = default;
-    TenantMeter(const TenantMeter&) = delete;
-    TenantMeter& operator=(const TenantMeter&) = delete;
+    UsageTracker() = default;
+    virtual ~UsageTracker() = default;
+    UsageTracker(const UsageTracker&) = delete;
+    UsageTracker& operator=(const UsageTracker&) = delete;
 
     // A replica on this node has gained or lost sessions of the tenant.
     virtual void sessions_changed(std::string_view tenant, int difference) = 0;

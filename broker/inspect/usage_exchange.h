@@ -1,5 +1,5 @@
 // Finds out what the tenants use in the whole cluster. In each round it counts this node's share,
-// asks the other nodes for their last counts, and settles the accounts with the sums.
+// asks the other nodes for their last counts, and settles each usage with the sums.
 //
 // A round begins about once a second, or less often if it would take more than a twentieth of a
 // worker's time. There is none without tenants.
@@ -19,14 +19,14 @@
 
 #include "broker/admin/node_asker.h"
 #include "broker/auth/work_pool.h"
-#include "broker/tenants/tenant_ledger.h"
 #include "broker/tenants/tenant_report.h"
+#include "broker/tenants/usage_table.h"
 
 namespace quorate::broker {
 
-class TenantAccountant {
+class UsageExchange {
   public:
-    TenantAccountant(cluster::Cluster& cluster, TenantLedger& ledger, NodeDoor door);
+    UsageExchange(cluster::Cluster& cluster, UsageTable& table, NodeDoor door);
 
     // Counts this node's share before the first client comes, so that a restart frees no quota.
     void start() { run_round(Round::Alone); }
@@ -45,20 +45,20 @@ class TenantAccountant {
     struct Others;
 
     void run_round(Round round);
-    void read_accounts(const TenantTable& tenants, std::vector<Share>& shares);
+    void read_usages(const TenantTable& tenants, std::vector<Share>& shares);
     void offer(const TenantTable& tenants, const std::vector<Share>& shares);
     void ask_others(TenantReport& report, std::vector<Others>& others) const;
     // `complete`: see TenantCensus.
-    static TenantUse settle(const Tenant& tenant, const Share& own, Others others, bool complete);
+    static UsageTotals settle(const Tenant& tenant, const Share& own, Others others, bool complete);
 
     cluster::Cluster& cluster_;
-    TenantLedger& ledger_;
+    UsageTable& table_;
     const NodeAsker nodes_;
     std::atomic<bool> busy_{false};
     // These three belong to the round while busy_, and otherwise to the main thread.
     Clock::time_point next_round_;
     Clock::time_point read_at_;
-    std::map<std::string, TenantAccount::Reading, std::less<>> readings_;
+    std::map<std::string, TenantUsage::Reading, std::less<>> readings_;
     mutable std::mutex mutex_;  // guards the next two
     std::string part_;
     std::shared_ptr<const TenantReport> report_ = std::make_shared<const TenantReport>();

@@ -1,4 +1,4 @@
-#include "broker/tenants/tenant_account.h"
+#include "broker/tenants/tenant_usage.h"
 
 #include <algorithm>
 #include <utility>
@@ -12,25 +12,25 @@ bool exceeds_quota(int64_t use, uint64_t quota) {
 
 }  // namespace
 
-void TenantAccount::set_quotas(const mqtt::TenantQuotas& quotas) {
+void TenantUsage::set_quotas(const mqtt::TenantQuotas& quotas) {
     const std::lock_guard lock(mutex_);
     quotas_ = quotas;
     queued_bytes_max_.store(quotas.queued_bytes, kAnyOrder);
     update_publish_cost();
 }
 
-void TenantAccount::settle(Elsewhere elsewhere) {
+void TenantUsage::settle(Elsewhere elsewhere) {
     const std::lock_guard lock(mutex_);
     elsewhere_ = std::move(elsewhere);
     update_publish_cost();
 }
 
-void TenantAccount::update_publish_cost() {
+void TenantUsage::update_publish_cost() {
     const double rate = static_cast<double>(quotas_.publish_rate) * elsewhere_.rate_share;
     publish_cost_ns_.store(rate > 0 ? static_cast<int64_t>(1e9 / rate) : 0, kAnyOrder);
 }
 
-TenantAccount::Reading TenantAccount::read() const {
+TenantUsage::Reading TenantUsage::read() const {
     const std::lock_guard lock(mutex_);
     return {connections_.size(),
             published_.load(kAnyOrder),
@@ -40,7 +40,7 @@ TenantAccount::Reading TenantAccount::read() const {
             retained_bytes_};
 }
 
-std::vector<uint64_t> TenantAccount::clients() const {
+std::vector<uint64_t> TenantUsage::clients() const {
     const std::lock_guard lock(mutex_);
     std::vector<uint64_t> all;
     all.reserve(connections_.size());
@@ -49,12 +49,12 @@ std::vector<uint64_t> TenantAccount::clients() const {
     return all;
 }
 
-bool TenantAccount::has_sessions() const {
+bool TenantUsage::has_sessions() const {
     const std::lock_guard lock(mutex_);
     return sessions_ != 0;
 }
 
-bool TenantAccount::enter(uint64_t client) {
+bool TenantUsage::enter(uint64_t client) {
     const std::lock_guard lock(mutex_);
     const bool full = quotas_.connections != 0 &&
                       connections_.size() + elsewhere_.connections >= quotas_.connections;
@@ -67,24 +67,24 @@ bool TenantAccount::enter(uint64_t client) {
     return true;
 }
 
-void TenantAccount::leave(uint64_t client) {
+void TenantUsage::leave(uint64_t client) {
     const std::lock_guard lock(mutex_);
     if (--connections_.at(client) == 0) connections_.erase(client);
 }
 
-void TenantAccount::sessions_changed(int difference) {
+void TenantUsage::sessions_changed(int difference) {
     const std::lock_guard lock(mutex_);
     sessions_ += difference;
 }
 
-bool TenantAccount::sessions_full() const {
+bool TenantUsage::sessions_full() const {
     const std::lock_guard lock(mutex_);
     return exceeds_quota(sessions_ + static_cast<int64_t>(elsewhere_.sessions) + 1,
                          quotas_.sessions);
 }
 
 // What does not grow is always taken, so a tenant above a lowered quota can update its topics.
-const char* TenantAccount::obstacle(int64_t messages, int64_t bytes) const {
+const char* TenantUsage::obstacle(int64_t messages, int64_t bytes) const {
     if (messages > 0 && exceeds_quota(retained_ + elsewhere_.retained + messages, quotas_.retained))
         return "max_retained of the tenant";
     const int64_t after = retained_bytes_ + elsewhere_.retained_bytes + bytes;
@@ -93,7 +93,7 @@ const char* TenantAccount::obstacle(int64_t messages, int64_t bytes) const {
                : nullptr;
 }
 
-bool TenantAccount::may_retain(uint64_t bytes, std::optional<uint64_t> replaced) {
+bool TenantUsage::may_retain(uint64_t bytes, std::optional<uint64_t> replaced) {
     const int64_t messages = replaced ? 0 : 1;
     const int64_t growth = static_cast<int64_t>(bytes) - static_cast<int64_t>(replaced.value_or(0));
     const std::lock_guard lock(mutex_);
@@ -106,7 +106,7 @@ bool TenantAccount::may_retain(uint64_t bytes, std::optional<uint64_t> replaced)
     return true;
 }
 
-const char* TenantAccount::retained_obstacle(uint64_t bytes) const {
+const char* TenantUsage::retained_obstacle(uint64_t bytes) const {
     const std::lock_guard lock(mutex_);
     return obstacle(1, static_cast<int64_t>(bytes));
 }

@@ -1,6 +1,6 @@
-// `TenantLedger`: the accounts of all tenants on this node.
+// `UsageTable`: the usage of all tenants on this node.
 //
-// Thread: any. Owner: the broker; it outlives the cluster and the loops. Bounded: an account for
+// Thread: any. Owner: the broker; it outlives the cluster and the loops. Bounded: an entry for
 // each tenant, and for a removed one while it has a client or a session.
 #pragma once
 
@@ -11,19 +11,19 @@
 #include <string>
 #include <string_view>
 
-#include "broker/tenants/tenant_account.h"
 #include "broker/tenants/tenant_table.h"
-#include "cluster/topics/tenant_meter.h"
+#include "broker/tenants/tenant_usage.h"
+#include "cluster/topics/usage_tracker.h"
 
 namespace quorate::broker {
 
-class TenantLedger final : public cluster::TenantMeter {
+class UsageTable final : public cluster::UsageTracker {
   public:
     // Null: none exists.
     void follow(std::shared_ptr<const TenantTable> tenants);
     [[nodiscard]] std::shared_ptr<const TenantTable> tenants() const;
     // It is made if there is none, since shards are loaded before the tenants are known.
-    [[nodiscard]] std::shared_ptr<TenantAccount> account(std::string_view tenant);
+    [[nodiscard]] std::shared_ptr<TenantUsage> of(std::string_view tenant);
 
     void sessions_changed(std::string_view tenant, int difference) override;
     [[nodiscard]] bool has_tenants() const override {
@@ -41,7 +41,7 @@ class TenantLedger final : public cluster::TenantMeter {
     std::atomic<uint64_t> version_{0};
     mutable std::mutex mutex_;  // guards the rest
     std::shared_ptr<const TenantTable> tenants_;
-    std::map<std::string, std::shared_ptr<TenantAccount>, std::less<>> accounts_;
+    std::map<std::string, std::shared_ptr<TenantUsage>, std::less<>> usages_;
 };
 
 }  // namespace quorate::broker

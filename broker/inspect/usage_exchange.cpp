@@ -1,4 +1,4 @@
-#include "broker/inspect/tenant_accountant.h"
+#include "broker/inspect/usage_exchange.h"
 
 #include <algorithm>
 #include <cmath>
@@ -20,25 +20,25 @@ constexpr uint64_t kOfferedClientsMax = 50'000;
 
 }  // namespace
 
-struct TenantAccountant::Share {
-    std::shared_ptr<TenantAccount> account;
-    TenantAccount::Reading reading;  // from before the census
+struct UsageExchange::Share {
+    std::shared_ptr<TenantUsage> usage;
+    TenantUsage::Reading reading;  // from before the census
     mqtt::TenantQuotas held;
-    TenantUse use;  // of the shards that are led here
+    UsageTotals use;  // of the shards that are led here
 };
 
-struct TenantAccountant::Others {
-    TenantUse use;
+struct UsageExchange::Others {
+    UsageTotals use;
     std::vector<uint64_t> clients;
     std::vector<RateDemand> demands;
 };
 
-TenantAccountant::TenantAccountant(cluster::Cluster& cluster, TenantLedger& ledger, NodeDoor door)
-    : cluster_(cluster), ledger_(ledger), nodes_(std::move(door), kUsageAnswerWithin) {}
+UsageExchange::UsageExchange(cluster::Cluster& cluster, UsageTable& table, NodeDoor door)
+    : cluster_(cluster), table_(table), nodes_(std::move(door), kUsageAnswerWithin) {}
 
-void TenantAccountant::supervise() {
+void UsageExchange::supervise() {
     if (busy_ || Clock::now() < next_round_) return;
-    if (!ledger_.has_tenants() && report()->tenants == nullptr) return;
+    if (!table_.has_tenants() && report()->tenants == nullptr) return;
     busy_ = true;
     const bool taken = thread_.submit([this] {
         run_round(Round::WithOthers);
@@ -47,39 +47,39 @@ void TenantAccountant::supervise() {
     if (!taken) busy_ = false;
 }
 
-std::string TenantAccountant::part() const {
+std::string UsageExchange::part() const {
     const std::lock_guard lock(mutex_);
     return part_;
 }
 
-std::shared_ptr<const TenantReport> TenantAccountant::report() const {
+std::shared_ptr<const TenantReport> UsageExchange::report() const {
     const std::lock_guard lock(mutex_);
     return report_;
 }
 
-void TenantAccountant::run_round(Round round) {
+void UsageExchange::run_round(Round round) {
     next_round_ = Clock::now() + kUsageRoundPause;
     auto report = std::make_shared<TenantReport>();
-    report->tenants = ledger_.tenants();
+    report->tenants = table_.tenants();
     std::map<uint64_t, uint64_t> totals;
     std::map<uint64_t, uint64_t> held;
     if (report->tenants != nullptr) {
         const std::span<const Tenant> all = report->tenants->all();
         std::vector<Share> shares(all.size());
-        read_accounts(*report->tenants, shares);
+        read_usages(*report->tenants, shares);
         const std::optional<TenantCensus> census = take_census(cluster_, report->tenants);
         if (!census) return;
         next_round_ = std::max(next_round_, read_at_ + kUsagePausePerWork * census->work);
         for (std::size_t at = 0; at < all.size(); ++at) {
             Share& share = shares[at];
             share.held = census->held[at];
-            share.account->set_delayed_bytes(census->delayed_bytes[at]);
+            share.usage->set_delayed_bytes(census->delayed_bytes[at]);
             share.use.amounts = census->led[at];
             share.use.amounts.connections = share.reading.connections;
             const uint64_t most = all[at].record.quotas.queued_bytes;
             if (most == 0) continue;
-            totals[share.account->holder()] = most;
-            held[share.account->holder()] = share.held.queued_bytes;
+            totals[share.usage->holder()] = most;
+            held[share.usage->holder()] = share.held.queued_bytes;
         }
         offer(*report->tenants, shares);
         std::vector<Others> others(all.size());
@@ -90,20 +90,20 @@ void TenantAccountant::run_round(Round round) {
         }
     }
     // Trimming cannot be undone, so it never goes by a quota that has been changed meanwhile.
-    if (ledger_.tenants() == report->tenants) cluster_.set_tenant_totals(std::move(totals), held);
+    if (table_.tenants() == report->tenants) cluster_.set_tenant_totals(std::move(totals), held);
     const std::lock_guard lock(mutex_);
     if (report->tenants == nullptr) part_.clear();
     report_ = std::move(report);
 }
 
-void TenantAccountant::read_accounts(const TenantTable& tenants, std::vector<Share>& shares) {
+void UsageExchange::read_usages(const TenantTable& tenants, std::vector<Share>& shares) {
     const Clock::time_point now = Clock::now();
     const std::chrono::duration<double> passed = now - std::exchange(read_at_, now);
     const auto earlier = std::exchange(readings_, {});
     for (const Tenant& tenant : tenants.all()) {
         Share& share = shares[tenants.index_of(tenant)];
-        share.account = ledger_.account(tenant.record.name);
-        share.reading = share.account->read();
+        share.usage = table_.of(tenant.record.name);
+        share.reading = share.usage->read();
         readings_.emplace_hint(readings_.end(), tenant.record.name, share.reading);
         share.use.published = share.reading.published;
         share.use.refused = share.reading.refused;
@@ -116,13 +116,13 @@ void TenantAccountant::read_accounts(const TenantTable& tenants, std::vector<Sha
     }
 }
 
-void TenantAccountant::offer(const TenantTable& tenants, const std::vector<Share>& shares) {
+void UsageExchange::offer(const TenantTable& tenants, const std::vector<Share>& shares) {
     const std::shared_ptr<const TenantReport> last = report();
     v1::TenantUsagePart part;
     uint64_t clients = 0;
     for (const Tenant& tenant : tenants.all()) {
         const Share& share = shares[tenants.index_of(tenant)];
-        const TenantUse& use = share.use;
+        const UsageTotals& use = share.use;
         if (use.amounts == mqtt::TenantQuotas() && use.published + use.refused == 0) continue;
         v1::TenantUsagePart::Entry& entry = *part.add_tenants();
         entry.set_name(tenant.record.name);
@@ -133,7 +133,7 @@ void TenantAccountant::offer(const TenantTable& tenants, const std::vector<Share
         if (most == 0 || clients + here > kOfferedClientsMax ||
             std::max(last->use_of(tenant.record.name).amounts.connections, here) < most)
             continue;
-        for (const uint64_t client : share.account->clients())
+        for (const uint64_t client : share.usage->clients())
             entry.add_clients(client);
         clients += here;
     }
@@ -142,7 +142,7 @@ void TenantAccountant::offer(const TenantTable& tenants, const std::vector<Share
     part_ = std::move(bytes);
 }
 
-void TenantAccountant::ask_others(TenantReport& report, std::vector<Others>& others) const {
+void UsageExchange::ask_others(TenantReport& report, std::vector<Others>& others) const {
     std::vector<NodeId> nodes = nodes_.running();
     std::erase(nodes, node_of(cluster_.incarnation()));
     v1::NodeQuestion question;
@@ -162,9 +162,9 @@ void TenantAccountant::ask_others(TenantReport& report, std::vector<Others>& oth
     }
 }
 
-TenantUse TenantAccountant::settle(const Tenant& tenant, const Share& own, Others others,
-                                   bool complete) {
-    TenantUse total = others.use;
+UsageTotals UsageExchange::settle(const Tenant& tenant, const Share& own, Others others,
+                                  bool complete) {
+    UsageTotals total = others.use;
     // The leaders' sum misses or doubles a shard whose leader has just changed.
     for (const mqtt::TenantQuota& each : mqtt::kTenantQuotas) {
         uint64_t& amount = total.amounts.*each.field;
@@ -181,7 +181,7 @@ TenantUse TenantAccountant::settle(const Tenant& tenant, const Share& own, Other
     total.refused += own.use.refused;
     std::ranges::sort(others.clients);
     const uint64_t rate = tenant.record.quotas.publish_rate;
-    own.account->settle(
+    own.usage->settle(
         {.connections = others.use.amounts.connections,
          .clients = std::move(others.clients),
          .sessions = total.amounts.sessions - own.held.sessions,

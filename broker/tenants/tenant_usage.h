@@ -1,8 +1,8 @@
-// `TenantAccount`: what one tenant uses, as this node knows it, against its quotas.
+// `TenantUsage`: what one tenant uses, as this node knows it, against its quotas.
 //
 // What happens on this node counts at once. What the other nodes hold comes with each settle().
 //
-// Thread: any. Owner: the TenantLedger and the tenant's clients. Spec: G17.
+// Thread: any. Owner: the UsageTable and the tenant's clients. Spec: G17.
 #pragma once
 
 #include <atomic>
@@ -19,7 +19,7 @@
 
 namespace quorate::broker {
 
-class TenantAccount {
+class TenantUsage {
   public:
     // The counters of this node. All but the first only grow, or sum up differences.
     struct Reading {
@@ -40,7 +40,7 @@ class TenantAccount {
         double rate_share = 1;  // the part of the publish rate that this node may use
     };
 
-    explicit TenantAccount(std::string_view name) : holder_(mqtt::tenant_holder(name)) {}
+    explicit TenantUsage(std::string_view name) : holder_(mqtt::tenant_holder(name)) {}
 
     [[nodiscard]] uint64_t holder() const { return holder_; }
     void set_quotas(const mqtt::TenantQuotas& quotas);
@@ -55,7 +55,7 @@ class TenantAccount {
     void leave(uint64_t client);
     void sessions_changed(int difference);
     [[nodiscard]] bool sessions_full() const;
-    // As TenantMeter::may_retain.
+    // As UsageTracker::may_retain.
     [[nodiscard]] bool may_retain(uint64_t bytes, std::optional<uint64_t> replaced);
     // The quota that a new retained message of this size would exceed; null: none.
     [[nodiscard]] const char* retained_obstacle(uint64_t bytes) const;
