@@ -31,6 +31,7 @@ enum class Feature : uint32_t {
     CrossTenantTrue = 18,  // in stored ACL lists, where 0.6.0 takes it for a tenant's name
     KeptMessages = 18,     // ShardRules::KeptMessages, and the defaults of queues that go with it
     ClosedRights = 18,     // tombstones, the mark of a tenant, and grants that shards check
+    Revisions = 18,        // of definitions, with the command ChangeDefinitions
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -43,11 +43,21 @@ void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view n
     for (const auto& [id, placed] : before.groups())
         put(batch, group_key(id), group);
 
+    Revisions revisions = *before.records().revisions;
+    uint64_t highest = 0;
+    for (const auto& [connector, record] : *before.connectors())
+        highest = std::max(highest, connector_revision(record));
+    if (revisions.started()) revisions.skip_ahead(highest, batch);
+
     if (!restore_connectors) return;
     MetaTexts connectors = *before.connectors();
     restore_connectors(connectors, before.cluster_id());
-    for (const auto& [connector, record] : connectors)
+    for (auto& [connector, record] : connectors) {
+        const BrokerRecords old = before.records();
+        if (revisions.started() && record != old.text_of(RecordKind::Connector, connector))
+            set_connector_revision(record, revisions.next(DefinitionId::Connector, 0));
         batch.put(text_key(kConnectorKind, connector).view(), record);
+    }
 }
 
 bool has_only_run_alone(const MetaState& meta) {

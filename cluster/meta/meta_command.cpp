@@ -10,6 +10,13 @@ namespace {
 
 constexpr uint8_t kVersion = 2;
 
+// The flags of a StagedChange. All but the first need Feature::Revisions.
+constexpr unsigned kKeepsText = 1;
+constexpr unsigned kReplacesAny = 2;
+constexpr unsigned kHasCondition = 4;
+constexpr unsigned kNamesTenants = 8;
+constexpr unsigned kSameRevision = 16;
+
 void write_nodes(RecordWriter& out, const std::vector<NodeId>& nodes) {
     out.u32(static_cast<uint32_t>(nodes.size()));
     for (const NodeId node : nodes)
@@ -175,6 +182,9 @@ void write_body(RecordWriter& out, const DropStage& body) {
     write_body(out, SwitchStage{body.stage, body.parts});
 }
 void write_body(RecordWriter& /*out*/, const RaiseLevel& /*body*/) {}
+void write_body(RecordWriter& out, const ChangeDefinitions& body) {
+    write_staged(out, body.changes);
+}
 
 // An empty text is a removal.
 std::vector<TextChange> read_changes(RecordReader& in) {
@@ -264,6 +274,12 @@ StageChanges read_stage(RecordReader& in) {
     return body;
 }
 
+ChangeDefinitions read_definitions(RecordReader& in) {
+    ChangeDefinitions body;
+    read_staged(in, body.changes);
+    return body;
+}
+
 // The index of the alternative in MetaCommandBody.
 MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
     switch (kind) {
@@ -329,12 +345,14 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return DropStage{in.u64(), in.u32()};
         case 28:
             return RaiseLevel{};
+        case 29:
+            return read_definitions(in);
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 29);
+static_assert(std::variant_size_v<MetaCommandBody> == 30);
 
 }  // namespace
 
@@ -344,10 +362,15 @@ void write_staged(RecordWriter& out, const std::vector<StagedChange>& changes) {
         out.u8(static_cast<uint8_t>(change.kind));
         out.text(change.name);
         out.text(change.writer);
-        out.u8(change.keeps ? 1 : 0);
-        if (change.keeps) continue;
-        out.text(change.text);
-        out.u64(change.was);
+        out.u8(static_cast<uint8_t>((change.keeps ? kKeepsText : 0) |
+                                    (change.was ? 0 : kReplacesAny) |
+                                    (change.if_revision ? kHasCondition : 0) |
+                                    (change.tenants.empty() ? 0 : kNamesTenants) |
+                                    (change.same_revision ? kSameRevision : 0)));
+        if (!change.keeps) out.text(change.text);
+        if (!change.keeps && change.was) out.u64(*change.was);
+        if (change.if_revision) out.u64(*change.if_revision);
+        if (!change.tenants.empty()) out.text(change.tenants);
     }
 }
 
@@ -357,13 +380,18 @@ void read_staged(RecordReader& in, std::vector<StagedChange>& changes) {
         change.kind = static_cast<RecordKind>(in.u8());
         change.name = in.text();
         change.writer = in.text();
-        const uint8_t keeps = in.u8();
-        change.keeps = keeps == 1;
-        if (keeps > 1 || change.kind < RecordKind::User || change.kind > RecordKind::Connector)
+        const unsigned flags = in.u8();
+        change.keeps = (flags & kKeepsText) != 0;
+        change.same_revision = (flags & kSameRevision) != 0;
+        if ((flags & kReplacesAny) != 0) change.was.reset();
+        if (!change.keeps) change.text = in.text();
+        if (!change.keeps && change.was) change.was = in.u64();
+        if ((flags & kHasCondition) != 0) change.if_revision = in.u64();
+        if ((flags & kNamesTenants) != 0) change.tenants = in.text();
+        if (flags >= 2 * kSameRevision ||
+            change.tenants.empty() != ((flags & kNamesTenants) == 0) ||
+            change.kind < RecordKind::User || change.kind > RecordKind::Connector)
             in.fail();
-        if (change.keeps) continue;
-        change.text = in.text();
-        change.was = in.u64();
     }
 }
 
@@ -418,6 +446,8 @@ const char* to_string(MetaCode code) {
             return "too few nodes would remain to hold all replicas";
         case MetaCode::TooOld:
             return "a node does not support the required feature level (see cluster.feature_level)";
+        case MetaCode::Conflict:
+            return "the definition does not have the expected revision";
     }
     return "unknown";
 }

@@ -6,8 +6,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -134,6 +136,9 @@ struct Configured {
     raft::Configuration configuration;
 };
 
+// From Feature::Revisions on, ChangeDefinitions writes the definitions, and the next eight commands
+// serve only what lies beside them, such as bans.
+//
 // A user of the brokers, new or changed. What `text` says of him is theirs alone.
 struct PutUser {
     std::string_view name;  // not empty
@@ -176,13 +181,33 @@ struct ChangeRules {
 // The values are part of the stored format.
 enum class RecordKind : uint8_t { User = 1, Rules, Connector };
 
+// The revision that a definition must have. 0: it must not exist. Unset: there is no condition.
+using IfRevision = std::optional<uint64_t>;
+inline constexpr uint64_t kAnyRevision = UINT64_MAX;  // it must exist
+
 struct StagedChange {
     RecordKind kind = RecordKind::User;
     std::string_view name;
-    std::string_view writer;  // the brokers' note of who has applied it; empty: it is forgotten
-    bool keeps = false;       // only the writer changes
+    std::string_view writer;  // in a stage, the note of who has applied it; empty: it is forgotten
+    bool keeps = false;       // the text stays, so only the writer and the condition count
     std::string_view text{};  // empty: it is removed
-    uint64_t was = 0;         // hash64 of the text that was read; 0: there was none
+    // hash64 of the text that was read; 0: there was none; unset: any text is replaced.
+    std::optional<uint64_t> was = 0;
+    IfRevision if_revision{};
+    std::string_view tenants{};  // that an ACL list names, with spaces between
+    bool same_revision = false;  // a user's entry means what it did, as after a rehash
+
+    [[nodiscard]] bool needs_revisions() const {
+        return !was || if_revision || !tenants.empty() || same_revision;
+    }
+    [[nodiscard]] TextChange text_change() const {
+        return {name, text.empty() ? std::nullopt : std::optional(text)};
+    }
+};
+// Makes all changes in order, or none, as SwitchStage does. Conflict: a condition does not hold.
+// Stale: a record is not the one that was read. Requires Feature::Revisions.
+struct ChangeDefinitions {
+    std::vector<StagedChange> changes;
 };
 // Adds the next part to a stage, or begins one. Stale: another stage was switched since `base`, or
 // this one was dropped. These three commands require Feature::StagedChanges.
@@ -210,7 +235,7 @@ using MetaCommandBody =
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
                  Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode,
                  ChangeConnector, SetZone, ChangeUsers, ChangeRules, GrantRepair, EndRepair,
-                 StageChanges, SwitchStage, DropStage, RaiseLevel>;
+                 StageChanges, SwitchStage, DropStage, RaiseLevel, ChangeDefinitions>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random
@@ -232,7 +257,7 @@ enum class MetaCode : uint8_t {
     AddressTaken,   // by a running node
     NotFound,       // no such node, group, replica, user, list of rules or connector
     Running,        // the node runs
-    Holds,          // the node still holds a replica
+    Holds,          // the node still holds a replica, or the tenant a user or a queue
     Gone,           // the node was decommissioned or replaced for good
     LastNode,       // no node would be left to move to
     Stale,          // another version was placed, or a later configuration reported, meanwhile
@@ -240,9 +265,17 @@ enum class MetaCode : uint8_t {
     LimitExceeded,  // of how many there may be, or of a text's length
     TooFew,         // without the node there would be fewer copies, or nobody to hold them
     TooOld,         // a node is below the feature level of the cluster, or of what was asked
+    Conflict,       // a definition does not have the revision that was expected
 };
-inline constexpr MetaCode kLastMetaCode = MetaCode::TooOld;
+inline constexpr MetaCode kLastMetaCode = MetaCode::Conflict;
 [[nodiscard]] const char* to_string(MetaCode code);
+
+struct MetaRefusal {
+    MetaCode code = MetaCode::Applied;
+    std::string why{};  // for operators; empty: the code says all
+
+    explicit operator bool() const { return code != MetaCode::Applied; }
+};
 
 struct MetaAnswer {
     uint64_t token = 0;
@@ -251,6 +284,14 @@ struct MetaAnswer {
     NodeId node;              // of JoinNode
     Incarnation incarnation;  // of StartNode
     ReplicaId replica;        // of ReplaceReplica
+    // These two are empty until the revisions are counted, since 0.6.0 cannot read them.
+    std::string why{};
+    std::vector<uint64_t> revisions{};  // after ChangeDefinitions, for each of its changes
+
+    void take(MetaRefusal refusal) {
+        code = refusal.code;
+        why = std::move(refusal.why);
+    }
 };
 
 }  // namespace quorate::cluster

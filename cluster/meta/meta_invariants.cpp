@@ -6,6 +6,7 @@
 
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/meta/tenant_changes.h"
 
 namespace quorate::cluster {
 namespace {
@@ -82,6 +83,35 @@ const char* broken_rule(const UserTable& table) {
     return counted ? nullptr : "they are miscounted";
 }
 
+const char* broken_rule(const BrokerRecords& records) {
+    if (!records.tenants->equals(TenantIndex::of(*records.users)))
+        return "the index of tenants does not follow from the records";
+    const char* broken = nullptr;
+    records.revisions->stored().scan("", [&](const UserTable::Entry& entry) {
+        const auto table = static_cast<RecordKind>(entry.first.front());
+        if (records.revision_of(table, std::string_view(entry.first).substr(1)) <= 1)
+            broken = "a revision is stored for what is no definition, or is not above 1";
+        return broken == nullptr;
+    });
+    if (!records.revisions->started()) return broken;
+    if (!allows(records.level, Feature::Revisions))
+        return "revisions are counted below their level";
+    records.users->scan("", [&](const UserTable::Entry& entry) {
+        const auto& [key, text] = entry;
+        const DefinitionKind* const kind = kind_of(RecordKind::User, key);
+        const std::string_view owner = kind != nullptr ? kind->tenant_of(key, text) : "";
+        if (!owner.empty() && records.revision_of(RecordKind::User, mqtt::tenant_key(owner)) == 0)
+            broken = "a user or a queue belongs to a tenant that is gone";
+        const auto tenant = mqtt::parse_tenant(key, text);
+        if (tenant && records.tenants->overlapping(tenant->prefix).size() != 1)
+            broken = "the prefixes of two tenants overlap";
+        if (tenant && !records.tenants->queues_under(tenant->prefix).empty())
+            broken = "a queue that skips tenants lies under the prefix of one";
+        return broken == nullptr;
+    });
+    return broken;
+}
+
 }  // namespace
 
 Status MetaState::check_invariants() const {
@@ -92,7 +122,7 @@ Status MetaState::check_invariants() const {
         return violation("meta", "a limit is exceeded, or an ID was never given out");
     if (cluster_.id != 0 && groups_.size() != cluster_.layout.shards + std::size_t{2})
         return violation("meta", "its groups are not those of its layout");
-    if (staging_->stages().size() > Staging::kStagesMax)
+    if (staging()->stages().size() > Staging::kStagesMax)
         return violation("meta", "it has too many stages");
     for (const auto& [id, each] : nodes_) {
         if (const char* rule = broken_rule(*this, id, each))
@@ -102,7 +132,8 @@ Status MetaState::check_invariants() const {
         if (const char* rule = broken_rule(*this, each))
             return violation("group " + std::to_string(id.value()), rule);
     }
-    if (const char* rule = broken_rule(*users_)) return violation("users", rule);
+    if (const char* rule = broken_rule(*users())) return violation("users", rule);
+    if (const char* rule = broken_rule(records())) return violation("definitions", rule);
     return {};
 }
 

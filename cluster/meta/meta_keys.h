@@ -4,8 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
+#include <string>
 #include <string_view>
 
+#include "cluster/meta/meta_command.h"
 #include "cluster/meta/meta_records.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/ids.h"
@@ -22,6 +25,7 @@ inline constexpr uint8_t kConnectorKind = 5;
 inline constexpr uint8_t kWriterKind = 6;
 inline constexpr uint8_t kStageKind = 7;
 inline constexpr uint8_t kSwitchedKind = 8;
+inline constexpr uint8_t kRevisionKind = 9;
 
 [[nodiscard]] inline StateKey node_key(NodeId id) {
     StateKey key(Family::Meta);
@@ -39,6 +43,30 @@ inline constexpr uint8_t kSwitchedKind = 8;
     StateKey key(Family::Meta);
     key.u8(kind).last_text(name);
     return key;
+}
+
+// The name under which the writer and the revision of a record lie.
+[[nodiscard]] inline std::string table_key(RecordKind table, std::string_view key) {
+    return static_cast<char>(table) + std::string(key);
+}
+
+inline void write_changes(storage::StateBatch& batch, uint8_t kind,
+                          std::span<const TextChange> changes) {
+    for (const TextChange& each : changes) {
+        if (each.text) {
+            batch.put(text_key(kind, each.name).view(), *each.text);
+        } else {
+            batch.remove(text_key(kind, each.name).view());
+        }
+    }
+}
+
+inline void digest_table(const UserTable& table, RecordWriter& out) {
+    table.scan("", [&out](const UserTable::Entry& entry) {
+        out.text(entry.first);
+        out.text(entry.second);
+        return true;
+    });
 }
 
 template <typename Record>

@@ -6,6 +6,7 @@
 
 #include "cluster/meta/meta_keys.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/meta/tenant_index.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/hash.h"
 #include "storage/state_store.h"
@@ -42,20 +43,39 @@ Result<MetaAnswer> MetaState::apply(std::string_view command, storage::StateBatc
         answer.code = MetaCode::NotFormed;
         return answer;
     }
+    const BrokerRecords before = records_;
     std::visit(
         [&](const auto& body) {
-            if constexpr (requires { body.stage; }) {
+            if constexpr (requires { this->on(body, answer, batch); }) {
                 on(body, answer, batch);
             } else {
                 on(body, answer);
             }
         },
         decoded->body);
+    if (answer.code != MetaCode::Applied) {
+        records_ = {before.users,     before.rules,       before.connectors,
+                    records_.staging, records_.revisions, before.tenants};
+        changed_ = {changed_.cluster, changed_.nodes, changed_.groups, {}, {}, {}, {}};
+    } else if (counts()) {
+        count_revisions(before, batch);
+        if (const auto* const made = std::get_if<ChangeDefinitions>(&decoded->body)) {
+            for (const StagedChange& change : made->changes)
+                answer.revisions.push_back(records_.revision_of(change.kind, change.name));
+        }
+    }
+    if (!counts()) answer.why.clear();
     if (!changed_.nodes.empty()) raise_feature_level();
     answer.cluster_id = cluster_.id;
     write(batch);
     changed_ = Changed{};
     return answer;
+}
+
+BrokerRecords MetaState::records() const {
+    BrokerRecords out = records_;
+    out.level = cluster_.feature_level;
+    return out;
 }
 
 void MetaState::write(storage::StateBatch& batch) const {
@@ -71,9 +91,9 @@ void MetaState::write(storage::StateBatch& batch) const {
     for (const GroupId id : changed_.groups)
         put(batch, group_key(id), *group(id));
     for (const std::string& name : changed_.users)
-        write_text(batch, text_key(kUserKind, name), users_->find(name));
-    write_texts(batch, kRulesKind, changed_.rules, *rules_);
-    write_texts(batch, kConnectorKind, changed_.connectors, *connectors_);
+        write_text(batch, text_key(kUserKind, name), users()->find(name));
+    write_texts(batch, kRulesKind, changed_.rules, *rules());
+    write_texts(batch, kConnectorKind, changed_.connectors, *connectors());
 }
 
 const MetaNode* MetaState::node(NodeId id) const {
@@ -136,6 +156,8 @@ Status MetaState::take(std::string_view key, std::string_view value, Texts& text
     }
     if (kind >= kWriterKind && kind <= kSwitchedKind)
         return texts.staging.take(kind, at.rest(), value) ? Status() : corrupt_record("meta", key);
+    if (kind == kRevisionKind)
+        return texts.revisions.take(at.rest(), value) ? Status() : corrupt_record("meta", key);
     MetaTexts* const named = kind == kRulesKind       ? &texts.rules
                              : kind == kConnectorKind ? &texts.connectors
                                                       : nullptr;
@@ -173,8 +195,8 @@ bool MetaState::consistent() const {
         return sound;
     };
     return nodes_.size() <= kNodesMax && groups_.size() <= kGroupsMax &&
-           users_->user_count() <= kUsersMax && rules_->size() <= kRuleListsMax &&
-           connectors_->size() <= kConnectorsMax && std::ranges::all_of(nodes_, sound_node) &&
+           users()->user_count() <= kUsersMax && rules()->size() <= kRuleListsMax &&
+           connectors()->size() <= kConnectorsMax && std::ranges::all_of(nodes_, sound_node) &&
            std::ranges::all_of(groups_, sound_group);
 }
 
@@ -190,14 +212,10 @@ Status MetaState::load(const storage::StateStore& store) {
                                           taken = take(key, value, texts);
                                           return taken.ok();
                                       });
-    // style-exempt(shared_ptr): see users().
-    users_ = std::make_shared<const MetaUsers>(std::move(texts.users));
-    // style-exempt(shared_ptr): the same.
-    rules_ = std::make_shared<const MetaRules>(std::move(texts.rules));
-    // style-exempt(shared_ptr): the same.
-    connectors_ = std::make_shared<const MetaTexts>(std::move(texts.connectors));
-    // style-exempt(shared_ptr): the same.
-    staging_ = std::make_shared<const Staging>(std::move(texts.staging));
+    auto tenants = published(TenantIndex::of(texts.users));
+    records_ = {published(std::move(texts.users)),      published(std::move(texts.rules)),
+                published(std::move(texts.connectors)), published(std::move(texts.staging)),
+                published(std::move(texts.revisions)),  std::move(tenants)};
     if (!scanned.ok()) return scanned;
     if (!taken.ok() || consistent()) return taken;
     return Error{ErrorCode::Corrupt, "the cluster metadata is inconsistent"};
@@ -215,18 +233,15 @@ uint64_t MetaState::digest() const {
         out.id(id);
         write_record(out, group);
     }
-    users_->scan("", [&out](const UserTable::Entry& entry) {
-        out.text(entry.first);
-        out.text(entry.second);
-        return true;
-    });
-    for (const MetaTexts* texts : {rules_.get(), connectors_.get()}) {
+    digest_table(*users(), out);
+    for (const MetaTexts* texts : {rules().get(), connectors().get()}) {
         for (const auto& [name, text] : *texts) {
             out.text(name);
             out.text(text);
         }
     }
-    staging_->digest(out);
+    staging()->digest(out);
+    records_.revisions->digest(out);
     return hash64(bytes);
 }
 

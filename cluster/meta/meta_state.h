@@ -18,11 +18,14 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <string_view>
 #include <vector>
 
+#include "cluster/meta/broker_records.h"
 #include "cluster/meta/meta_command.h"
 #include "cluster/meta/meta_records.h"
+#include "cluster/meta/revisions.h"
 #include "cluster/meta/staging.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -59,13 +62,22 @@ class MetaState {
     [[nodiscard]] const std::map<GroupId, MetaGroup>& groups() const { return groups_; }
     // Another object after each change. Never null.
     // style-exempt(shared_ptr): copies of this state share it, since most commands leave it alone.
-    [[nodiscard]] const std::shared_ptr<const MetaUsers>& users() const { return users_; }
+    [[nodiscard]] const std::shared_ptr<const MetaUsers>& users() const { return records_.users; }
     // style-exempt(shared_ptr): the same.
-    [[nodiscard]] const std::shared_ptr<const MetaRules>& rules() const { return rules_; }
+    [[nodiscard]] const std::shared_ptr<const MetaRules>& rules() const { return records_.rules; }
     // style-exempt(shared_ptr): the same.
-    [[nodiscard]] const std::shared_ptr<const MetaTexts>& connectors() const { return connectors_; }
+    [[nodiscard]] const std::shared_ptr<const MetaTexts>& connectors() const {
+        return records_.connectors;
+    }
     // style-exempt(shared_ptr): the same.
-    [[nodiscard]] const std::shared_ptr<const Staging>& staging() const { return staging_; }
+    [[nodiscard]] const std::shared_ptr<const Staging>& staging() const { return records_.staging; }
+    [[nodiscard]] BrokerRecords records() const;
+    // The level has come at which an empty ChangeDefinitions is to begin the counting of revisions.
+    [[nodiscard]] bool awaits_revisions() const { return has(Feature::Revisions) && !counts(); }
+    // Answers as `meta` would if it had these records, by the same code. Below Feature::Revisions
+    // it also makes the checks that `meta` does not make yet.
+    [[nodiscard]] static MetaAnswer rehearse(BrokerRecords records,
+                                             std::span<const StagedChange> changes);
     // Null: unknown.
     [[nodiscard]] const MetaNode* node(NodeId id) const;
     [[nodiscard]] const MetaGroup* group(GroupId id) const;
@@ -93,6 +105,7 @@ class MetaState {
         std::vector<std::string> users;
         std::set<std::string> rules;
         std::set<std::string> connectors;
+        std::set<std::string> uncounted;  // see StagedChange::same_revision
     };
     // What load() gathers.
     struct Texts {
@@ -100,6 +113,7 @@ class MetaState {
         MetaRules rules;
         MetaTexts connectors;
         Staging staging;
+        Revisions revisions;
     };
     // A replica each for these nodes: the one that the group has there, or a new one.
     struct Allotment {
@@ -108,6 +122,10 @@ class MetaState {
         std::vector<NodeId> fresh;  // nodes that give out their next number
     };
 
+    [[nodiscard]] bool has(Feature feature) const {
+        return allows(cluster_.feature_level, feature);
+    }
+    [[nodiscard]] bool counts() const { return records_.revisions->started(); }
     // To change it: it will be written.
     [[nodiscard]] MetaNode* change_node(NodeId id);
     [[nodiscard]] MetaGroup* change_group(GroupId id);
@@ -143,13 +161,17 @@ class MetaState {
     void on(const RemoveRules& body, MetaAnswer& answer);
     void on(const ChangeUsers& body, MetaAnswer& answer);
     void on(const ChangeRules& body, MetaAnswer& answer);
-    [[nodiscard]] MetaCode change_users(std::span<const TextChange> changes);
     void on(const ChangeConnector& body, MetaAnswer& answer);
-    // These write what they change in the stages themselves.
+    // These write what they change in the stages and revisions themselves.
+    void on(const ChangeDefinitions& body, MetaAnswer& answer, storage::StateBatch& batch);
     void on(const StageChanges& body, MetaAnswer& answer, storage::StateBatch& batch);
     void on(const SwitchStage& body, MetaAnswer& answer, storage::StateBatch& batch);
     void on(const DropStage& body, MetaAnswer& answer, storage::StateBatch& batch);
-    [[nodiscard]] MetaCode switch_records(const SwitchStage& body, storage::StateBatch& batch);
+    [[nodiscard]] MetaRefusal change_records(std::span<const StagedChange> changes);
+    [[nodiscard]] MetaRefusal change_users(std::span<const TextChange> changes);
+    // Makes those of the changes that are of this kind, which is ACL lists or connectors.
+    [[nodiscard]] MetaRefusal change_texts(DefinitionId id, std::span<const StagedChange> changes);
+    void count_revisions(const BrokerRecords& before, storage::StateBatch& batch);
     // meta_groups.cpp
     void on(const PlaceGroup& body, MetaAnswer& answer);
     void on(const ReplaceReplica& body, MetaAnswer& answer);
@@ -165,14 +187,7 @@ class MetaState {
     MetaCluster cluster_;
     std::map<NodeId, MetaNode> nodes_;
     std::map<GroupId, MetaGroup> groups_;
-    // style-exempt(shared_ptr): see users().
-    std::shared_ptr<const MetaUsers> users_ = std::make_shared<const MetaUsers>();
-    // style-exempt(shared_ptr): the same.
-    std::shared_ptr<const MetaRules> rules_ = std::make_shared<const MetaRules>();
-    // style-exempt(shared_ptr): the same.
-    std::shared_ptr<const MetaTexts> connectors_ = std::make_shared<const MetaTexts>();
-    // style-exempt(shared_ptr): the same.
-    std::shared_ptr<const Staging> staging_ = std::make_shared<const Staging>();
+    BrokerRecords records_ = BrokerRecords::none();  // without the level
     Changed changed_;
 };
 

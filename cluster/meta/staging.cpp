@@ -7,10 +7,6 @@
 namespace quorate::cluster {
 namespace {
 
-std::string writer_name(RecordKind kind, std::string_view name) {
-    return static_cast<char>(kind) + std::string(name);
-}
-
 StateKey part_key(uint64_t stage, std::size_t part) {
     StateKey key(Family::Meta);
     key.u8(kStageKind).u64(stage).u32(static_cast<uint32_t>(part));
@@ -50,13 +46,13 @@ std::optional<std::vector<StagedChange>> Staging::changes_of(uint64_t stage, uin
 }
 
 std::string_view Staging::writer_of(RecordKind kind, std::string_view name) const {
-    const std::string* const found = writers_.find(writer_name(kind, name));
+    const std::string* const found = writers_.find(table_key(kind, name));
     return found != nullptr ? std::string_view(*found) : std::string_view();
 }
 
 void Staging::scan_writers(
     RecordKind kind, const std::function<bool(std::string_view, std::string_view)>& visit) const {
-    const std::string prefix = writer_name(kind, "");
+    const std::string prefix = table_key(kind, "");
     writers_.scan(prefix, [&](const UserTable::Entry& entry) {
         const std::string_view name = entry.first;
         return name.starts_with(prefix) && visit(name.substr(prefix.size()), entry.second);
@@ -104,21 +100,14 @@ bool Staging::finish(uint64_t stage, std::span<const StagedChange> changes,
     names.reserve(changes.size());
     writers.reserve(changes.size());
     for (const StagedChange& change : changes) {
-        names.push_back(writer_name(change.kind, change.name));
+        names.push_back(table_key(change.kind, change.name));
         writers.push_back(
             {names.back(), change.writer.empty() ? std::nullopt : std::optional(change.writer)});
     }
     UserTable next = writers_.with(writers);
     if (next.size() > kWritersMax) return false;
     writers_ = std::move(next);
-    for (const TextChange& each : writers) {
-        const StateKey key = text_key(kWriterKind, each.name);
-        if (each.text) {
-            batch.put(key.view(), *each.text);
-        } else {
-            batch.remove(key.view());
-        }
-    }
+    write_changes(batch, kWriterKind, writers);
     while (!stages_.empty())
         drop(stages_.begin()->first, batch);
     switched_ = stage;
@@ -152,11 +141,7 @@ void Staging::digest(RecordWriter& out) const {
         for (const Part& part : parts)
             out.text(*part);
     }
-    writers_.scan("", [&out](const UserTable::Entry& entry) {
-        out.text(entry.first);
-        out.text(entry.second);
-        return true;
-    });
+    digest_table(writers_, out);
 }
 
 std::vector<DropStage> StageWatch::abandoned(const Staging& staging, std::chrono::nanoseconds now) {

@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/meta/broker_records.h"
 #include "cluster/meta/meta_command.h"
 #include "cluster/meta/meta_records.h"
 
@@ -63,16 +64,6 @@ class Staging {
     uint64_t switched_ = 0;
     Stages stages_;
     UserTable writers_;  // keyed by the record's kind (one byte) and name
-};
-
-// Holds the records that the brokers keep in `meta`, all as of one moment.
-struct BrokerRecords {
-    // style-exempt(shared_ptr): see MetaState::users().
-    std::shared_ptr<const MetaUsers> users;
-    // May be null; see Cluster::rules(). style-exempt(shared_ptr): as for `users`.
-    std::shared_ptr<const MetaRules> rules;
-    std::shared_ptr<const MetaTexts> connectors;  // style-exempt(shared_ptr): as for `users`
-    std::shared_ptr<const Staging> staging;       // style-exempt(shared_ptr): as for `users`
 };
 
 // Finds abandoned stages, which have not grown for kPatience. The leader of `meta` drops them.

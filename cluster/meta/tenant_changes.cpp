@@ -1,41 +1,14 @@
 #include "cluster/meta/tenant_changes.h"
 
 #include <algorithm>
-#include <optional>
 
-#include "cluster/meta/queue_table.h"
-#include "proto/base/user_line.h"
+#include <fmt/format.h>
+
+#include "cluster/meta/definition_kinds.h"
 #include "proto/mqtt/mount.h"
-#include "proto/mqtt/tenant_record.h"
 
 namespace quorate::cluster {
 namespace {
-
-std::optional<mqtt::TenantRecord> tenant_under(const UserTable& records, std::string_view key) {
-    const std::string* const stored = records.find(key);
-    return stored != nullptr ? mqtt::parse_tenant(key, *stored) : std::nullopt;
-}
-
-// Empty unless the record is a tenant's user or queue.
-std::string_view tenant_of_record(std::string_view name, std::string_view text) {
-    if (is_user(name)) return tenant_of_groups(groups_of_entry(text));
-    if (!name.starts_with(kQueueKeyPrefix)) return {};
-    return mqtt::tenant_of_share_name(name.substr(kQueueKeyPrefix.size()));
-}
-
-// Only `meta` sees all tenants at one moment, so it decides between two that are created at once.
-bool prefixes_overlap(const UserTable& records) {
-    std::vector<std::string> prefixes;
-    records.scan(mqtt::kTenantKeyPrefix, [&prefixes](const UserTable::Entry& entry) {
-        auto record = mqtt::parse_tenant(entry.first, entry.second);
-        if (record) prefixes.push_back(std::move(record->prefix));
-        return entry.first.starts_with(mqtt::kTenantKeyPrefix);
-    });
-    std::ranges::sort(prefixes);
-    return std::ranges::adjacent_find(prefixes, [](const auto& one, const auto& next) {
-               return next.starts_with(one);
-           }) != prefixes.end();
-}
 
 std::string tombstone_of(const mqtt::TenantRecord& record) {
     mqtt::TenantRecord tombstone{record.name, record.prefix};
@@ -44,50 +17,121 @@ std::string tombstone_of(const mqtt::TenantRecord& record) {
     return mqtt::tenant_text(tombstone);
 }
 
+MetaRefusal check_prefix(const mqtt::TenantRecord& tenant, const UserTable& after,
+                         const TenantIndex& index) {
+    for (const std::string_view name : index.overlapping(tenant.prefix)) {
+        const auto other = tenant_under(after, mqtt::tenant_key(name));
+        if (name == tenant.name || !other) continue;
+        return {MetaCode::Exists,
+                fmt::format("the prefix {} of tenant {} overlaps {} of tenant {}", tenant.prefix,
+                            tenant.name, other->prefix, other->name)};
+    }
+    return {};
+}
+
+MetaRefusal check_place(const QueueRecord& queue, const UserTable& after,
+                        const TenantIndex& index) {
+    const std::string path = queue.filter + '/';
+    std::vector<std::string_view> owners = index.above(path);
+    const auto rooted = mqtt::split_tenant_name(queue.filter);
+    if (rooted && after.contains(mqtt::tenant_key(rooted->tenant))) owners = {rooted->tenant};
+    // The tenant that the filter was made for may have given way to another of the same name.
+    const std::string_view tenant = mqtt::tenant_of_share_name(queue.name);
+    if (!tenant.empty() && !path.starts_with('$') && !std::ranges::contains(owners, tenant))
+        return {MetaCode::Invalid, fmt::format("the filter {} is not under the prefix of tenant {}",
+                                               queue.filter, tenant)};
+    if (owners.empty() || !queue.settings.skips_tenants()) return {};
+    return {MetaCode::Invalid,
+            fmt::format("queue {} would store nothing, because all its topics belong to tenant "
+                        "{}; give it --cross-tenant (cross_tenant: true), or declare it with "
+                        "--tenant and that tenant's own filter",
+                        queue.name, owners.front())};
+}
+
+MetaRefusal check_no_queue_inside(const mqtt::TenantRecord& tenant, const TenantIndex& index) {
+    for (const std::string& path : {tenant.prefix, mqtt::tenant_root(tenant.name)}) {
+        const std::vector<std::string_view> queues = index.queues_under(path);
+        if (queues.empty()) continue;
+        return {MetaCode::Exists,
+                fmt::format("queue {0} would store nothing, because all its topics would belong to "
+                            "tenant {1}; run `quoratectl queue set {0} --cross-tenant`, delete the "
+                            "queue, or choose another prefix",
+                            queues.front(), tenant.name)};
+    }
+    return {};
+}
+
 }  // namespace
 
-MetaCode TenantChanges::add(const TextChange& change) {
-    if (allows(level_, Feature::Tenants) && change.name.starts_with(mqtt::kTenantKeyPrefix))
-        return add_tenant(change);
-    if (allows(level_, Feature::ClosedRights)) note_entry(change);
+std::optional<mqtt::TenantRecord> tenant_under(const UserTable& records, std::string_view key) {
+    const std::string* const stored = records.find(key);
+    return stored != nullptr ? mqtt::parse_tenant(key, *stored) : std::nullopt;
+}
+
+MetaRefusal TenantChanges::add(const TextChange& change) {
+    const DefinitionKind* const kind = kind_of(RecordKind::User, change.name);
+    const bool known = kind != nullptr && allows(level_, kind->needs);
+    if (known && kind->id == DefinitionId::Tenant) return add_tenant(change);
+    if (counted_ || allows(level_, Feature::ClosedRights)) note_entry(change);
     changes_.push_back(change);
-    return MetaCode::Applied;
+    return known && kind->id == DefinitionId::Queue ? add_queue(change) : MetaRefusal();
 }
 
 // A tenant keeps its prefix, and nothing brings one back whose data is being deleted. An active one
 // does not go and a tombstone stays, so a node that finishes a removal late does no harm.
-MetaCode TenantChanges::add_tenant(const TextChange& change) {
+MetaRefusal TenantChanges::add_tenant(const TextChange& change) {
     const bool buries = allows(level_, Feature::ClosedRights);
     const std::optional<mqtt::TenantRecord> was = tenant_under(before_, change.name);
     if (!change.text) {
-        if (was && was->active()) return MetaCode::Stale;
+        if (was && was->active()) return {MetaCode::Stale};
         changes_.push_back(change);
+        if (was && !was->removed) deleted_.insert(change.name);
         if (was && buries) changes_.back().text = tombstones_.emplace_back(tombstone_of(*was));
-        return MetaCode::Applied;
+        return {};
     }
     if (buries && change.text == mqtt::kForgetTenant) {
         forgotten_.insert(change.name);
-        return was && !was->removed ? MetaCode::Stale : MetaCode::Applied;
+        return {was && !was->removed ? MetaCode::Stale : MetaCode::Applied};
     }
     const auto wanted = mqtt::parse_tenant(change.name, *change.text);
     if (!wanted || wanted->removed ||
         (!buries && (wanted->closing || wanted->access != mqtt::TenantAccess::Unmarked)))
-        return MetaCode::Invalid;
+        return {MetaCode::Invalid};
     if (was && was->removed) {
         reused_.insert(change.name);
-    } else if (was && (was->prefix != wanted->prefix || (was->removing && !wanted->removing))) {
-        return MetaCode::Exists;
+    } else if (was && was->prefix != wanted->prefix) {
+        return {MetaCode::Exists, fmt::format("the prefix of tenant {} cannot change; it is {}",
+                                              was->name, was->prefix)};
+    } else if (was && was->removing && !wanted->removing) {
+        return {MetaCode::Exists, fmt::format("tenant {} is being removed", was->name)};
     }
-    adds_tenant_ = adds_tenant_ || !was || was->removed;
+    if (!was || was->removed) added_.insert(change.name);
     changes_.push_back(change);
-    return MetaCode::Applied;
+    return {};
+}
+
+// Another filter would be another group, and the first would be deleted with its messages.
+MetaRefusal TenantChanges::add_queue(const TextChange& change) {
+    if (!change.text) return {};
+    auto wanted = QueueRecord::parse(change.name, *change.text);
+    if (!wanted) return {MetaCode::Invalid};
+    const std::string* const stored = before_.find(change.name);
+    const auto was = stored != nullptr ? QueueRecord::parse(change.name, *stored) : std::nullopt;
+    if (was && was->filter != wanted->filter)
+        return {
+            MetaCode::Exists,
+            fmt::format("the filter of queue {} cannot change; create another queue", was->name)};
+    if (!was || was->settings.cross_tenant != wanted->settings.cross_tenant)
+        placed_.push_back(std::move(*wanted));
+    return {};
 }
 
 void TenantChanges::note_entry(const TextChange& change) {
-    const std::string_view name = change.text ? tenant_of_record(change.name, *change.text) : "";
-    if (name.empty()) return;
-    const std::string* const was = before_.find(change.name);
-    if (was == nullptr || tenant_of_record(change.name, *was) != name) entered_.insert(name);
+    const DefinitionKind* const kind = kind_of(RecordKind::User, change.name);
+    if (kind == nullptr || !change.text) return;
+    const std::string_view name = kind->tenant_of(change.name, *change.text);
+    const std::string* const was = name.empty() ? nullptr : before_.find(change.name);
+    if (name != (was != nullptr ? kind->tenant_of(change.name, *was) : "")) entered_.insert(name);
 }
 
 // The tombstones go first, so that a tenant which replaces one stays whatever the order.
@@ -100,15 +144,38 @@ std::span<const TextChange> TenantChanges::finish() {
     return changes_;
 }
 
-MetaCode TenantChanges::check(const UserTable& after) const {
-    if (!std::ranges::includes(forgotten_, reused_) || (adds_tenant_ && prefixes_overlap(after)))
-        return MetaCode::Exists;
+MetaRefusal TenantChanges::check(const UserTable& after, const TenantIndex& index) const {
+    if (!std::ranges::includes(forgotten_, reused_)) return {MetaCode::Exists};
+    // Only `meta` sees all tenants at one moment, so it decides between two that come at once.
+    for (const std::string_view key : added_) {
+        const auto tenant = tenant_under(after, key);
+        if (MetaRefusal taken = tenant ? check_prefix(*tenant, after, index) : MetaRefusal())
+            return taken;
+    }
     // A removal looks for users and queues once the tenant is not active, so none may come later.
-    const bool all_active = std::ranges::all_of(entered_, [&after](std::string_view name) {
-        const auto tenant = tenant_under(after, mqtt::tenant_key(name));
-        return tenant && tenant->active();
-    });
-    return all_active ? MetaCode::Applied : MetaCode::Stale;
+    for (const std::string_view name : entered_) {
+        if (std::string why = why_tenant_takes_nothing(after, name); !why.empty())
+            return {MetaCode::Stale, std::move(why)};
+    }
+    return counted_ ? check_references(after, index) : MetaRefusal();
+}
+
+MetaRefusal TenantChanges::check_references(const UserTable& after,
+                                            const TenantIndex& index) const {
+    for (const std::string_view key : deleted_) {
+        const std::string_view name = key.substr(mqtt::kTenantKeyPrefix.size());
+        if (index.members(name) > 0)
+            return {MetaCode::Holds, fmt::format("tenant {} still has users or queues", name)};
+    }
+    for (const QueueRecord& queue : placed_) {
+        if (MetaRefusal misplaced = check_place(queue, after, index)) return misplaced;
+    }
+    for (const std::string_view key : added_) {
+        const auto tenant = tenant_under(after, key);
+        if (MetaRefusal inside = tenant ? check_no_queue_inside(*tenant, index) : MetaRefusal())
+            return inside;
+    }
+    return {};
 }
 
 }  // namespace quorate::cluster

@@ -76,6 +76,10 @@ Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& as
         const auto renamed = asker.ask_and_wait(new_token(), RenameNode{start.node, called}, limit);
         if (!renamed.ok()) return renamed.error();
     }
+    if (meta.view().state->awaits_revisions()) {
+        const auto counted = asker.ask_and_wait(new_token(), ChangeDefinitions{}, limit);
+        if (!counted.ok()) return counted.error();
+    }
     return started->incarnation;
 }
 

@@ -40,6 +40,10 @@ std::string encode(const MetaReply& reply) {
     out.id(reply.answer->node);
     out.id(reply.answer->incarnation);
     out.id(reply.answer->replica);
+    if (reply.answer->why.empty() && reply.answer->revisions.empty()) return bytes;
+    out.text(reply.answer->why);
+    for (const uint64_t revision : reply.answer->revisions)
+        out.u64(revision);
     return bytes;
 }
 
@@ -59,6 +63,12 @@ Result<MetaReply> decode_meta_reply(std::string_view bytes) {
         answer.node = in.id<NodeId>();
         answer.incarnation = in.id<Incarnation>();
         answer.replica = in.id<ReplicaId>();
+        if (!in.failed() && !in.finished()) {
+            answer.why = in.text();
+            while (!in.failed() && !in.finished())
+                answer.revisions.push_back(in.u64());
+            if (answer.why.empty() && answer.revisions.empty()) in.fail();
+        }
     }
     if (version == kVersion && answered <= 1 && in.finished() &&
         code <= static_cast<uint8_t>(kLastMetaCode) &&

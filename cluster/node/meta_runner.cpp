@@ -21,6 +21,8 @@ bool is_import(std::string_view command) {
     if (!decoded.ok()) return false;
     if (const auto* const staged = std::get_if<StageChanges>(&decoded->body))
         return staged->part > kFewParts && staged->changes.size() > kFewUsers;
+    if (const auto* const many = std::get_if<ChangeDefinitions>(&decoded->body))
+        return many->changes.size() > kFewUsers && !many->changes.front().text.empty();
     const auto* const users = std::get_if<ChangeUsers>(&decoded->body);
     return users != nullptr && users->changes.size() > kFewUsers && users->changes.front().text;
 }
@@ -30,6 +32,8 @@ bool is_of_rights(std::string_view command) {
     const auto decoded = decode_meta_command(command);
     if (!decoded.ok()) return false;
     const MetaCommandBody& body = decoded->body;
+    if (const auto* const definitions = std::get_if<ChangeDefinitions>(&body))
+        return !definitions->changes.empty();
     return std::holds_alternative<PutUser>(body) || std::holds_alternative<RemoveUser>(body) ||
            std::holds_alternative<PutRules>(body) || std::holds_alternative<RemoveRules>(body) ||
            std::holds_alternative<ReplaceUser>(body) || std::holds_alternative<ChangeUsers>(body) ||
@@ -286,6 +290,7 @@ void MetaRunner::plan(Time now) {
         propose_own(body);
     for (const DropStage& abandoned : stages_.abandoned(*state_.staging(), now))
         propose_own(abandoned);
+    if (state_.awaits_revisions()) propose_own(ChangeDefinitions{});
 }
 
 void MetaRunner::end_incarnations(Time now) {
