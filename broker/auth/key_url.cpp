@@ -4,8 +4,6 @@
 #include <array>
 #include <utility>
 
-#include <pthread.h>
-
 #include "proto/base/url_text.h"
 
 namespace quorate::broker {
@@ -25,16 +23,8 @@ bool KeyUrl::is_safe(std::string_view url) {
            });
 }
 
-KeyUrl::KeyUrl(std::function<void()> tried)
-    : tried_(std::move(tried)), thread_([this] { run(); }) {}
-
-KeyUrl::~KeyUrl() {
-    {
-        const std::lock_guard lock(mutex_);
-        stops_ = true;
-    }
-    changed_.notify_all();
-    thread_.join();
+KeyUrl::KeyUrl(std::function<void()> tried) : tried_(std::move(tried)) {
+    thread_.start(kEvery, [this] { return fetch_if_due(); });
 }
 
 void KeyUrl::watch(const JwksSource& source) {
@@ -44,7 +34,7 @@ void KeyUrl::watch(const JwksSource& source) {
         failure_.clear();
     }
     due_ = Clock::now();
-    changed_.notify_all();
+    thread_.wake();
 }
 
 void KeyUrl::await_first() {
@@ -59,7 +49,7 @@ bool KeyUrl::demand(std::string key_id, std::function<void(bool answered)> resum
     const bool known = keys_ != nullptr && keys_->has_id(key_id);
     (known ? served_ : waiting_).push_back({std::move(key_id), std::move(resume)});
     lock.unlock();
-    known ? tried_() : changed_.notify_all();
+    known ? tried_() : thread_.wake();
     return true;
 }
 
@@ -72,35 +62,29 @@ KeyUrl::Clock::time_point KeyUrl::next_fetch() const {
     return waiting_.empty() ? due_ : std::min(due_, next_demand_);
 }
 
-void KeyUrl::run() {
-    ::pthread_setname_np(::pthread_self(), "token-keys");
+PeriodicThread::Pause KeyUrl::fetch_if_due() {
     std::unique_lock lock(mutex_);
-    while (!stops_) {
-        const auto began = Clock::now();
-        if (const auto next = next_fetch(); began < next) {
-            changed_.wait_until(lock, next);
-            continue;
-        }
-        due_ = Clock::time_point::max();  // unless watch() is called meanwhile
-        if (!waiting_.empty()) next_demand_ = began + kBetweenDemands;
-        for (Waiter& waiter : waiting_)
-            waiter.covered = true;
-        if (const JwksSource source = source_; !source.url.empty()) {
-            lock.unlock();
-            const Result<std::string> text = download_jwks(source, stops_);
-            Result<TokenKeys> read =
-                text.ok() ? TokenKeys::parse(*text, shown_url(source.url)) : text.error();
-            lock.lock();
-            if (source.url != source_.url) continue;
-            accept(text, std::move(read));
-        }
-        due_ = std::min(due_, Clock::now() + (failure_.empty() ? kEvery : kAfterFailure));
-        serve_waiters();
+    const auto began = Clock::now();
+    if (const auto next = next_fetch(); began < next) return next - began;
+    due_ = Clock::time_point::max();  // unless watch() is called meanwhile
+    if (!waiting_.empty()) next_demand_ = began + kBetweenDemands;
+    for (Waiter& waiter : waiting_)
+        waiter.covered = true;
+    if (const JwksSource source = source_; !source.url.empty()) {
         lock.unlock();
-        changed_.notify_all();
-        tried_();
+        const Result<std::string> text = download_jwks(source, thread_.stopping());
+        Result<TokenKeys> read =
+            text.ok() ? TokenKeys::parse(*text, shown_url(source.url)) : text.error();
         lock.lock();
+        if (source.url != source_.url) return {};
+        accept(text, std::move(read));
     }
+    due_ = std::min(due_, Clock::now() + (failure_.empty() ? kEvery : kAfterFailure));
+    serve_waiters();
+    lock.unlock();
+    changed_.notify_all();
+    tried_();
+    return {};
 }
 
 void KeyUrl::accept(const Result<std::string>& text, Result<TokenKeys> read) {

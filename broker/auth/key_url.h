@@ -11,7 +11,6 @@
 // Spec: RFC 7517 §5; RFC 8414 §2 (jwks_uri).
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <functional>
@@ -19,11 +18,11 @@
 #include <mutex>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "broker/auth/jwks_download.h"
 #include "broker/auth/token_keys.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -50,9 +49,6 @@ class KeyUrl {
 
     // `tried` is called after each try, and when a waiter is served; on any thread.
     explicit KeyUrl(std::function<void()> tried);
-    ~KeyUrl();
-    KeyUrl(const KeyUrl&) = delete;
-    KeyUrl& operator=(const KeyUrl&) = delete;
 
     // Has it fetched now and from now on, and returns at once. No URL: nothing is fetched.
     void watch(const JwksSource& source);
@@ -71,14 +67,13 @@ class KeyUrl {
   private:
     using Clock = std::chrono::steady_clock;
 
-    void run();
+    [[nodiscard]] PeriodicThread::Pause fetch_if_due();
     // These three require that mutex_ is held.
     [[nodiscard]] Clock::time_point next_fetch() const;
     void accept(const Result<std::string>& text, Result<TokenKeys> read);
     void serve_waiters();
 
     const std::function<void()> tried_;
-    std::atomic<bool> stops_{false};
     mutable std::mutex mutex_;  // guards all below but the thread
     std::condition_variable changed_;
     JwksSource source_;
@@ -89,7 +84,7 @@ class KeyUrl {
     std::shared_ptr<const TokenKeys> keys_;
     std::string text_;  // that keys_ were made of
     std::string failure_;
-    std::thread thread_;
+    PeriodicThread thread_{"token-keys"};
 };
 
 }  // namespace quorate::broker

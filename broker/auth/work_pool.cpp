@@ -2,13 +2,11 @@
 
 #include <utility>
 
-#include <pthread.h>
-#include <sys/resource.h>
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 namespace {
 
-constexpr int kNiceness = 5;  // on Linux a thread has one of its own
 constexpr std::size_t kFewTasks = 32;
 
 }  // namespace
@@ -41,8 +39,7 @@ std::size_t WorkPool::waiting() const {
 }
 
 void WorkPool::work(const char* name) {
-    ::pthread_setname_np(::pthread_self(), name);
-    ::setpriority(PRIO_PROCESS, 0, kNiceness);
+    set_up_thread(name, PeriodicThread::Priority::Low);
     for (;;) {
         Task task;
         {

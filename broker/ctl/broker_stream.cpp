@@ -1,34 +1,23 @@
 #include "broker/ctl/broker_stream.h"
 
 #include <array>
-#include <cerrno>
 #include <csignal>
-#include <cstring>
 #include <memory>
 #include <utility>
 
-#include <netdb.h>
 #include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
+#include "proto/base/addresses.h"
 #include "proto/pem/pem_file.h"
 
 namespace quorate::ctl {
 namespace {
 
 constexpr std::size_t kSchemeBytes = 6;  // "tcp://"
-
-bool ready(int socket, short events, BrokerStream::Deadline deadline) {
-    const auto left =
-        std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
-    pollfd asked{socket, events, 0};
-    return left.count() > 0 && ::poll(&asked, 1, static_cast<int>(left.count())) != 0;
-}
 
 Error broken() {
     const char* reason = ERR_reason_error_string(ERR_get_error());
@@ -87,7 +76,6 @@ Status load_client_key(SSL_CTX* context, const std::string& file) {
 
 BrokerStream::~BrokerStream() {
     BIO_free_all(bio_);
-    if (socket_ >= 0) ::close(socket_);
 }
 
 Status BrokerStream::open(const MqttRequest& to, Deadline deadline) {
@@ -106,33 +94,11 @@ Status BrokerStream::open(const MqttRequest& to, Deadline deadline) {
         return Error{ErrorCode::InvalidArgument, "certificate flags need a tls:// URL in --broker"};
     }
     std::signal(SIGPIPE, SIG_IGN);
-    if (Status status = connect(host, url.substr(colon + 1), deadline); !status.ok()) return status;
-    bio_ = BIO_push(bio_, BIO_new_socket(socket_, BIO_NOCLOSE));
+    Result<UniqueFd> connected = connect_to_host(host, url.substr(colon + 1), deadline);
+    if (!connected.ok()) return connected.error();
+    socket_ = std::move(connected).value();
+    bio_ = BIO_push(bio_, BIO_new_socket(socket_.get(), BIO_NOCLOSE));
     return bio_ != nullptr ? Status() : broken();
-}
-
-Status BrokerStream::connect(const std::string& host, const std::string& port, Deadline deadline) {
-    addrinfo wanted{};
-    wanted.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (const int error = ::getaddrinfo(host.c_str(), port.c_str(), &wanted, &found); error != 0) {
-        return Error{ErrorCode::Unavailable, ::gai_strerror(error)};
-    }
-    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> all(found, &::freeaddrinfo);
-    int error = 0;
-    for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-        socket_ = ::socket(each->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        error = ::connect(socket_, each->ai_addr, each->ai_addrlen) == 0 ? 0 : errno;
-        if (error == EINPROGRESS) {
-            error = ETIMEDOUT;
-            socklen_t size = sizeof(error);
-            if (ready(socket_, POLLOUT, deadline))
-                ::getsockopt(socket_, SOL_SOCKET, SO_ERROR, &error, &size);
-        }
-        if (error == 0) return {};
-        ::close(std::exchange(socket_, -1));
-    }
-    return Error{ErrorCode::Unavailable, std::strerror(error)};
 }
 
 // The handshake comes with the first write.
@@ -158,7 +124,7 @@ Status BrokerStream::prepare_tls(const MqttRequest& to, const std::string& host)
 }
 
 bool BrokerStream::wait(Deadline deadline) const {
-    return ready(socket_, BIO_should_read(bio_) != 0 ? POLLIN : POLLOUT, deadline);
+    return await_socket(socket_.get(), BIO_should_read(bio_) != 0 ? POLLIN : POLLOUT, deadline);
 }
 
 Status BrokerStream::write(std::string_view bytes, Deadline deadline) {

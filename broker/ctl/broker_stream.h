@@ -10,6 +10,7 @@
 
 #include "broker/ctl/request.h"
 #include "proto/base/result.h"
+#include "proto/base/unique_fd.h"
 
 struct bio_st;
 
@@ -31,13 +32,11 @@ class BrokerStream {
     [[nodiscard]] Status read(std::string& to, Deadline deadline);
 
   private:
-    [[nodiscard]] Status connect(const std::string& host, const std::string& port,
-                                 Deadline deadline);
     [[nodiscard]] Status prepare_tls(const MqttRequest& to, const std::string& host);
     // For what the last call lacked. False: the deadline has come.
     [[nodiscard]] bool wait(Deadline deadline) const;
 
-    int socket_ = -1;
+    UniqueFd socket_;
     bio_st* bio_ = nullptr;  // owned: the socket, or TLS on it
 };
 

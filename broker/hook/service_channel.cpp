@@ -1,15 +1,14 @@
 #include "broker/hook/service_channel.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <mutex>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/health.grpc.pb.h>
 
+#include "proto/base/periodic_thread.h"
 #include "proto/pem/pem_file.h"
 
 namespace quorate::broker {
@@ -68,17 +67,14 @@ class ServiceChannel::Impl {
           credentials_(std::move(secured)),
           arguments_(channel_arguments(answer_bytes_max)),
           log_(log),
-          channel_(make_channel()),
-          thread_([this] { watch(); }) {}
+          channel_(make_channel()) {
+        thread_.start(kQuietMax, [this] { return probe_if_quiet(); });
+    }
 
     ~Impl() {
-        {
-            const std::lock_guard lock(mutex_);
-            stopped_ = true;
-            if (probe_ != nullptr) probe_->TryCancel();
-        }
-        stopping_.notify_one();
-        thread_.join();
+        const std::lock_guard lock(mutex_);
+        stopped_ = true;
+        if (probe_ != nullptr) probe_->TryCancel();
     }
     Impl(const Impl&) = delete;
     Impl& operator=(const Impl&) = delete;
@@ -109,27 +105,22 @@ class ServiceChannel::Impl {
         return grpc::CreateCustomChannel(target_, credentials_, arguments_);
     }
 
-    void watch() {
-        ::pthread_setname_np(::pthread_self(), "service-probe");
-        while (await_probe()) {
-            // Released here, since a channel must not be destroyed in a callback of its own.
-            std::erase_if(replaced_, [](const auto& each) { return each.use_count() == 1; });
-            const std::shared_ptr<grpc::Channel> channel = current();
-            const bool connected = channel->GetState(false) == GRPC_CHANNEL_READY;
-            if (!connected && !lost()) continue;  // the next call connects
-            const grpc::Status status = probe(channel);
-            note(status);
-            if (connected && status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) replace();
+    PeriodicThread::Pause probe_if_quiet() {
+        {
+            const std::lock_guard lock(mutex_);
+            const Steady::time_point now = Steady::now();
+            if (now < probe_at_) return probe_at_ - now;
+            probe_at_ = now + kQuietMax;
         }
-    }
-
-    // False when it has stopped.
-    bool await_probe() {
-        std::unique_lock lock(mutex_);
-        while (!stopped_ && Steady::now() < probe_at_)
-            stopping_.wait_until(lock, Steady::time_point(probe_at_));
-        probe_at_ = Steady::now() + kQuietMax;
-        return !stopped_;
+        // Released here, since a channel must not be destroyed in a callback of its own.
+        std::erase_if(replaced_, [](const auto& each) { return each.use_count() == 1; });
+        const std::shared_ptr<grpc::Channel> channel = current();
+        const bool connected = channel->GetState(false) == GRPC_CHANNEL_READY;
+        if (!connected && !lost()) return {};  // the next call connects
+        const grpc::Status status = probe(channel);
+        note(status);
+        if (connected && status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) replace();
+        return {};
     }
 
     grpc::Status probe(const std::shared_ptr<grpc::Channel>& channel) {
@@ -166,13 +157,12 @@ class ServiceChannel::Impl {
     std::vector<std::shared_ptr<grpc::Channel>> replaced_;  // of the thread; calls still use them
 
     mutable std::mutex mutex_;  // guards the rest
-    std::condition_variable stopping_;
     std::shared_ptr<grpc::Channel> channel_;
     Steady::time_point probe_at_ = Steady::now() + kQuietMax;
     grpc::ClientContext* probe_ = nullptr;  // the one under way
     bool lost_ = false;
     bool stopped_ = false;
-    std::thread thread_;  // last: it uses the rest
+    PeriodicThread thread_{"service-probe"};
 };
 
 ServiceChannel::ServiceChannel(Passkey, std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
@@ -21,6 +20,7 @@
 
 #include "broker/net/connection_set.h"
 #include "broker/net/stages/transport_stack.h"
+#include "proto/base/addresses.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -65,20 +65,16 @@ Result<SocketAddress> resolve(const ListenAddress& address) {
     const bool dual_stack = host == "*" && kernel_has_ipv6();
     if (host.empty() || host == "*") host = dual_stack ? "::" : "0.0.0.0";
     if (host == "localhost") host = "127.0.0.1";
-    addrinfo hints{};
-    hints.ai_family = AF_UNSPEC;
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV | AI_PASSIVE;
-    addrinfo* found = nullptr;
-    if (getaddrinfo(host.c_str(), std::to_string(address.port).c_str(), &hints, &found) != 0) {
+    const Result<AddressList> found =
+        resolve_host(host, std::to_string(address.port), Hosts::Numeric);
+    if (!found.ok()) {
         return Error{ErrorCode::InvalidArgument,
                      fmt::format("{}: the host is not a numeric IP address", address.text())};
     }
     SocketAddress result;
-    std::memcpy(&result.storage, found->ai_addr, found->ai_addrlen);
-    result.size = found->ai_addrlen;
+    std::memcpy(&result.storage, (*found)->ai_addr, (*found)->ai_addrlen);
+    result.size = (*found)->ai_addrlen;
     result.dual_stack = dual_stack;
-    freeaddrinfo(found);
     return result;
 }
 

@@ -15,25 +15,18 @@ void LineTombstones::follow(const std::shared_ptr<const AuthChain>& chain) {
         const std::lock_guard lock(mutex_);
         chain_ = chain;
     }
-    if (chain == nullptr || stopped_ || busy_) return;
+    if (chain == nullptr || thread_.running()) return;
     const Clock::time_point now = Clock::now();
     if (now < next_run_ || (written_.lock() == chain && now < next_look_) ||
         !cluster_.has(cluster::Feature::ClosedRights))
         return;
     if (!chain->may_guard_lines() && cluster_.users()->removed_count() == 0) return;
     next_look_ = now + std::chrono::seconds(5);
-    if (thread_ == nullptr) thread_ = std::make_unique<WorkPool>("tombstones", 1, 4);
-    busy_ = true;
-    const bool taken = thread_->submit([this, chain] {
+    const auto round = [this, chain] {
         if (!update(chain)) next_run_ = Clock::now() + std::chrono::seconds(1);
-        busy_ = false;
-    });
-    if (!taken) busy_ = false;
-}
-
-void LineTombstones::stop() {
-    stopped_ = true;
-    if (thread_ != nullptr) thread_->stop();
+        return std::nullopt;
+    };
+    thread_.try_start({}, round).ignore_because("the next call tries again");
 }
 
 bool LineTombstones::is_in_force(std::string_view name, std::string_view tombstone) const {
@@ -123,7 +116,7 @@ LineTombstones::Notes LineTombstones::new_notes(const AuthChain& chain,
 bool LineTombstones::write(const Notes& notes) {
     constexpr std::size_t kBatchBytes = 64U << 10U;
     for (auto next = notes.begin(); next != notes.end();) {
-        if (stopped_) return false;
+        if (thread_.stopping()) return false;
         std::vector<cluster::TextChange> changes;
         for (std::size_t bytes = 0; next != notes.end() && bytes < kBatchBytes; ++next) {
             changes.push_back({next->first, next->second});

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "broker/auth/auth_chain.h"
-#include "broker/auth/work_pool.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/log.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -32,7 +32,7 @@ class LineTombstones {
 
     // Several times a second, and after a reload. `chain` may be null.
     void follow(const std::shared_ptr<const AuthChain>& chain);
-    void stop();
+    void stop() { thread_.stop(); }
     // Whether some node refuses the name. The tombstone of a line that is still where it was
     // refuses nobody, so nobody is told of it. Thread: any.
     [[nodiscard]] bool is_in_force(std::string_view name, std::string_view tombstone) const;
@@ -54,14 +54,13 @@ class LineTombstones {
     const Log log_;
     mutable std::mutex mutex_;
     std::shared_ptr<const AuthChain> chain_;  // guarded by mutex_
-    std::atomic<bool> stopped_{false};
-    std::atomic<bool> busy_{false};  // while it is set, the next five belong to the own thread
+    // The next five belong to the own thread while it is running.
     std::weak_ptr<const AuthChain> written_;  // a change of the cluster's users makes a new chain
     std::set<NodeId> members_;                // when `written_` was
     Clock::time_point next_run_;
     Clock::time_point next_look_;  // at the members, whose change makes no new chain
     bool warned_ = false;
-    std::unique_ptr<WorkPool> thread_;  // null: no line has needed it; last: its task uses the rest
+    PeriodicThread thread_{"tombstones", PeriodicThread::Priority::Low};
 };
 
 }  // namespace quorate::broker

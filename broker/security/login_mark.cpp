@@ -16,22 +16,14 @@ bool may_have_logins(const Config& config, const cluster::Cluster& cluster) {
 }
 
 void LoginMark::follow(const Config& config) {
-    if (busy_ || !config.cluster.clustered() || !config.has_logins()) return;
-    if (!surely_unmarked(cluster_)) {
-        thread_ = nullptr;
-        return;
-    }
-    const auto now = std::chrono::steady_clock::now();
-    if (now < next_try_) return;
-    next_try_ = now + std::chrono::seconds(1);
-    if (thread_ == nullptr) thread_ = std::make_unique<WorkPool>("login-mark", 1, 4);
-    busy_ = true;
-    const bool taken = thread_->submit([this] {
-        // The next call sees whether it was stored.
+    if (!config.cluster.clustered() || !config.has_logins() || !surely_unmarked(cluster_)) return;
+    const auto round = [this]() -> PeriodicThread::Next {
+        if (!surely_unmarked(cluster_)) return std::nullopt;
+        // The next round sees whether it was stored.
         (void)cluster_.change_users_briefly({{cluster::kLoginsKey, "1"}});
-        busy_ = false;
-    });
-    if (!taken) busy_ = false;
+        return std::chrono::seconds(1);
+    };
+    thread_.try_start({}, round).ignore_because("the next call tries again");
 }
 
 }  // namespace quorate::broker

@@ -5,13 +5,9 @@
 // a write that fails is repeated.
 #pragma once
 
-#include <atomic>
-#include <chrono>
-#include <memory>
-
-#include "broker/auth/work_pool.h"
 #include "broker/config/config.h"
 #include "cluster/runtime/cluster.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -25,13 +21,11 @@ class LoginMark {
     // Several times a second.
     void follow(const Config& config);
     // Waits for a write that is under way.
-    void stop() { thread_ = nullptr; }
+    void stop() { thread_.stop(); }
 
   private:
     cluster::Cluster& cluster_;
-    std::atomic<bool> busy_{false};
-    std::chrono::steady_clock::time_point next_try_;
-    std::unique_ptr<WorkPool> thread_;  // null: nothing to write; last: its task uses the rest
+    PeriodicThread thread_{"login-mark", PeriodicThread::Priority::Low};
 };
 
 }  // namespace quorate::broker

@@ -6,7 +6,6 @@
 #include <system_error>
 #include <utility>
 
-#include <pthread.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -74,14 +73,7 @@ struct CertificateWatch::Entry {
 
 CertificateWatch::CertificateWatch(const Log& log) : log_(log) {}
 
-CertificateWatch::~CertificateWatch() {
-    {
-        const std::lock_guard lock(entries_mutex_);
-        stopped_ = true;
-    }
-    stop_.notify_one();
-    if (thread_.joinable()) thread_.join();
-}
+CertificateWatch::~CertificateWatch() = default;
 
 Status CertificateWatch::open(const Config& config) {
     const auto add_once = [this](const std::string& option, const TlsFiles& files,
@@ -119,12 +111,7 @@ Status CertificateWatch::add(const std::string& option, const std::string& liste
     if (Status loaded = load(*entry, *entry->source); !loaded.ok()) return loaded;
     entry->reported = entry->loaded;
     entries_[option] = std::move(entry);
-    try {
-        if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
-    } catch (const std::system_error& error) {
-        return Error{ErrorCode::Unavailable, "cannot start a thread: " + error.code().message()};
-    }
-    return {};
+    return thread_.try_start(kFilesPolledEvery, [this] { return poll_files(); });
 }
 
 Status CertificateWatch::load(Entry& entry, CertificateSource& source) {
@@ -231,18 +218,14 @@ void CertificateWatch::report_flaws(Entry& entry) {
     entry.flaws = std::move(flaws);
 }
 
-void CertificateWatch::run() noexcept {
-    ::pthread_setname_np(::pthread_self(), "certificates");
-    std::unique_lock lock(entries_mutex_);
+PeriodicThread::Pause CertificateWatch::poll_files() {
+    const std::lock_guard lock(entries_mutex_);
     bool changing = false;
-    while (!stop_.wait_for(lock, changing ? kFilesSettleFor : kFilesPolledEvery,
-                           [this] { return stopped_; })) {
-        changing = false;
-        for (const auto& [option, entry] : entries_) {
-            changing = follow(*entry) || changing;
-            report_flaws(*entry);
-        }
+    for (const auto& [option, entry] : entries_) {
+        changing = follow(*entry) || changing;
+        report_flaws(*entry);
     }
+    return changing ? kFilesSettleFor : kFilesPolledEvery;
 }
 
 CertificateWatch::News CertificateWatch::take_news() {

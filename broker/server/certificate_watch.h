@@ -9,19 +9,18 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "broker/config/config.h"
 #include "broker/inspect/own_facts.h"
 #include "cluster/link/system/tls_files.h"
 #include "proto/base/log.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -72,7 +71,7 @@ class CertificateWatch {
         std::string refusal;  // of the present files
     };
 
-    void run() noexcept;
+    [[nodiscard]] PeriodicThread::Pause poll_files();
     // The next four require entries_mutex_. follow() answers whether the files are changing.
     bool follow(Entry& entry);
     [[nodiscard]] Status load(Entry& entry, CertificateSource& source);
@@ -83,17 +82,15 @@ class CertificateWatch {
     std::optional<link::LinkTlsFiles> links_;
     std::optional<link::LinkTlsFiles> admin_;
 
-    std::mutex entries_mutex_;  // held while files are read; guards the next two
+    std::mutex entries_mutex_;  // held while files are read; guards the entries
     std::map<std::string, std::unique_ptr<Entry>> entries_;
-    bool stopped_ = false;
-    std::condition_variable stop_;
 
     mutable std::mutex shown_mutex_;  // never held for long; guards the next three
     std::map<std::string, Shown> shown_;
     News news_;
     Clock::time_point grpc_current_at_{};
 
-    std::thread thread_;
+    PeriodicThread thread_{"certificates"};
 };
 
 }  // namespace quorate::broker

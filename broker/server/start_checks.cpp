@@ -9,7 +9,6 @@
 #include <set>
 #include <string>
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -23,6 +22,7 @@
 #include "broker/server/settings.h"
 #include "cluster/link/system/tls_files.h"
 #include "cluster/runtime/start_check.h"
+#include "proto/base/addresses.h"
 
 namespace quorate::broker {
 namespace {
@@ -78,14 +78,11 @@ bool covers_host(const std::string& wide, const std::string& host) {
 // The errno of binding to the address. The socket never listens, so it keeps nobody from a TCP
 // port.
 int try_bind(const std::string& host, uint16_t port, bool udp) {
-    addrinfo hints{};
-    hints.ai_socktype = udp ? SOCK_DGRAM : SOCK_STREAM;
-    hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV | AI_PASSIVE;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0)
-        return EADDRNOTAVAIL;
-    const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> address(found, &::freeaddrinfo);
-    const UniqueFd probe(::socket(address->ai_family, hints.ai_socktype | SOCK_CLOEXEC, 0));
+    const Result<AddressList> found = resolve_host(host, std::to_string(port), Hosts::Numeric);
+    if (!found.ok()) return EADDRNOTAVAIL;
+    const AddressList& address = *found;
+    const UniqueFd probe(
+        ::socket(address->ai_family, (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0));
     if (!probe) return errno;
     const int on = 1;
     if (!udp) ::setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));

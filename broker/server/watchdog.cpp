@@ -3,8 +3,6 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include <pthread.h>
-
 #include <fmt/format.h>
 
 namespace quorate::broker {
@@ -27,29 +25,15 @@ bool StallDetector::stalled(std::optional<std::chrono::nanoseconds> overdue_turn
     return observations_ >= kStallObservations;
 }
 
-ExitDeadline::ExitDeadline(std::chrono::seconds limit, const char* message)
-    : thread_([this, limit, message] {
-          ::pthread_setname_np(::pthread_self(), "exit-deadline");
-          watch(limit, message);
-      }) {}
-
-ExitDeadline::~ExitDeadline() {
-    {
-        const std::lock_guard lock(mutex_);
-        met_ = true;
-    }
-    changed_.notify_all();
-    thread_.join();
-}
-
-void ExitDeadline::watch(std::chrono::seconds limit, const char* message) {
-    std::unique_lock lock(mutex_);
+ExitDeadline::ExitDeadline(std::chrono::seconds limit, const char* message) {
     // Second by second, so that a pause of the whole process counts as one.
-    for (std::chrono::seconds waited{0}; waited < limit; ++waited) {
-        if (changed_.wait_for(lock, std::chrono::seconds(1), [this] { return met_; })) return;
-    }
-    fmt::print(stderr, "quorate: {}\n", message);
-    std::_Exit(1);
+    static constexpr std::chrono::seconds kStep{1};
+    thread_.start(kStep, [limit, message]() mutable {
+        limit -= kStep;
+        if (limit.count() > 0) return kStep;
+        fmt::print(stderr, "quorate: {}\n", message);
+        std::_Exit(1);
+    });
 }
 
 }  // namespace quorate::broker

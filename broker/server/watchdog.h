@@ -2,10 +2,9 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
 #include <optional>
-#include <thread>
+
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::broker {
 
@@ -30,19 +29,9 @@ class StallDetector {
 class ExitDeadline {
   public:
     ExitDeadline(std::chrono::seconds limit, const char* message);
-    ~ExitDeadline();
-    ExitDeadline(const ExitDeadline&) = delete;
-    ExitDeadline& operator=(const ExitDeadline&) = delete;
-    ExitDeadline(ExitDeadline&&) = delete;
-    ExitDeadline& operator=(ExitDeadline&&) = delete;
 
   private:
-    void watch(std::chrono::seconds limit, const char* message);
-
-    std::mutex mutex_;
-    std::condition_variable changed_;
-    bool met_ = false;  // guarded by mutex_
-    std::thread thread_;
+    PeriodicThread thread_{"exit-deadline"};
 };
 
 }  // namespace quorate::broker

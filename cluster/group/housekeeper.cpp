@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <map>
 
-#include <pthread.h>
-
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -48,7 +46,7 @@ void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::s
 }
 
 void Housekeeper::start() {
-    ASSERT(!thread_.joinable(), "a house is kept once");
+    ASSERT(!thread_.running(), "a house is kept once");
     {
         // The owner has reported what it found.
         const std::lock_guard lock(groups_mutex_);
@@ -59,7 +57,8 @@ void Housekeeper::start() {
     marked_ = compacted_;
     if (options_.disk != nullptr)
         space_.emplace(engine_, *options_.disk, options_.flush_log_bytes, options_.log);
-    thread_ = std::thread([this] { run(); });
+    look_at_ = std::chrono::steady_clock::now() + kRound;
+    thread_.start(kRound, [this] { return run_round(); });
 }
 
 void Housekeeper::keep(const Group& group, Worker& worker) {
@@ -73,25 +72,19 @@ void Housekeeper::forget(const Group& group) {
 }
 
 void Housekeeper::stop() {
-    if (!thread_.joinable()) return;
-    {
-        const std::lock_guard lock(mutex_);
-        stopping_ = true;
-    }
-    wake_.notify_one();
-    thread_.join();
+    thread_.stop();
     if (space_) space_->stop();
 }
 
 void Housekeeper::nudge() {
     const std::lock_guard lock(mutex_);
-    if (!std::exchange(nudged_, true)) wake_.notify_one();
+    if (!std::exchange(nudged_, true)) thread_.wake();
 }
 
 void Housekeeper::ask(Worker& worker, std::function<void()> done) {
     const std::lock_guard lock(mutex_);
     asked_.emplace_back(&worker, std::move(done));
-    wake_.notify_one();
+    thread_.wake();
 }
 
 Status Housekeeper::flush() {
@@ -178,25 +171,19 @@ void Housekeeper::report_unsound() {
     if (options_.metrics != nullptr) options_.metrics->set<Metric::RaftStopped>(stopped);
 }
 
-void Housekeeper::run() {
-    ::pthread_setname_np(::pthread_self(), "housekeeping");
+PeriodicThread::Pause Housekeeper::run_round() {
     std::unique_lock lock(mutex_);
-    const auto called = [this] { return stopping_ || nudged_ || !asked_.empty(); };
-    for (auto round = std::chrono::steady_clock::now() + kRound;;) {
-        wake_.wait_until(lock, round, called);
-        if (stopping_) return;
-        Asked asked = std::exchange(asked_, {});
-        const bool nudged = std::exchange(nudged_, false);
-        lock.unlock();
-        if (std::chrono::steady_clock::now() >= round) {
-            look();
-            round = std::chrono::steady_clock::now() + kRound;
-        } else if (nudged) {
-            tend_space(clock_.now(), false);
-        }
-        if (!asked.empty()) serve(std::move(asked));
-        lock.lock();
+    Asked asked = std::exchange(asked_, {});
+    const bool nudged = std::exchange(nudged_, false);
+    lock.unlock();
+    if (std::chrono::steady_clock::now() >= look_at_) {
+        look();
+        look_at_ = std::chrono::steady_clock::now() + kRound;
+    } else if (nudged) {
+        tend_space(clock_.now(), false);
     }
+    if (!asked.empty()) serve(std::move(asked));
+    return look_at_ - std::chrono::steady_clock::now();
 }
 
 // One flush for all that were asked for before it began. With a mark, since what it says of a

@@ -10,13 +10,11 @@
 
 #include <array>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -26,6 +24,7 @@
 #include "proto/base/environment.h"
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
+#include "proto/base/periodic_thread.h"
 #include "proto/base/result.h"
 #include "storage/rocks_engine.h"
 
@@ -80,7 +79,7 @@ class Housekeeper {
         bool told = false;  // that it is not sound
     };
 
-    void run();
+    [[nodiscard]] PeriodicThread::Pause run_round();
     void serve(Asked asked);
     void look();
     void tend_space(std::chrono::nanoseconds now, bool periodic);
@@ -104,16 +103,15 @@ class Housekeeper {
     std::chrono::nanoseconds dirty_since_{};
     std::chrono::nanoseconds compacted_{};  // or started
     std::chrono::nanoseconds marked_{};     // or started
+    std::chrono::steady_clock::time_point look_at_;
 
     std::optional<SpaceReclaimer> space_;
 
     std::mutex flush_mutex_;  // one flush at a time
     std::mutex mutex_;
-    std::condition_variable wake_;
-    bool stopping_ = false;
     bool nudged_ = false;
     Asked asked_;  // two a group at most: for itself, and to be removed
-    std::thread thread_;
+    PeriodicThread thread_{"housekeeping"};
 };
 
 }  // namespace quorate::cluster

@@ -4,8 +4,6 @@
 #include <future>
 #include <memory>
 
-#include <pthread.h>
-
 #include "cluster/node/bootstrap_driver.h"
 
 namespace quorate::cluster {
@@ -39,15 +37,6 @@ std::map<std::string, Value> collect_replies(const Keys& keys, std::chrono::seco
 }
 
 }  // namespace
-
-SeedWatch::~SeedWatch() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopped_ = true;
-    }
-    changed_.notify_all();
-    if (thread_.joinable()) thread_.join();
-}
 
 SeedWatch::Addresses SeedWatch::resolve(bool patient) const {
     const std::chrono::seconds limit = patient ? std::chrono::seconds(60) : kSeedDeadline;
@@ -122,20 +111,16 @@ std::optional<SeedWatch::Rival> SeedWatch::look(bool patient) {
     return best;
 }
 
-bool SeedWatch::pause() {
-    std::unique_lock lock(mutex_);
-    return !changed_.wait_for(lock, kSeedPeriod, [this] { return stopped_; });
-}
-
 void SeedWatch::start(std::function<void(const Rival&)> found) {
-    thread_ = std::thread([this, found = std::move(found)] {
-        ::pthread_setname_np(::pthread_self(), "seed-watch");
-        for (int seen = 0; pause() && own_().stake != Stake::Settled;) {
-            const std::optional<Rival> rival = look(true);
-            seen = rival ? seen + 1 : 0;
-            if (rival && (rival->outranks || seen >= kRivalLooksMax)) return found(*rival);
-        }
-    });
+    auto round = [this, found = std::move(found), seen = 0]() mutable -> PeriodicThread::Next {
+        if (own_().stake == Stake::Settled) return std::nullopt;
+        const std::optional<Rival> rival = look(true);
+        seen = rival ? seen + 1 : 0;
+        if (!rival || (!rival->outranks && seen < kRivalLooksMax)) return kSeedPeriod;
+        found(*rival);
+        return std::nullopt;
+    };
+    thread_.start(kSeedPeriod, std::move(round));
 }
 
 }  // namespace quorate::cluster

@@ -5,20 +5,18 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "cluster/control/bootstrap.h"
 #include "cluster/link/link.h"
 #include "cluster/node/precedence.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::cluster {
 
@@ -41,9 +39,6 @@ class SeedWatch {
           self_(std::move(self)),
           own_(std::move(own)) {}
     // Stop the links first, or the destructor waits for the seeds' answers.
-    ~SeedWatch();
-    SeedWatch(const SeedWatch&) = delete;
-    SeedWatch& operator=(const SeedWatch&) = delete;
 
     // Asks every seed once, and returns the highest rival. With `patient`, it waits for slow DNS.
     [[nodiscard]] std::optional<Rival> look(bool patient);
@@ -63,18 +58,13 @@ class SeedWatch {
                                      const std::set<std::string>& own) const;
     [[nodiscard]] Answers ask(const std::set<std::string>& addresses, link::QuestionKind kind,
                               const std::string& bytes) const;
-    // Waits for one period. Returns false if the SeedWatch is being destroyed.
-    [[nodiscard]] bool pause();
 
     link::LinkHost& links_;
     const BootstrapOptions options_;
     const BootstrapRecord self_;
     const std::function<Precedence()> own_;
     std::atomic<bool> only_self_{false};
-    std::mutex mutex_;
-    std::condition_variable changed_;
-    bool stopped_ = false;
-    std::thread thread_;
+    PeriodicThread thread_{"seed-watch"};
 };
 
 }  // namespace quorate::cluster

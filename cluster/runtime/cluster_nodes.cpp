@@ -2,14 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <condition_variable>
 #include <future>
 #include <latch>
 #include <mutex>
-#include <thread>
 #include <utility>
-
-#include <pthread.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -22,6 +18,7 @@
 #include "cluster/steward/lease_items.h"
 #include "proto/base/assert.h"
 #include "proto/base/log_names.h"
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::cluster {
 namespace {
@@ -63,32 +60,18 @@ class Companion {
     Companion(const GoOn& go_on, std::function<std::string()> waits_for,
               std::function<void()> stop) {
         if (!go_on) return;
-        thread_ =
-            std::thread([this, &go_on, waits_for = std::move(waits_for), stop = std::move(stop)] {
-                ::pthread_setname_np(::pthread_self(), "start-watch");
-                std::unique_lock lock(mutex_);
-                while (!changed_.wait_for(lock, kLook, [this] { return over_; })) {
-                    if (!go_on(waits_for())) return stop();
-                }
-            });
+        thread_.start(kLook,
+                      [&go_on, waits_for = std::move(waits_for),
+                       stop = std::move(stop)]() -> PeriodicThread::Next {
+                          if (go_on(waits_for())) return kLook;
+                          stop();
+                          return std::nullopt;
+                      });
     }
-    ~Companion() {
-        {
-            const std::lock_guard lock(mutex_);
-            over_ = true;
-        }
-        changed_.notify_all();
-        if (thread_.joinable()) thread_.join();
-    }
-    Companion(const Companion&) = delete;
-    Companion& operator=(const Companion&) = delete;
 
   private:
     static constexpr std::chrono::milliseconds kLook{100};
-    std::mutex mutex_;
-    std::condition_variable changed_;
-    bool over_ = false;
-    std::thread thread_;
+    PeriodicThread thread_{"start-watch"};
 };
 
 }  // namespace

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <variant>
 
-#include <pthread.h>
-
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/names.h"
 
@@ -20,23 +18,18 @@ constexpr const char* kOtherRestarts = "another node is about to restart for its
 
 void RepairGrants::start(Incarnation self) {
     self_ = self;
-    thread_ = std::thread([this] { run(); });
+    thread_.start(kAskForGrantEvery, [this] { return run_round(); });
 }
 
 void RepairGrants::stop() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopping_ = true;
-    }
-    changed_.notify_all();
-    if (thread_.joinable()) thread_.join();
+    thread_.stop();
     const std::lock_guard lock(mutex_);
     questions_.clear();
 }
 
 void RepairGrants::set_lost(const std::set<GroupId>& lost) {
     const std::lock_guard lock(mutex_);
-    if (std::exchange(lost_, lost) != lost) changed_.notify_all();
+    if (!std::ranges::includes(std::exchange(lost_, lost), lost)) thread_.wake();
 }
 
 std::optional<std::set<GroupId>> RepairGrants::may_restart(bool wanted) {
@@ -57,36 +50,30 @@ void RepairGrants::on_question(NodeId from, std::string_view bytes, BrokerReply 
     if (grant == nullptr || grant->node != from)
         return reply(Error{ErrorCode::InvalidArgument, "malformed request for a repair"});
     std::unique_lock lock(mutex_);
-    if (stopping_ || questions_.size() >= kQuestionsMax) {
+    if (thread_.stopping() || questions_.size() >= kQuestionsMax) {
         lock.unlock();
         return reply(Error{ErrorCode::Unavailable, "the node cannot check a repair now"});
     }
     Question& question = questions_.emplace_back(Question{from, {}, std::move(reply)});
     for (const GrantRepair::Group& each : grant->groups)
         question.groups.insert(each.group);
-    changed_.notify_all();
+    thread_.wake();
 }
 
-void RepairGrants::run() noexcept {
-    ::pthread_setname_np(::pthread_self(), "repair");
+PeriodicThread::Pause RepairGrants::run_round() {
     std::unique_lock lock(mutex_);
-    for (std::set<GroupId> lost;;) {
-        changed_.wait_for(lock, kAskForGrantEvery, [&] {
-            return stopping_ || !questions_.empty() || !std::ranges::includes(lost, lost_);
-        });
-        if (stopping_) return;
-        std::optional<Question> question;
-        if (!questions_.empty()) {
-            question = std::move(questions_.front());
-            questions_.pop_front();
-        }
-        lost = lost_;
-        const bool restart = restart_wanted_;
-        lock.unlock();
-        if (question) answer(*question);
-        step(lost, restart);
-        lock.lock();
+    std::optional<Question> question;
+    if (!questions_.empty()) {
+        question = std::move(questions_.front());
+        questions_.pop_front();
     }
+    if (!questions_.empty()) thread_.wake();
+    const std::set<GroupId> lost = lost_;
+    const bool restart = restart_wanted_;
+    lock.unlock();
+    if (question) answer(*question);
+    step(lost, restart);
+    return kAskForGrantEvery;
 }
 
 void RepairGrants::step(const std::set<GroupId>& lost, bool restart) {

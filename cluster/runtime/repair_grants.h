@@ -12,18 +12,17 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "cluster/control/safety.h"
 #include "cluster/runtime/membership.h"
+#include "proto/base/periodic_thread.h"
 #include "storage/damage/scrubber.h"
 
 namespace quorate::cluster {
@@ -72,7 +71,7 @@ class RepairGrants {
         std::string objection{};
     };
 
-    void run() noexcept;
+    [[nodiscard]] PeriodicThread::Pause run_round();
     void step(const std::set<GroupId>& lost, bool restart);
     [[nodiscard]] std::string ask_to_replace(const std::set<GroupId>& lost, const MetaState& meta,
                                              const ClusterSurvey& survey);
@@ -92,14 +91,12 @@ class RepairGrants {
     std::optional<std::chrono::nanoseconds> logged_at_;  // when the wait was last logged
 
     mutable std::mutex mutex_;  // guards the rest
-    std::condition_variable changed_;
-    bool stopping_ = false;
     std::set<GroupId> lost_;
     bool restart_wanted_ = false;
     std::optional<std::set<GroupId>> restart_granted_;
     std::deque<Question> questions_;
     std::string waits_for_;
-    std::thread thread_;
+    PeriodicThread thread_{"repair"};
 };
 
 }  // namespace quorate::cluster

@@ -2,10 +2,7 @@
 
 #include <chrono>
 #include <cstring>
-#include <system_error>
 #include <utility>
-
-#include <pthread.h>
 
 #include "proto/base/text_file.h"
 #include "proto/pem/pem_file.h"
@@ -22,12 +19,7 @@ void wipe_text(std::string& text) {
 }  // namespace
 
 Mirror::~Mirror() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopped_ = true;
-    }
-    changed_.notify_one();
-    if (thread_.joinable()) thread_.join();
+    thread_.stop();
     for (Copy& copy : copies_)
         wipe_text(copy.text);
 }
@@ -50,24 +42,19 @@ Status Mirror::add(std::string& file) {
     }
     const std::lock_guard lock(mutex_);
     copies_.push_back({std::exchange(file, memory.path()), std::move(*text), std::move(memory)});
-    try {
-        if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
-    } catch (const std::system_error& error) {
-        return Error{ErrorCode::Unavailable, "cannot start a thread: " + error.code().message()};
-    }
-    return {};
+    return thread_.try_start(kRefreshEvery, [this] {
+        refresh();
+        return kRefreshEvery;
+    });
 }
 
-void Mirror::run() {
-    ::pthread_setname_np(::pthread_self(), "pem-mirror");
-    std::unique_lock lock(mutex_);
-    while (!changed_.wait_for(lock, kRefreshEvery, [this] { return stopped_; })) {
-        for (Copy& copy : copies_) {
-            Result<std::string> text = read_text(copy.file);
-            if (!text) continue;
-            if (*text != copy.text && copy.memory.write(*text)) copy.text.swap(*text);
-            wipe_text(*text);
-        }
+void Mirror::refresh() {
+    const std::lock_guard lock(mutex_);
+    for (Copy& copy : copies_) {
+        Result<std::string> text = read_text(copy.file);
+        if (!text) continue;
+        if (*text != copy.text && copy.memory.write(*text)) copy.text.swap(*text);
+        wipe_text(*text);
     }
 }
 

@@ -7,12 +7,11 @@
 // reads the paths. Errors: as in pem_file.h; a file that becomes unreadable keeps its last copy.
 #pragma once
 
-#include <condition_variable>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "proto/base/periodic_thread.h"
 #include "proto/base/result.h"
 #include "proto/pem/memory_file.h"
 
@@ -35,13 +34,11 @@ class Mirror {
         MemoryFile memory;
     };
 
-    void run();
+    void refresh();
 
-    std::mutex mutex_;  // guards the next two
-    std::vector<Copy> copies_;
-    bool stopped_ = false;
-    std::condition_variable changed_;
-    std::thread thread_;
+    std::mutex mutex_;
+    std::vector<Copy> copies_;  // guarded by mutex_
+    PeriodicThread thread_{"pem-mirror"};
 };
 
 }  // namespace quorate::pem

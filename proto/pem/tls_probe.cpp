@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <memory>
 
-#include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -12,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
+#include "proto/base/addresses.h"
 #include "proto/base/unique_fd.h"
 
 namespace quorate::pem {
@@ -19,34 +19,12 @@ namespace {
 
 using ProbeDeadline = std::chrono::steady_clock::time_point;
 
-bool await_socket(int socket, short events, ProbeDeadline deadline) {
-    const auto left =
-        std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
-    pollfd asked{socket, events, 0};
-    return left.count() > 0 && ::poll(&asked, 1, static_cast<int>(left.count())) > 0;
-}
-
 UniqueFd connect_to(const std::string& address, ProbeDeadline deadline) {
     const std::size_t colon = address.rfind(':');
     if (colon == std::string::npos || address.starts_with("unix:")) return {};
-    std::string host = address.substr(0, colon);
-    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    addrinfo wanted{};
-    wanted.ai_socktype = SOCK_STREAM;
-    wanted.ai_flags = AI_NUMERICSERV;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), address.c_str() + colon + 1, &wanted, &found) != 0) return {};
-    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> all(found, &::freeaddrinfo);
-    for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-        UniqueFd socket(::socket(each->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-        if (::connect(socket.get(), each->ai_addr, each->ai_addrlen) == 0) return socket;
-        if (errno != EINPROGRESS || !await_socket(socket.get(), POLLOUT, deadline)) continue;
-        int error = 0;
-        socklen_t size = sizeof(error);
-        ::getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &size);
-        if (error == 0) return socket;
-    }
-    return {};
+    Result<UniqueFd> socket =
+        connect_to_host(address.substr(0, colon), address.substr(colon + 1), deadline);
+    return socket.ok() ? std::move(socket).value() : UniqueFd();
 }
 
 struct Observed {

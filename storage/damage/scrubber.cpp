@@ -8,12 +8,11 @@
 #include <mutex>
 #include <optional>
 #include <random>
-#include <thread>
 #include <utility>
 
-#include <pthread.h>
 #include <unistd.h>
 
+#include "proto/base/periodic_thread.h"
 #include "storage/damage/judge.h"
 #include "storage/damage/live_files.h"
 #include "storage/keys.h"
@@ -52,22 +51,15 @@ struct Finding {
 
 class Scrubber::Impl {
   public:
-    Impl(RocksEngine& engine, Options options)
-        : engine_(engine), options_(std::move(options)), thread_([this] { run(); }) {}
-    ~Impl() {
-        {
-            const std::lock_guard lock(mutex_);
-            stopping_ = true;
-        }
-        changed_.notify_all();
-        thread_.join();
+    Impl(RocksEngine& engine, Options options) : engine_(engine), options_(std::move(options)) {
+        thread_.start(kBetweenGlances, [this] { return run_round(); });
     }
 
     void request() {
         const std::lock_guard lock(mutex_);
         requested_ = state_.running = true;
         state_.complete = false;
-        changed_.notify_all();
+        thread_.wake();
     }
     void wait() {
         std::unique_lock lock(mutex_);
@@ -79,7 +71,7 @@ class Scrubber::Impl {
     }
 
   private:
-    void run() noexcept;
+    Clock::duration run_round();
     void scan(bool requested);
     // Glances meanwhile. False: something else is to be done.
     bool rest(Clock::duration time);
@@ -105,41 +97,37 @@ class Scrubber::Impl {
     std::map<GroupId, Generation> generations_;                // for which they have their groups
     std::array<std::filesystem::file_time_type, 2> listed_{};  // of the two stores' directories
     Clock::time_point glance_at_ = Clock::now() + kBetweenGlances;
-    mutable std::mutex mutex_;  // guards the next three
+    Clock::time_point scan_at_ = Clock::now() + kBetweenScans;
+    mutable std::mutex mutex_;  // guards the next two
     ScrubState state_;
     bool requested_ = false;
-    bool stopping_ = false;
     std::condition_variable changed_;
-    std::thread thread_;
+    PeriodicThread thread_{"scrub"};
 };
 
 bool Scrubber::Impl::rest(Clock::duration time) {
     for (const Clock::time_point end = Clock::now() + time;;) {
         if (Clock::now() >= glance_at_) glance();
-        std::unique_lock lock(mutex_);
-        if (changed_.wait_until(lock, std::min(end, glance_at_),
-                                [this] { return stopping_ || requested_; }))
-            return false;
+        if (!thread_.rest(std::min(end, glance_at_) - Clock::now())) return false;
         if (Clock::now() >= end) return true;
     }
 }
 
-void Scrubber::Impl::run() noexcept {
-    ::pthread_setname_np(::pthread_self(), "scrub");
-    for (;;) {
-        (void)rest(kBetweenScans);
-        std::unique_lock lock(mutex_);
-        if (stopping_) return;
-        const bool requested = std::exchange(requested_, false);
-        lock.unlock();
+Clock::duration Scrubber::Impl::run_round() {
+    std::unique_lock lock(mutex_);
+    const bool requested = std::exchange(requested_, false);
+    lock.unlock();
+    if (requested || Clock::now() >= scan_at_) {
         skipped_ = false;
         if (requested || options_.rate > 0) scan(requested);
-        glance();
-        lock.lock();
-        if (requested) state_.complete = !skipped_ && !stopping_ && !requested_;
-        state_.running = requested_;
-        changed_.notify_all();
+        scan_at_ = Clock::now() + kBetweenScans;
     }
+    glance();
+    lock.lock();
+    if (requested) state_.complete = !skipped_ && !thread_.stopping() && !requested_;
+    state_.running = requested_;
+    changed_.notify_all();
+    return kBetweenGlances;
 }
 
 void Scrubber::Impl::scan(bool requested) {
@@ -162,7 +150,7 @@ void Scrubber::Impl::scan(bool requested) {
         check_table(table);
         {
             const std::lock_guard lock(mutex_);
-            if (stopping_) return;
+            if (thread_.stopping()) return;
             if (requested) state_.checked_bytes += table.bytes;
             state_.all_bytes += bytes;
         }

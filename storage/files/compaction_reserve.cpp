@@ -1,21 +1,19 @@
 #include "storage/files/compaction_reserve.h"
 
 #include <atomic>
-#include <condition_variable>
 #include <map>
 #include <mutex>
 #include <set>
 #include <string>
-#include <thread>
 #include <unordered_map>
 #include <utility>
-
-#include <pthread.h>
 
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
+
+#include "proto/base/periodic_thread.h"
 
 namespace quorate::storage {
 namespace {
@@ -116,42 +114,27 @@ class CompactionReserve::StallSwitch {
     void set(rocksdb::DB* db, OptionValues values) {
         const std::lock_guard lock(mutex_);
         wanted_[db] = std::move(values);
-        changed_.notify_all();
+        thread_.wake();
     }
     void start() {
-        thread_ = std::thread([this] {
-            ::pthread_setname_np(::pthread_self(), "reserve");
-            run();
-        });
+        thread_.start(PeriodicThread::kUntilWoken, [this] { return switch_all(); });
     }
-    void stop() {
-        {
-            const std::lock_guard lock(mutex_);
-            stopped_ = true;
-        }
-        changed_.notify_all();
-        if (thread_.joinable()) thread_.join();
-    }
+    void stop() { thread_.stop(); }
 
   private:
-    void run() {
+    PeriodicThread::Pause switch_all() {
         std::unique_lock lock(mutex_);
-        for (;;) {
-            changed_.wait(lock, [this] { return stopped_ || !wanted_.empty(); });
-            if (stopped_) return;
-            const auto change = wanted_.extract(wanted_.begin());
-            lock.unlock();
-            // It fails only to write the OPTIONS file, which nobody reads; the values hold.
-            change.key()->SetOptions(change.mapped()).PermitUncheckedError();
-            lock.lock();
-        }
+        const std::map<rocksdb::DB*, OptionValues> changes = std::exchange(wanted_, {});
+        lock.unlock();
+        // It fails only to write the OPTIONS file, which nobody reads; the values hold.
+        for (const auto& [db, values] : changes)
+            db->SetOptions(values).PermitUncheckedError();
+        return PeriodicThread::kUntilWoken;
     }
 
-    std::mutex mutex_;  // guards the next two
-    std::map<rocksdb::DB*, OptionValues> wanted_;
-    bool stopped_ = false;
-    std::condition_variable changed_;
-    std::thread thread_;
+    std::mutex mutex_;
+    std::map<rocksdb::DB*, OptionValues> wanted_;  // guarded by mutex_
+    PeriodicThread thread_{"reserve"};
 };
 
 class CompactionReserve::Events final : public rocksdb::EventListener {

@@ -8,12 +8,12 @@
 
 #include <grp.h>
 #include <ifaddrs.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/addresses.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker::mosquitto_conf {
@@ -39,30 +39,19 @@ Result<Names> directory_entries(const std::string& directory) {
 }
 
 void add_address(const sockaddr* address, Names& out) {
-    if (address == nullptr || (address->sa_family != AF_INET && address->sa_family != AF_INET6))
-        return;
-    const socklen_t size =
-        address->sa_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-    std::array<char, NI_MAXHOST> buffer{};
-    if (::getnameinfo(address, size, buffer.data(), buffer.size(), nullptr, 0, NI_NUMERICHOST) != 0)
-        return;
-    const std::string text = buffer.data();
+    const std::string text = address != nullptr ? numeric_host(*address) : "";
     // A listener URL cannot hold the zone of a link-local address.
-    if (text.find('%') == std::string::npos && std::ranges::find(out, text) == out.end())
+    if (!text.empty() && text.find('%') == std::string::npos &&
+        std::ranges::find(out, text) == out.end())
         out.push_back(text);
 }
 
 Result<Names> host_addresses(const std::string& host) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (const int failure = ::getaddrinfo(host.c_str(), nullptr, &hints, &found); failure != 0) {
-        return Error{ErrorCode::NotFound, ::gai_strerror(failure)};
-    }
+    const Result<AddressList> found = resolve_host(host, "0");
+    if (!found.ok()) return Error{ErrorCode::NotFound, found.error().message};
     Names out;
-    for (const addrinfo* each = found; each != nullptr; each = each->ai_next)
+    for (const addrinfo* each = found->get(); each != nullptr; each = each->ai_next)
         add_address(each->ai_addr, out);
-    ::freeaddrinfo(found);
     std::ranges::sort(out);  // a reload must give the same listeners
     return out;
 }

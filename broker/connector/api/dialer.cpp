@@ -6,7 +6,6 @@
 #include <thread>
 #include <utility>
 
-#include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
@@ -20,21 +19,12 @@ Error lookup_failed(const std::string& cause) {
     return {ErrorCode::Unavailable, "cannot resolve the host name: " + cause};
 }
 
-Result<AddressList> look_up(const std::string& host, uint16_t port, int flags) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = flags | AI_NUMERICSERV;
-    addrinfo* found = nullptr;
-    const int code = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
-    if (code != 0) return lookup_failed(::gai_strerror(code));
-    return AddressList(found, ::freeaddrinfo);
-}
-
 }  // namespace
 
 Result<AddressList> resolve(const std::string& host, uint16_t port, const Interrupt& interrupt,
                             std::chrono::milliseconds limit) {
-    if (Result<AddressList> numeric = look_up(host, port, AI_NUMERICHOST)) return numeric;
+    if (Result<AddressList> numeric = resolve_host(host, std::to_string(port), Hosts::Numeric))
+        return numeric;
     static std::atomic<int> lookups{0};
     struct Lookup {
         ~Lookup() { --lookups; }
@@ -47,13 +37,14 @@ Result<AddressList> resolve(const std::string& host, uint16_t port, const Interr
     if (!lookup->admitted) return lookup_failed("too many DNS queries are unanswered");
     if (lookup->signal.fd() < 0) return lookup_failed("no free file descriptors");
     const Status started = start_thread([lookup, host = host, port] {
-        lookup->result = look_up(host, port, 0);
+        lookup->result = resolve_host(host, std::to_string(port));
         lookup->done.store(true);
         lookup->signal.set();
     });
     if (!started) return lookup_failed(started.error().message);
     (void)interrupt.wait(lookup->signal.fd(), POLLIN, limit);
     if (!lookup->done.load()) return lookup_failed("DNS did not answer in time");
+    if (!lookup->result.ok()) return lookup_failed(lookup->result.error().message);
     return std::move(lookup->result);
 }
 

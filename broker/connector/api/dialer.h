@@ -5,21 +5,17 @@
 
 #include <chrono>
 #include <cstdint>
-#include <memory>
 #include <string>
 
 #include "broker/connector/api/interrupt.h"
+#include "proto/base/addresses.h"
 #include "proto/base/result.h"
 #include "proto/base/task.h"
-
-struct addrinfo;
 
 namespace quorate::broker::connector {
 
 // Of the process. A lookup that was given up counts until the system's resolver returns.
 inline constexpr int kLookupsMax = 512;
-
-using AddressList = std::shared_ptr<const addrinfo>;  // never empty
 
 [[nodiscard]] Result<AddressList> resolve(const std::string& host, uint16_t port,
                                           const Interrupt& interrupt,

@@ -118,11 +118,7 @@ Status Connection::open_server(const Dsn::Server& server) {
     std::vector<std::string> causes;
     const addrinfo* each = addresses->get();
     for (int left = kAddressesMax; each != nullptr && left > 0; each = each->ai_next, --left) {
-        std::array<char, NI_MAXHOST> text{};
-        const int code = ::getnameinfo(each->ai_addr, each->ai_addrlen, text.data(), NI_MAXHOST,
-                                       nullptr, 0, NI_NUMERICHOST);
-        const Status status = code == 0 ? handshake({server.host, text.data(), server.port})
-                                        : fail(::gai_strerror(code));
+        const Status status = handshake({server.host, numeric_host(*each->ai_addr), server.port});
         if (status.ok() || interrupt_.requested()) return status;
         if (std::ranges::count(causes, status.error().message) == 0)
             causes.push_back(status.error().message);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <pthread.h>
-
 #include "broker/connector/api/library_memory.h"
 #include "broker/connector/kinds/kinds.h"
 #include "broker/connector/runtime/partition_runner.h"
@@ -154,14 +152,12 @@ bool Manager::follow_histories() {
 
 // Only the main thread writes what this reads.
 void Manager::start_thread() {
-    if (thread_.joinable() || stopping_ || connectors_->empty()) return;
+    if (thread_.running() || stopping_ || connectors_->empty()) return;
     if (quarantine_ == nullptr)
         quarantine_ = std::make_unique<Quarantine>(parts_.data_dir, *connectors_);
-    try {
-        thread_ = std::thread([this] { run(); });
-    } catch (const std::system_error& error) {
+    if (const Status started = thread_.try_start({}, [this] { return run_round(); }); !started) {
         parts_.log.error({"connector_thread_failed", "cannot start a thread for connectors"},
-                         {{"error", error.what()}});
+                         {{"error", started.error().message}});
     }
 }
 
@@ -200,10 +196,10 @@ std::string Manager::hold_of(const std::string& name, const StoredConnector& sto
 void Manager::run_them() {
     const std::lock_guard lock(mutex_);
     if (stopping_ || std::exchange(connectors_, followed_) == followed_) return;
-    if (!thread_.joinable() && connectors_->empty()) return;
+    if (!thread_.running() && connectors_->empty()) return;
     reconciled_ = false;
     start_thread();
-    changed_.notify_one();
+    thread_.wake();
 }
 
 Status Manager::load_file(const DefinitionSource& source) {
@@ -236,37 +232,28 @@ void Manager::stop() {
         for (auto& [key, slot] : slots_)
             retire(slot);
         runners.swap(retired_);
-        changed_.notify_one();
     }
-    if (thread_.joinable()) thread_.join();
+    thread_.stop();
 }
 
-void Manager::run() {
-    ::pthread_setname_np(::pthread_self(), "connectors");
-    SteadyClock::time_point queues_due;
-    for (;;) {
-        watch_crashes();
-        const Members now = members();
-        std::optional<std::vector<QueueStatus>> queues;
-        if (SteadyClock::now() >= queues_due) {
-            queues = read_queues();
-            queues_due = SteadyClock::now() + kQueuePeriod;
-        }
-        const bool keeps = parts_.cluster.has(cluster::Feature::KeptMessages);
-        std::unique_lock lock(mutex_);
-        keeps_ = keeps_ || keeps;
-        find_cycles(lock);
-        if (stopping_) return;
-        if (queues) watch_queues(std::move(*queues));
-        reconcile(now);
-        const auto woken = [this] { return stopping_ || !reconciled_; };
-        if (connectors_->empty() && retired_.empty()) {
-            watch_queues({});
-            changed_.wait(lock, woken);
-        } else {
-            changed_.wait_for(lock, kPlacementPeriod, woken);
-        }
+PeriodicThread::Pause Manager::run_round() {
+    watch_crashes();
+    const Members now = members();
+    std::optional<std::vector<QueueStatus>> queues;
+    if (SteadyClock::now() >= queues_due_) {
+        queues = read_queues();
+        queues_due_ = SteadyClock::now() + kQueuePeriod;
     }
+    const bool keeps = parts_.cluster.has(cluster::Feature::KeptMessages);
+    std::unique_lock lock(mutex_);
+    keeps_ = keeps_ || keeps;
+    find_cycles(lock);
+    if (stopping_) return PeriodicThread::kUntilWoken;
+    if (queues) watch_queues(std::move(*queues));
+    reconcile(now);
+    if (!connectors_->empty() || !retired_.empty()) return kPlacementPeriod;
+    watch_queues({});
+    return PeriodicThread::kUntilWoken;
 }
 
 // Before placement, so the rule that closes a loop never runs.

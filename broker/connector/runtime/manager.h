@@ -6,14 +6,12 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <set>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -23,6 +21,7 @@
 #include "broker/connector/runtime/status.h"
 #include "broker/connector/runtime/store_writer.h"
 #include "proto/base/memory_pool.h"
+#include "proto/base/periodic_thread.h"
 #include "proto/mqtt/filter_tree.h"
 
 namespace quorate::broker {
@@ -112,7 +111,7 @@ class Manager {
 
     [[nodiscard]] bool follow_histories();
     void start_thread();
-    void run();
+    [[nodiscard]] PeriodicThread::Pause run_round();
     // Requires: the lock, which it gives up while it searches.
     void find_cycles(std::unique_lock<std::mutex>& lock);
     // These require the lock.
@@ -143,7 +142,6 @@ class Manager {
     std::shared_ptr<const HistoryDirectory> histories_;
 
     mutable std::mutex mutex_;
-    std::condition_variable changed_;
     std::shared_ptr<const StoredConnectors> connectors_;  // to be run; never null
     std::shared_ptr<const StoredConnectors> searched_;    // for cycles_
     std::map<std::string, std::string> cycles_;           // see looping_rules()
@@ -155,7 +153,8 @@ class Manager {
     std::vector<std::unique_ptr<PartitionRunner>> retired_;  // until their threads have ended
     std::vector<QueueStatus> queues_;
     std::map<Key, SaturationWatch> watches_;  // of queues_
-    std::thread thread_;
+    std::chrono::steady_clock::time_point queues_due_;
+    PeriodicThread thread_{"connectors"};
 };
 
 }  // namespace quorate::broker::connector

@@ -16,6 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/addresses.h"
+
 namespace quorate::link {
 namespace {
 
@@ -87,15 +89,10 @@ void BoundedPort::stop() {
 bool BoundedPort::listen(const std::shared_ptr<grpc::ServerCredentials>& credentials,
                          const std::string& address, grpc::ServerBuilder& builder) {
     const std::size_t colon = address.rfind(':');
-    std::string host = address.substr(0, colon);
-    std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
-    addrinfo wanted{};
-    wanted.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-    wanted.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &wanted, &found) != 0)
-        return false;
-    const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> at(found, ::freeaddrinfo);
+    const Result<AddressList> found =
+        resolve_host(address.substr(0, colon), address.substr(colon + 1), Hosts::Numeric);
+    if (!found.ok()) return false;
+    const AddressList& at = *found;
     socket_ = ::socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     set_option(socket_, SOL_SOCKET, SO_REUSEADDR, 1);
     set_option(socket_, IPPROTO_TCP, TCP_NODELAY, 1);

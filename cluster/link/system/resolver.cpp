@@ -8,11 +8,11 @@
 #include <utility>
 
 #include <arpa/inet.h>
-#include <netdb.h>
 #include <pthread.h>
 #include <sys/socket.h>
 
 #include "cluster/link/transport.h"
+#include "proto/base/addresses.h"
 
 namespace quorate::link {
 
@@ -34,24 +34,15 @@ void look_up(const std::string& address, std::vector<std::string>& out) {
         add(out, address);
         return;
     }
-    addrinfo hints{};
-    hints.ai_family = AF_UNSPEC;
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(split.host.c_str(), nullptr, &hints, &found) != 0) return;
     const std::string port = std::to_string(split.port);
-    for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-        char text[NI_MAXHOST];
-        if (::getnameinfo(each->ai_addr, each->ai_addrlen, text, sizeof(text), nullptr, 0,
-                          NI_NUMERICHOST) != 0) {
-            continue;
-        }
+    const Result<AddressList> found = resolve_host(split.host, port);
+    if (!found.ok()) return;
+    for (const addrinfo* each = found->get(); each != nullptr; each = each->ai_next) {
         const bool six = each->ai_family == AF_INET6;
-        std::string numeric;
-        numeric.append(six ? "[" : "").append(text).append(six ? "]:" : ":").append(port);
+        std::string numeric = six ? "[" : "";
+        numeric.append(numeric_host(*each->ai_addr)).append(six ? "]:" : ":").append(port);
         add(out, std::move(numeric));
     }
-    ::freeaddrinfo(found);
 }
 
 bool all_numeric(const std::vector<std::string>& addresses) {
