@@ -49,20 +49,31 @@ Asking::Asking(LinkCore& core, std::string address, Question question, std::stri
 
 Asking::~Asking() = default;
 
-void Asking::start() {
-    const auto channel = core_.transport().dial(address_);
-    if (channel == nullptr) {
+void Asking::start(IdleConnections& idle) {
+    const auto now = std::chrono::steady_clock::now();
+    if (auto kept = idle.extract(address_); !anonymous_ && kept && now < kept.mapped().until) {
+        connection_ = std::move(kept.mapped());
+    } else {
+        connection_ = {core_.transport().dial(address_), now + QuestionConnection::kReusedFor};
+    }
+    if (connection_.channel == nullptr) {
         done_ = true;
         reply_(
             Error{ErrorCode::InvalidArgument,
                   "cluster.tls or cluster.allow_plaintext is required to connect to " + address_});
         return;
     }
-    wire_->stub = v1::Link::NewStub(channel);
+    wire_->stub = v1::Link::NewStub(connection_.channel);
     wire_->reader =
         wire_->stub->PrepareAsyncAsk(&wire_->context, wire_->question, &core_.loop().queue());
     wire_->reader->StartCall();
     wire_->reader->Finish(&wire_->answer, &wire_->status, finish_.tag());
+}
+
+void Asking::leave_connection(IdleConnections& idle) {
+    const bool sound =
+        wire_->reader != nullptr && wire_->status.ok() && !wire_->answer.has_refusal();
+    if (sound && !anonymous_ && wanted_ != NodeId()) idle[address_] = std::move(connection_);
 }
 
 void Asking::cancel() {
@@ -205,7 +216,7 @@ void Calls::start_waiting() {
     while (!waiting_.empty() && asking_.size() < core_.options().questions_max) {
         std::unique_ptr<Asking> next = std::move(waiting_.front());
         waiting_.pop_front();
-        next->start();
+        next->start(idle_);
         if (!next->done()) asking_.push_back(std::move(next));
     }
 }
@@ -227,6 +238,7 @@ std::size_t Calls::answering() const {
 }
 
 void Calls::stop() {
+    idle_.clear();
     for (const auto& each : std::exchange(waiting_, {}))
         each->cancel();
     for (const auto& each : asking_)
@@ -239,6 +251,12 @@ void Calls::stop() {
 }
 
 void Calls::reap() {
+    for (const auto& each : asking_) {
+        if (each->done() && !core_.stopping()) each->leave_connection(idle_);
+    }
+    std::erase_if(idle_, [](const auto& each) {
+        return each.second.until <= std::chrono::steady_clock::now();
+    });
     std::erase_if(asking_, [](const auto& each) { return each->done(); });
     std::erase_if(answering_, [](const auto& each) { return each->done(); });
     start_waiting();

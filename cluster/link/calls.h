@@ -1,10 +1,13 @@
-// Questions and answers: one gRPC call each, over a connection of its own, because they are rare
-// and go to addresses that need not be members.
+// Questions and answers: one gRPC call each, over a connection that carries nothing else meanwhile,
+// because they are rare and go to addresses that need not be members. The pages of a list come in
+// bursts, so a member's connection serves further questions for a short time.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -12,9 +15,24 @@
 #include "cluster/link/completion.h"
 #include "cluster/link/link.h"
 
+namespace grpc {
+class Channel;
+}
+
 namespace quorate::link {
 
 class LinkCore;
+
+struct QuestionConnection {
+    // So short that changed certificates and addresses need no handling of their own.
+    static constexpr std::chrono::seconds kReusedFor{1};
+
+    // style-exempt(shared_ptr): what gRPC hands out.
+    std::shared_ptr<grpc::Channel> channel;
+    std::chrono::steady_clock::time_point until;
+};
+// By address; none of them carries a question.
+using IdleConnections = std::map<std::string, QuestionConnection>;
 
 // One question of this node. *Thread*: the link thread. *Owner*: Calls, until done().
 class Asking final : public Completion {
@@ -24,7 +42,9 @@ class Asking final : public Completion {
     Asking(LinkCore& core, std::string address, Question question, std::string bytes, Reply reply);
     ~Asking() override;
 
-    void start();
+    void start(IdleConnections& idle);
+    // Requires: done().
+    void leave_connection(IdleConnections& idle);
     void cancel();
     [[nodiscard]] bool done() const { return done_; }
     void on_completion(uint8_t kind, bool ok) noexcept override;
@@ -39,6 +59,7 @@ class Asking final : public Completion {
     const std::unique_ptr<Wire> wire_;
     Reply reply_;
     bool done_ = false;
+    QuestionConnection connection_;
     Operation finish_;
 };
 
@@ -89,6 +110,7 @@ class Calls {
 
     LinkCore& core_;
     uint64_t last_number_ = 0;
+    IdleConnections idle_;
     std::vector<std::unique_ptr<Asking>> asking_;
     std::deque<std::unique_ptr<Asking>> waiting_;  // for a place in asking_; their deadlines run
     std::vector<std::unique_ptr<Answering>> answering_;

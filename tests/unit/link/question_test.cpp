@@ -17,10 +17,11 @@ using namespace quorate;
 using namespace quorate::link;
 
 Result<std::string> ask(TestNode& from, const std::string& address, std::string bytes,
-                        std::chrono::milliseconds deadline = std::chrono::seconds(10)) {
+                        std::chrono::milliseconds deadline = std::chrono::seconds(10),
+                        NodeId wanted = {}) {
     auto promise = std::make_unique<std::promise<Result<std::string>>>();
     auto future = promise->get_future();
-    Question question{address, QuestionKind(7), deadline};
+    Question question{address, QuestionKind(7), deadline, wanted};
     const Status asked = from.host().ask(
         std::move(question), std::move(bytes),
         [raw = promise.get()](Result<std::string> result) { raw->set_value(std::move(result)); });
@@ -38,6 +39,21 @@ TEST_CASE("a question is answered, also one to oneself and by nodes of no cluste
     CHECK(ask(one, one.address(), "self").value() == "fles");
     CHECK(one.metrics.value<Metric::LinkCalls>(ResultLabel::Ok) == 2);
     CHECK(one.metrics.value<Metric::LinkCallsServed>(ResultLabel::Ok) == 2);
+}
+
+TEST_CASE("a kept connection spares no check, and does not outlive its peer", "[link]") {
+    TestNode one(1);
+    TestNode two(2);
+    const std::string address = two.address();
+    const std::chrono::seconds deadline(10);
+    for (int count = 0; count < 3; ++count)
+        CHECK(ask(one, address, "abc", deadline, two.id()).value() == "cba");
+    CHECK(ask(one, address, "abc", deadline, NodeId(3))
+              .error()
+              .message.starts_with("a different node"));
+    CHECK(ask(one, address, "abc", deadline, two.id()).ok());
+    two.stop();
+    CHECK(ask(one, address, "abc", deadline, NodeId(2)).error().code == ErrorCode::Unavailable);
 }
 
 TEST_CASE("an answer may come from any thread, as an error, or not at all", "[link]") {
