@@ -22,5 +22,5 @@ target_link_libraries(broker_server PRIVATE quorate_console_assets)
 target_sources(broker_server PRIVATE
     admin_calls.cpp browser_connection.cpp console_server.cpp failure.cpp methods.cpp openapi.cpp
     rest.cpp rest_routes.cpp router.cpp sessions.cpp)
-target_sources(broker_http PRIVATE http.cpp)
+target_sources(broker_http PRIVATE http.cpp reply_json.cpp)
 target_sources(broker_auth PRIVATE json_text.cpp)

@@ -14,6 +14,7 @@
 
 #include "broker/admin/method_table.h"
 #include "broker/console/json_text.h"
+#include "broker/console/reply_json.h"
 #include "proto/base/json_request.h"
 
 namespace quorate::broker::console {
@@ -103,17 +104,10 @@ Result<std::string> request_from_json(const Method& method, const std::string& j
 Result<std::string> reply_to_json(const Method& method, const std::string& bytes) {
     if (pb::UnknownFieldSet piece; method.download && piece.ParseFromString(bytes))
         return piece.empty() ? "" : std::string(piece.field(0).length_delimited());
-    pb::util::JsonPrintOptions options;
-#if GOOGLE_PROTOBUF_VERSION >= 5026000
-    options.always_print_fields_with_no_presence = true;
-#else
-    // style-exempt(removed-api): only for the versions that have it.
-    options.always_print_primitive_fields = true;
-#endif
-    options.preserve_proto_field_names = true;
-    std::string json;
-    const std::string url = type_url(method.reply_type);
-    if (pb::util::BinaryToJsonString(type_resolver(), url, bytes, &json, options).ok()) return json;
+    const pb::Descriptor* type =
+        pb::DescriptorPool::generated_pool()->FindMessageTypeByName(method.reply_type);
+    if (auto json = type != nullptr ? message_json(*type, bytes) : std::nullopt)
+        return std::move(*json);
     return Error{ErrorCode::Corrupt, "cannot convert a " + method.reply_type + " to JSON"};
 }
 
