@@ -48,7 +48,7 @@ std::string_view lookalike_in(std::string_view plain) {
 // Checks the limits on the parser's events, before a tree is built that could be a cycle or huge.
 class YamlSurvey final : public YAML::EventHandler {
   public:
-    explicit YamlSurvey(std::string_view text) : text_(text) {}
+    YamlSurvey(std::string_view text, const YamlSource& source) : text_(text), source_(source) {}
 
     [[nodiscard]] bool has_merge_key() const { return merge_key_; }
     [[nodiscard]] bool is_anchored(const YAML::Node& node) const {
@@ -84,11 +84,13 @@ class YamlSurvey final : public YAML::EventHandler {
             if (const std::string_view hint = lookalike_in(value); !hint.empty())
                 throw RefusedYaml(mark, fmt::format("the text has {}", hint));
         }
+        if (open_.size() == 1) top_key_ = value;
         add(mark, anchor, {kNodeBytes + value.size(), 0});
     }
     void OnSequenceStart(const YAML::Mark& mark, const std::string& /*tag*/, YAML::anchor_t anchor,
                          YAML::EmitterStyle::value /*style*/) override {
         begin(mark, anchor);
+        open_.back().is_list = true;
     }
     void OnSequenceEnd() override { end(); }
     void OnMapStart(const YAML::Mark& mark, const std::string& /*tag*/, YAML::anchor_t anchor,
@@ -107,6 +109,8 @@ class YamlSurvey final : public YAML::EventHandler {
         YAML::Mark mark;
         YAML::anchor_t anchor = YAML::NullAnchor;
         Extent extent;
+        bool is_list = false;
+        std::size_t entries = 0;
     };
 
     void note_content() {
@@ -141,12 +145,22 @@ class YamlSurvey final : public YAML::EventHandler {
             if (open_.size() == 1) anchored_.insert(mark.pos);
         }
         if (open_.empty()) return;
+        if (++values_ > source_.values_max)
+            throw RefusedYaml(mark, fmt::format("the text has more than the limit of {} values",
+                                                source_.values_max));
+        if (open_.size() == 2 && open_.back().is_list && source_.too_many != nullptr) {
+            const std::string cause = source_.too_many(top_key_, ++open_.back().entries);
+            if (!cause.empty()) throw RefusedYaml(mark, cause);
+        }
         Extent& parent = open_.back().extent;
         parent.bytes += extent.bytes;
         parent.depth = std::max(parent.depth, extent.depth + 1);
     }
 
     std::string_view text_;
+    const YamlSource& source_;
+    std::string top_key_;  // of the top-level value that is being read
+    std::size_t values_ = 0;
     YAML::Mark document_ = YAML::Mark::null_mark();
     std::vector<Collection> open_;
     std::map<YAML::anchor_t, Extent> anchors_;  // whose node has ended
@@ -229,11 +243,11 @@ void drop_anchor_holders(YAML::Node& root, const YamlSurvey& survey) {
 }
 
 // Throws YAML::Exception.
-YAML::Node parse_document(const std::string& text) {
+YAML::Node parse_document(const std::string& text, const YamlSource& source) {
     // yaml-cpp misses an unclosed quote if the text ends with a line break, but not with a comment.
     std::istringstream in(text.ends_with('\n') ? text + "#" : text);
     YAML::Parser parser(in);
-    YamlSurvey survey(text);
+    YamlSurvey survey(text, source);
     while (parser.HandleNextDocument(survey)) {
     }
     for (YAML::Node& root : YAML::LoadAll(text)) {
@@ -313,10 +327,10 @@ Result<YAML::Node> read_yaml(const YamlSource& source) {
     if (!text) return text.error();
     try {
         try {
-            return parse_document(*text);
+            return parse_document(*text, source);
         } catch (const YAML::ParserException&) {
             if (text->find('\t') == std::string::npos) throw;
-            return parse_document(without_idle_tabs(*text));
+            return parse_document(without_idle_tabs(*text), source);
         }
     } catch (const RefusedYaml& refusal) {
         return refuse({line_number(refusal.mark), refusal.msg});

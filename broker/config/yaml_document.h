@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -22,6 +23,10 @@ struct YamlSource {
     std::string_view bytes;  // in any encoding that decode_text() reads
     std::string_view name;   // for messages
     bool lines = true;       // false: messages name no line, as for the value of an option
+    // These two stop a large text before its tree is built, which takes far more memory.
+    std::size_t values_max = SIZE_MAX;
+    // Is asked at each entry of the list under a top-level key. A text refuses the document.
+    std::string (*too_many)(std::string_view key, std::size_t entries) = nullptr;
 };
 
 // The only document that has content; a null node if there is none. Merge keys (<<) are resolved,

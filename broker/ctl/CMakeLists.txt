@@ -15,7 +15,9 @@ target_sources(quorate_ctl PRIVATE
     commands/topic_tree.cpp commands/trace.cpp commands/user.cpp contexts.cpp durations.cpp
     files.cpp history_output.cpp history_pages.cpp json_path.cpp manual.cpp output.cpp programs.cpp
     progress.cpp replies.cpp salvage_report.cpp shards.cpp text.cpp traffic_rows.cpp waiting.cpp
-    commands/apply.cpp commands/rebalance.cpp desired_state.cpp
-    local_nodes.cpp acl_context.cpp rights_output.cpp staged_apply.cpp user_import.cpp
-    apply_directory.cpp user_removal.cpp commands/tenant.cpp tenant_file.cpp tenant_plan.cpp
-    tenant_scope.cpp commands/waiting.cpp queue_file.cpp commands/upgrade.cpp upgrade_checks.cpp)
+    commands/apply.cpp commands/rebalance.cpp local_nodes.cpp acl_context.cpp rights_output.cpp
+    definitions/acl_lists.cpp definitions/apply_directory.cpp definitions/connectors.cpp
+    definitions/desired_state.cpp definitions/key_flags.cpp definitions/keys.cpp
+    definitions/plan.cpp definitions/queues.cpp definitions/tenants.cpp definitions/users.cpp
+    user_removal.cpp commands/tenant.cpp tenant_scope.cpp commands/waiting.cpp commands/upgrade.cpp
+    upgrade_checks.cpp)

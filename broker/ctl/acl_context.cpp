@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/ctl/definitions/tenants.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/rights_output.h"
 #include "proto/base/user_line.h"
@@ -44,7 +45,7 @@ void try_and_tell(AdminClient& client, const Request& request, v1::AclApplyReque
 
 }  // namespace
 
-bool add_acl_context(std::span<const TenantChange> tenants, std::span<const ImportedUser> users,
+bool add_acl_context(std::span<const Definition> tenants, std::span<const Definition> users,
                      bool for_rights, v1::AclApplyRequest& trial) {
     constexpr std::size_t kContextBytesMax = 256U << 10U;
     constexpr std::size_t kEntryBytes = 16;
@@ -54,9 +55,9 @@ bool add_acl_context(std::span<const TenantChange> tenants, std::span<const Impo
         return bytes <= kContextBytesMax;
     };
     const std::set<std::string_view> named = words_of_lists(trial);
-    for (const TenantChange& each : tenants) {
-        const bool open = each.after.contains("\nopen: true\n");
-        const bool remarked = each.before.contains("\nopen: true\n") != open;
+    for (const Definition& each : tenants) {
+        const bool open = shows_open(each.after);
+        const bool remarked = shows_open(each.before) != open;
         if (each.after.empty()) {
             if (named.contains(each.name) || (for_rights && has_room(each.name.size())))
                 trial.mutable_context()->add_removed_tenants(each.name);
@@ -65,14 +66,14 @@ bool add_acl_context(std::span<const TenantChange> tenants, std::span<const Impo
             (*trial.mutable_context()->mutable_tenants())[each.name] = open ? "open" : "closed";
         }
     }
-    for (const ImportedUser& user : users) {
-        const std::string_view groups = user.entry ? groups_of_entry(*user.entry) : "";
-        if (!for_rights || user.change == "created" ||
-            (user.entry && groups == user.groups_before) ||
+    for (const Definition& user : users) {
+        const std::string_view groups = groups_of_entry(user.text);
+        if (!for_rights || user.change == "created" || user.change == "unchanged" ||
+            (!user.removed() && groups == user.before) ||
             !has_room(user.name.size() + groups.size()))
             continue;
         // A client whose user moves to another tenant has to log in anew.
-        if (!user.entry || tenant_of_groups(groups) != tenant_of_groups(user.groups_before)) {
+        if (user.removed() || tenant_of_groups(groups) != tenant_of_groups(user.before)) {
             trial.mutable_context()->add_removed_users(user.name);
         } else {
             (*trial.mutable_context()->mutable_groups())[user.name] = groups;
@@ -80,9 +81,8 @@ bool add_acl_context(std::span<const TenantChange> tenants, std::span<const Impo
     }
     const bool whole = bytes <= kContextBytesMax;
     // These have no clients yet, but the trial says if they lack a rule.
-    for (const TenantChange& each : tenants) {
-        if (each.before.empty() && !each.after.contains("\nopen: true\n") &&
-            has_room(each.name.size()))
+    for (const Definition& each : tenants) {
+        if (each.before.empty() && !shows_open(each.after) && has_room(each.name.size()))
             (*trial.mutable_context()->mutable_tenants())[each.name] = "closed";
     }
     return whole;
@@ -95,7 +95,7 @@ void foretell_rights(AdminClient& client, const Request& request, const v1::AclC
 }
 
 void foretell_rights(AdminClient& client, const Request& request,
-                     std::span<const ImportedUser> users) {
+                     std::span<const Definition> users) {
     v1::AclApplyRequest trial;
     const bool whole = add_acl_context({}, users, request.dry_run, trial);
     try_and_tell(client, request, std::move(trial), whole);

@@ -19,6 +19,7 @@
 #include "broker/ctl/progress.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "cluster/meta/features.h"
 #include "proto/base/text_file.h"
 #include "proto/pem/pem_file.h"
 #include "proto/quorate/library_log.h"
@@ -103,6 +104,17 @@ bool may_be_stale_errno(const grpc::Status& status) {
 bool was_turned_away(const grpc::Status& status) {
     return status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
            status.error_message().starts_with(kTransportErrors.front());
+}
+
+bool has_condition(const google::protobuf::Message& request) {
+    const google::protobuf::Reflection& get = *request.GetReflection();
+    std::vector<const google::protobuf::FieldDescriptor*> present;
+    get.ListFields(request, &present);
+    return std::ranges::any_of(present, [&](const google::protobuf::FieldDescriptor* field) {
+        return field->name().starts_with("if_revision") ||
+               (field->message_type() != nullptr && !field->is_repeated() &&
+                has_condition(get.GetMessage(request, field)));
+    });
 }
 
 // One call to one server.
@@ -263,6 +275,16 @@ std::string AdminClient::with_tls_cause(const std::string& server, const std::st
 std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
                                          google::protobuf::Message& reply) {
     if (auto refusal = read_credentials()) return refusal;
+    // Release 0.6.0 drops a field that it does not know, and would write without the condition.
+    if (has_condition(request)) {
+        v1::ClusterStatusReply status;
+        if (auto refusal = call({"Admin.ClusterStatus"}, status)) return refusal;
+        if (!cluster::allows(status.feature_level(), cluster::Feature::ClosedRights))
+            return Refusal{ExitCode::Conflict,
+                           fmt::format("a write with a revision needs feature level 18, and the "
+                                       "cluster has level {}; upgrade all nodes first",
+                                       status.feature_level())};
+    }
     std::optional<Refusal> refusal = call_servers(what, request, reply);
     // Whoever gives credentials means to be judged by them.
     if (admitted_ || !refusal || !endpoint_.by_default || !endpoint_.tls_ca.empty() ||

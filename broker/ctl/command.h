@@ -19,7 +19,8 @@ struct Flag {
     const char* names;
     // A list takes a flag repeatedly, or all remaining arguments.
     std::variant<bool*, std::string*, uint32_t*, uint64_t*, std::vector<std::string>*,
-                 std::optional<double>*, std::optional<std::chrono::milliseconds>*>
+                 std::optional<uint64_t>*, std::optional<double>*,
+                 std::optional<std::chrono::milliseconds>*>
         to;
     // Names the value in help. DURATION and DAYS take units; FILE and DATA need not be UTF-8.
     const char* type;
@@ -64,6 +65,12 @@ struct Command {
 [[nodiscard]] const char* check_setting(const std::string& text);
 [[nodiscard]] const char* check_whole_number(const std::string& text);  // of 32 bits
 [[nodiscard]] const char* check_above_zero(const std::string& text);
+
+// Gives a request the flags --dry-run and --if-revision.
+void set_write_flags(const Request& request, auto& asked) {
+    asked.set_dry_run(request.dry_run);
+    if (request.if_revision) asked.set_if_revision(*request.if_revision);
+}
 
 // All commands, with flags that point into one Request.
 struct CommandTable {
@@ -112,6 +119,8 @@ struct CommandTable {
                          check_directory, "FILE"};
     const Flag watch{"--watch", &to.watch, "DURATION", "Repeat at this interval, such as 2s"};
     const Flag dry_run{"--dry-run", &to.dry_run, "", "Show what would happen, and change nothing"};
+    const Flag if_revision{"--if-revision", &to.if_revision, "NUMBER",
+                           "Only if it has this revision; 0: only if it does not exist"};
     // A command that has it asks for confirmation.
     const Flag yes{"--yes", &to.yes, "", "Do not ask for confirmation"};
 };

@@ -196,6 +196,10 @@ const char* store(Number& to, const std::string& text, std::string_view type) {
     return quorate::read_number(text, to) ? nullptr : "a whole number";
 }
 
+const char* store(std::optional<uint64_t>& to, const std::string& text, std::string_view type) {
+    return store(to.emplace(), text, type);
+}
+
 std::string did_you_mean(const Words& choices) {
     return choices.empty() ? ""
                            : fmt::format("; did you mean \"{}\"?", fmt::join(choices, "\" or \""));

@@ -39,12 +39,16 @@ Answer<std::string> read_input(const std::string& path, std::size_t bytes_max) {
     const std::string name = input_name(path);
     const InputFile in = open_input(path.empty() ? "-" : path);
     if (!in) return file_error(name, ExitCode::Usage);
+    const Refusal too_large{ExitCode::Usage,
+                            name + " is larger than the limit of " + human_bytes(bytes_max)};
+    struct stat about {};
+    if (::fstat(::fileno(in.get()), &about) == 0 && S_ISREG(about.st_mode) &&
+        std::cmp_greater(about.st_size - ::ftello(in.get()), bytes_max))
+        return too_large;
     std::string out;
     std::array<char, 16 << 10> piece{};
     while (const std::size_t size = std::fread(piece.data(), 1, piece.size(), in.get())) {
-        if (out.append(piece.data(), size).size() > bytes_max)
-            return Refusal{ExitCode::Usage,
-                           name + " is larger than the limit of " + human_bytes(bytes_max)};
+        if (out.append(piece.data(), size).size() > bytes_max) return too_large;
     }
     if (std::ferror(in.get()) != 0) return file_error(name, ExitCode::Usage);
     return out;
@@ -108,6 +112,17 @@ Answer<std::string> output_path(const Request& request, const std::string& name)
     const std::string parent = std::filesystem::path(path).parent_path();
     if (parent.empty() || std::filesystem::is_directory(parent, ignored)) return path;
     return Refusal{ExitCode::Usage, "the directory " + parent + " does not exist"};
+}
+
+std::optional<Refusal> check_writable(const std::string& path, bool replaces) {
+    std::error_code unknown;
+    if (!replaces && std::filesystem::exists(std::filesystem::symlink_status(path, unknown)))
+        return Refusal{ExitCode::Failure, path + ": " + std::strerror(EEXIST)};
+    const std::filesystem::path directory =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(path, unknown), unknown)
+            .parent_path();
+    if (::access(directory.c_str(), W_OK | X_OK) != 0) return file_error(path);
+    return std::nullopt;
 }
 
 UniqueFd lock_directory_of(const std::string& path) {

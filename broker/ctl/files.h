@@ -35,6 +35,8 @@ using InputFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
 [[nodiscard]] Answer<std::string> rereadable(const std::string& path);
 // The new file to write: `request.file`, or `name` in it if that is a directory.
 [[nodiscard]] Answer<std::string> output_path(const Request& request, const std::string& name);
+// Refuses what creating the file would, or with `replaces` what replace_content() would.
+[[nodiscard]] std::optional<Refusal> check_writable(const std::string& path, bool replaces);
 // Held from reading a file until it is replaced, so that no change of another process is lost.
 [[nodiscard]] UniqueFd lock_directory_of(const std::string& path);
 // Replaces the content of an existing file in one step, and keeps its mode. A link stays a link.

@@ -231,6 +231,7 @@ struct Request {
     std::optional<std::chrono::milliseconds> refresh;  // the same for `top`, which repeats itself
     std::optional<double> warn;                        // bounds of a check; none: its own
     std::optional<double> critical;
+    std::optional<uint64_t> if_revision;  // the condition of a write; 0: it must not exist
 };
 
 }  // namespace quorate::ctl

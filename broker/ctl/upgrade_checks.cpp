@@ -11,7 +11,7 @@
 
 #include "broker/config/units.h"
 #include "broker/config/yaml_document.h"
-#include "broker/ctl/queue_file.h"
+#include "broker/ctl/definitions/queues.h"
 #include "broker/ctl/text.h"
 #include "cluster/meta/features.h"
 #include "proto/base/ascii.h"

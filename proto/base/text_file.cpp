@@ -7,8 +7,10 @@
 #include <cstring>
 #include <memory>
 #include <system_error>
+#include <utility>
 
 #include <iconv.h>
+#include <sys/stat.h>
 
 #include <fmt/format.h>
 
@@ -122,9 +124,12 @@ std::string_view secret_of(std::string_view text) {
 Result<std::string> read_file_bytes(const std::string& file, std::size_t bytes_max) {
     const std::unique_ptr<std::FILE, FileCloser> in(std::fopen(file.c_str(), "re"));
     if (!in) return read_error(file);
+    struct stat about {};
+    const bool may_fit = ::fstat(::fileno(in.get()), &about) != 0 || !S_ISREG(about.st_mode) ||
+                         std::cmp_less_equal(about.st_size, bytes_max);
     std::string bytes;
     std::array<char, 65'536> piece{};
-    while (bytes.size() <= bytes_max) {
+    while (may_fit && bytes.size() <= bytes_max) {
         const std::size_t size = std::fread(piece.data(), 1, piece.size(), in.get());
         if (std::ferror(in.get()) != 0) return read_error(file);
         if (size == 0) return bytes;

@@ -36,17 +36,20 @@ quorate_fuzzers(quorate_proto admin_text audit backup envelope mqtt_packet mqtt_
     mqtt_topic origin sparkplug_payload text_file)
 quorate_fuzzers(quorate_cluster fragment group group_peers link node parcel raft shard
     storage_records)
-quorate_fuzzers(quorate_config config ctl_duration mosquitto_conf tenant_file yaml_document)
+quorate_fuzzers(quorate_config config ctl_duration mosquitto_conf yaml_document)
 # With the library instead, CI would compile all of quoratectl under ASan for these files.
 quorate_fuzzer_sources(ctl_duration_fuzz ../../broker/ctl/durations.cpp)
-quorate_fuzzer_sources(tenant_file_fuzz ../../broker/ctl/tenant_file.cpp)
 quorate_fuzzers(quorate_broker access auth_password_file auth_scram auth_token ban_file bridge
     channel client_cursor connector_condition connector_definition connector_record
     connector_template connector_values console dtls dynamic_security forwarded go_auth_acl
     history_filter hook_formats http
     mosquitto_db mqttsn_codec mqttsn_translator net_proxy net_stack net_tls_files net_upgrade
-    net_websocket publish queue_definition queue_rules topic_search user_form will_author)
-quorate_fuzzer_sources(queue_definition_fuzz ../../broker/ctl/queue_file.cpp)
+    net_websocket publish queue_definition queue_rules tenant_file topic_search user_form
+    will_author)
+foreach(name queue_definition_fuzz tenant_file_fuzz)
+    quorate_fuzzer_sources(${name} no_admin_client.cpp ../../broker/ctl/definitions/keys.cpp
+        ../../broker/ctl/definitions/queues.cpp ../../broker/ctl/definitions/tenants.cpp)
+endforeach()
 quorate_fuzzer_sources(mqttsn_translator_fuzz ../unit/mqttsn/rig.cpp)
 quorate_fuzzer_sources(group_peers_fuzz forged_messages.cpp)
 # The group of the unit tests, which watch the same invariants.

@@ -3,12 +3,11 @@
 // Oracle: an accepted record reads back from its text, and a file is refused with its name.
 #include <cstdint>
 #include <cstdlib>
-#include <vector>
 
 #include <yaml-cpp/yaml.h>
 
 #include "broker/config/yaml_document.h"
-#include "broker/ctl/queue_file.h"
+#include "broker/ctl/definitions/kind.h"
 #include "cluster/meta/queue_table.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -19,8 +18,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         std::abort();
     const auto root = broker::read_yaml({text, "f"});
     if (!root || !root->IsMap() || !(*root)["queues"]) return 0;
-    std::vector<v1::DeclaredQueuePutRequest> queues;
-    const Status read = ctl::read_queues(*root, "f", queues);
+    ctl::Definitions queues;
+    const Status read = ctl::kQueues.read(*root, {"", "", "f"}, queues);
     if (!read.ok() && !read.error().message.starts_with("f:")) std::abort();
     return 0;
 }

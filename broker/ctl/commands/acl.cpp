@@ -9,14 +9,13 @@
 #include <fmt/ranges.h>
 
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/definitions/kind.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/rights_output.h"
 #include "proto/base/closed_acl_text.h"
 
 namespace quorate::ctl {
 namespace {
-
-constexpr std::size_t kBytesMax = 256U << 10;  // of a list
 
 void list_ended(const Request& request, const v1::AclReply& reply) {
     const auto listed = static_cast<uint64_t>(reply.subscriptions_size());
@@ -31,7 +30,7 @@ template <typename Asked>
 Answer<ExitCode> change_list(AdminClient& client, const Request& request, const char* method,
                              Asked asked) {
     asked.set_name(request.name);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     v1::AclReply reply;
     if (auto refusal = client.call({method}, asked, reply)) return *refusal;
     for (const std::string& warning : reply.warnings())
@@ -55,7 +54,7 @@ Answer<ExitCode> change_list(AdminClient& client, const Request& request, const 
 }
 
 Answer<ExitCode> put_acl(AdminClient& client, const Request& request) {
-    const Answer<std::string> bytes = read_input(request.file, kBytesMax);
+    const Answer<std::string> bytes = read_input(request.file, kAclLists.file_bytes_max);
     if (const auto* refusal = std::get_if<Refusal>(&bytes)) return *refusal;
     const Result<std::string> text = utf8_text(std::get<std::string>(bytes), request.name);
     if (!text) return Refusal{ExitCode::Usage, text.error().message};
@@ -71,6 +70,7 @@ Answer<ExitCode> remove_acl(bool open, AdminClient& client, const Request& reque
     asked.set_open(open);
     if (!request.yes && !request.dry_run && ::isatty(STDIN_FILENO) != 0) {
         asked.set_name(request.name);
+        set_write_flags(request, asked);
         asked.set_dry_run(true);
         v1::AclReply reply;
         if (auto refusal = client.call({"Admin.AclRemove"}, asked, reply)) return *refusal;
@@ -139,7 +139,7 @@ void add_acl_commands(CommandTable& table) {
               "plant -f acl.yaml --dry-run\nplant <acl.yaml", name,
               Flag{"-f,--file", &to.file, "FILE", "The rules (default: -, standard input)",
                    check_not_empty},
-              dry_run);
+              table.if_revision, dry_run);
     const auto open = std::make_shared<bool>(false);
     table
         .add(
@@ -154,7 +154,7 @@ void add_acl_commands(CommandTable& table) {
             Flag{"--open", open.get(), "",
                  "If it is the last one, open every topic on listeners without an ACL file. A "
                  "terminal asks first"},
-            dry_run, table.yes)
+            table.if_revision, dry_run, table.yes)
         .asks_itself = true;
     table.add("acl test", test_acl,
               "Show which rule allows or denies an action. Exits with 1 if it is denied.",

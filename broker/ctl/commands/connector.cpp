@@ -178,14 +178,14 @@ Answer<ExitCode> send_connector_change(AdminClient& client, const Request& reque
 Answer<ExitCode> put_connectors(AdminClient& client, const Request& request) {
     v1::ConnectorPutRequest asked;
     if (auto refusal = read_definitions_into(request, asked)) return *refusal;
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     return send_connector_change(client, request, "Connectors.ConnectorPut", asked);
 }
 
 Answer<ExitCode> change_connector(const char* method, AdminClient& client, const Request& request) {
     v1::ConnectorRequest asked;
     asked.set_name(request.name);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     return send_connector_change(client, request, method, asked);
 }
 
@@ -389,7 +389,7 @@ void add_connector_commands(CommandTable& table) {
              check_not_empty},
         Flag{"-f,--file", &to.file, "FILE", "The same as the argument FILE", check_not_empty,
              "[FILE]"},
-        table.dry_run);
+        table.if_revision, table.dry_run);
     table.add("connector list", list_connectors,
               "List the connectors with their state, lag and last error.", "", table.watch);
     table.add("connector show", show_connector,
@@ -413,14 +413,16 @@ void add_connector_commands(CommandTable& table) {
     table.add_lasting("connector pause",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorPause")),
                       "Disconnect a connector from its remote system. Its queue goes on filling.",
-                      "archive", name, table.dry_run);
+                      "archive", name, table.if_revision, table.dry_run);
     table.add_lasting("connector resume",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorResume")),
-                      "Resume a paused connector.", "archive", name, table.dry_run);
+                      "Resume a paused connector.", "archive", name, table.if_revision,
+                      table.dry_run);
     table.add_lasting("connector remove",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorRemove")),
                       "Remove a connector and delete its queue and its dead letters.",
-                      "archive --dry-run\narchive --yes", name, table.yes, table.dry_run);
+                      "archive --dry-run\narchive --yes", name, table.if_revision, table.yes,
+                      table.dry_run);
     add_dead_letter_commands(table);
 }
 

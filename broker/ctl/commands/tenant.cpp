@@ -1,5 +1,5 @@
 // `tenant`: customers that share the broker without seeing each other.
-#include <array>
+#include <cctype>
 #include <cmath>
 #include <memory>
 
@@ -8,57 +8,55 @@
 
 #include "broker/ctl/acl_context.h"
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/definitions/key_flags.h"
+#include "broker/ctl/definitions/tenants.h"
 #include "broker/ctl/rights_output.h"
-#include "broker/ctl/tenant_file.h"
-#include "broker/ctl/tenant_plan.h"
 #include "broker/ctl/text.h"
 #include "proto/base/ascii.h"
 
 namespace quorate::ctl {
 namespace {
 
-constexpr std::size_t kQuotaCount = mqtt::kTenantQuotas.size();
-
-// In the order of mqtt::kTenantQuotas, as are the other arrays of this size.
 struct TenantFlags {
     std::string prefix;
-    std::array<std::string, kQuotaCount> quotas;
-    bool open = false;
-    bool closed = false;
+    KeyFlags settings{tenant_keys()};
     bool reuse = false;
     bool removed = false;
     bool delete_data = false;
 };
 
-constexpr std::array<const char*, kQuotaCount> kQuotaTitles{
-    "CONNECTIONS", "SESSIONS", "RETAINED", "RETAINED BYTES", "QUEUED BYTES", "PUBLISH RATE"};
-
-std::array<uint64_t, kQuotaCount> amounts_of(const v1::TenantUsage& use) {
-    return {use.connections(),  use.sessions(),
-            use.retained(),     use.retained_bytes(),
-            use.queued_bytes(), static_cast<uint64_t>(std::llround(use.publish_rate()))};
+// Of TenantQuotas or TenantUsage, whose fields have the same names.
+uint64_t amount_in(const google::protobuf::Message& amounts, const std::string& name) {
+    const auto* field = amounts.GetDescriptor()->FindFieldByName(name);
+    if (field->type() != google::protobuf::FieldDescriptor::TYPE_DOUBLE)
+        return amounts.GetReflection()->GetUInt64(amounts, field);
+    return static_cast<uint64_t>(std::llround(amounts.GetReflection()->GetDouble(amounts, field)));
 }
 
 // For people each use has its quota behind it; for programs the quotas follow in their own cells.
 Rows tenant_rows(const google::protobuf::RepeatedPtrField<v1::Tenant>& tenants,
                  const Output& form) {
     Rows out{{"NAME", "PREFIX", "STATE"}, {}, {}};
-    out.titles.insert(out.titles.end(), kQuotaTitles.begin(), kQuotaTitles.end());
-    for (std::size_t at = 0; at < kQuotaCount && !form.for_people(); ++at)
-        out.titles.push_back(fmt::format("MAX {}", kQuotaTitles.at(at)));
+    std::vector<std::string> quotas;
+    for (int at = 0; at < v1::TenantQuotas::descriptor()->field_count(); ++at) {
+        quotas.push_back(v1::TenantQuotas::descriptor()->field(at)->name());
+        for (char& c : out.titles.emplace_back(quotas.back()))
+            c = c == '_' ? ' ' : static_cast<char>(std::toupper(c));
+    }
+    for (std::size_t at = 0; at < quotas.size() && !form.for_people(); ++at)
+        out.titles.push_back("MAX " + out.titles[3 + at]);
     out.titles.emplace_back("ACCESS");
     for (const v1::Tenant& tenant : tenants) {
         std::vector<std::string> row{tenant.name(), tenant.prefix(), tenant.state()};
         row.resize(out.titles.size());
-        for (std::size_t at = 0; at < kQuotaCount; ++at) {
-            const mqtt::TenantQuota& quota = mqtt::kTenantQuotas.at(at);
+        for (std::size_t at = 0; at < quotas.size(); ++at) {
             const auto text = [&](uint64_t amount) {
-                return form.for_people() && quota.of_bytes() ? size_text(amount, form)
-                                                             : std::to_string(amount);
+                return form.for_people() && quotas[at].ends_with("_bytes") ? size_text(amount, form)
+                                                                           : std::to_string(amount);
             };
-            const uint64_t most = quota_of(tenant.quotas(), quota);
-            row[3 + at] = text(amounts_of(tenant.usage()).at(at));
-            if (!form.for_people()) row[3 + kQuotaCount + at] = text(most);
+            const uint64_t most = amount_in(tenant.quotas(), quotas[at]);
+            row[3 + at] = text(amount_in(tenant.usage(), quotas[at]));
+            if (!form.for_people()) row[3 + quotas.size() + at] = text(most);
             if (form.for_people() && most != 0) row[3 + at] += " of " + text(most);
         }
         row.back() = tenant.access().empty() ? "-" : tenant.access();
@@ -149,6 +147,8 @@ Answer<ExitCode> show_tenant(const TenantFlags& flags, AdminClient& client,
         out.rows.push_back({lower_case(table.titles[at]), table.rows.front()[at]});
     if (!flags.removed)
         out.rows.push_back({"refused", std::to_string(reply.tenant().usage().refused())});
+    if (reply.tenant().revision() != 0)
+        out.rows.push_back({"revision", std::to_string(reply.tenant().revision())});
     if (const std::string held = held_text(reply.holdings()); !held.empty())
         out.rows.push_back({flags.removed ? "still holds" : "removal waits for", held});
     if (!reply.holdings().examples().empty())
@@ -172,21 +172,15 @@ Answer<ExitCode> put_tenant(const TenantFlags& flags, AdminClient& client, const
     v1::TenantPutRequest asked;
     asked.set_name(request.name);
     asked.set_prefix(flags.prefix);
-    asked.set_dry_run(request.dry_run);
-    for (std::size_t at = 0; at < kQuotaCount; ++at) {
-        const mqtt::TenantQuota& quota = mqtt::kTenantQuotas.at(at);
-        if (const std::optional<uint64_t> most = parse_quota(quota, flags.quotas.at(at)))
-            set_quota(*asked.mutable_quotas(), quota, *most);
-    }
     asked.set_reuse(flags.reuse);
-    if (flags.open && flags.closed)
-        return Refusal{ExitCode::Usage, "expected --open or --closed, but not both"};
-    if (flags.open || flags.closed) asked.set_open(flags.open);
-    if (!creates && !asked.has_quotas() && !asked.has_open())
+    set_write_flags(request, asked);
+    const Answer<bool> given = flags.settings.fill(asked);
+    if (const auto* refusal = std::get_if<Refusal>(&given)) return *refusal;
+    if (!creates && !std::get<bool>(given))
         return Refusal{
             ExitCode::Usage,
             "expected --open, --closed or a quota to set, such as --max-connections 100"};
-    const bool opens = !creates && flags.open && !is_open(client, request.name);
+    const bool opens = !creates && asked.open() && !is_open(client, request.name);
     v1::TenantReply reply;
     if (auto refusal =
             client.call({creates ? "Tenants.TenantCreate" : "Tenants.TenantUpdate"}, asked, reply))
@@ -195,7 +189,7 @@ Answer<ExitCode> put_tenant(const TenantFlags& flags, AdminClient& client, const
     if (opens) tell_opened(opened_tenant(request.name));
     if (!creates && asked.has_open()) {
         v1::AclContext change;
-        (*change.mutable_tenants())[request.name] = flags.open ? "open" : "closed";
+        (*change.mutable_tenants())[request.name] = asked.open() ? "open" : "closed";
         foretell_rights(client, request, change);
     }
     const std::string done =
@@ -211,7 +205,7 @@ Answer<ExitCode> remove_tenant(const TenantFlags& flags, AdminClient& client,
     v1::TenantRemoveRequest asked;
     asked.set_name(request.name);
     asked.set_delete_data(flags.delete_data);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     v1::TenantReply reply;
     Progress progress(request, "removing the tenant");
     if (auto refusal =
@@ -258,27 +252,6 @@ Answer<ExitCode> change_tombstone(AdminClient& client, const Request& request) {
         request.name);
 }
 
-template <std::size_t kIndex>
-Flag quota_flag(TenantFlags& flags, const char* name, const char* about) {
-    constexpr const mqtt::TenantQuota& kQuota = mqtt::kTenantQuotas[kIndex];
-    return {name, &flags.quotas[kIndex], kQuota.of_bytes() ? "SIZE" : "NUMBER",
-            fmt::format("{}; 0 or off is no limit", about), [](const std::string& text) {
-                const mqtt::TenantQuota& quota = mqtt::kTenantQuotas[kIndex];
-                return parse_quota(quota, text) ? nullptr : expected_quota(quota);
-            }};
-}
-
-std::vector<Flag> with_quota_flags(TenantFlags& flags, const Flag& name, const Flag& dry_run) {
-    return {name,
-            quota_flag<0>(flags, "--max-connections", "Connected clients"),
-            quota_flag<1>(flags, "--max-sessions", "Sessions, online and offline"),
-            quota_flag<2>(flags, "--max-retained", "Retained messages"),
-            quota_flag<3>(flags, "--max-retained-bytes", "Their size, such as 100MiB"),
-            quota_flag<4>(flags, "--max-queued-bytes", "The size of all its queues, such as 1GiB"),
-            quota_flag<5>(flags, "--publish-rate", "Messages a second"),
-            dry_run};
-}
-
 using TenantHandler = Answer<ExitCode> (*)(const TenantFlags&, AdminClient&, const Request&);
 
 Handler with_tenant_flags(const std::shared_ptr<TenantFlags>& flags, TenantHandler run) {
@@ -297,7 +270,7 @@ void add_tenant_removals(CommandTable& table, const std::shared_ptr<TenantFlags>
              Flag{"--delete-data", &flags->delete_data, "",
                   "Also delete its users, sessions, wills, queues, dead letters, and retained and "
                   "delayed messages, and its messages in the groups of others"},
-             table.yes, table.dry_run)
+             table.if_revision, table.yes, table.dry_run)
         .timeout = std::chrono::minutes(1);
     table
         .add("tenant purge", change_tombstone,
@@ -318,7 +291,6 @@ void add_tenant_removals(CommandTable& table, const std::shared_ptr<TenantFlags>
 void add_tenant_commands(CommandTable& table) {
     const auto flags = std::make_shared<TenantFlags>();
     const Flag name{"NAME", &table.to.name, "", "Name of the tenant", check_not_empty};
-    const Flag open{"--open", &flags->open, "", "Allow its clients what no ACL rule denies"};
     table.add_group("tenant",
                     "Manage tenants, which have their own topics, client IDs and quotas.");
     table.add("tenant list", with_tenant_flags(flags, list_all_tenants),
@@ -331,14 +303,14 @@ void add_tenant_commands(CommandTable& table) {
               "acme\nacme --removed", name,
               Flag{"--removed", &flags->removed, "", "Show what is left of a removed tenant"},
               table.watch);
-    std::vector<Flag> of_create = with_quota_flags(*flags, name, table.dry_run);
-    of_create.insert(
-        of_create.begin() + 1,
-        {Flag{"--prefix", &flags->prefix, "TOPIC",
-              "Where its topics are stored, for good (default: tenants/NAME/)", check_not_empty},
-         open,
-         Flag{"--reuse", &flags->reuse, "",
-              "Take the name or prefix of a removed tenant, if nothing of that one is left"}});
+    const std::vector<Flag> last{table.if_revision, table.dry_run};
+    std::vector<Flag> of_create = flags->settings.between(
+        {name,
+         {"--prefix", &flags->prefix, "TOPIC",
+          "Where its topics are stored, for good (default: tenants/NAME/)", check_not_empty},
+         {"--reuse", &flags->reuse, "",
+          "Take the name or prefix of a removed tenant, if nothing of that one is left"}},
+        last);
     table
         .add("tenant create", with_tenant_flags(flags, put_tenant),
              "Create a tenant. It is refused if data or subscriptions lie under its prefix. "
@@ -346,15 +318,11 @@ void add_tenant_commands(CommandTable& table) {
              "acme\nbolt --prefix customers/bolt --max-connections 500 --publish-rate 1000",
              std::move(of_create))
         .timeout = std::chrono::minutes(1);
-    std::vector<Flag> of_set = with_quota_flags(*flags, name, table.dry_run);
-    of_set.insert(of_set.begin() + 1,
-                  {open, Flag{"--closed", &flags->closed, "",
-                              "Where an ACL applies, allow its clients only what a rule allows"}});
     table.add("tenant set", with_tenant_flags(flags, put_tenant),
               "Open or close a tenant, or change its quotas. The rest stays as it is.",
               "acme --max-retained 10000 --max-queued-bytes 1GiB\nacme --publish-rate off\nacme "
               "--open",
-              std::move(of_set));
+              flags->settings.between({name}, last));
     add_tenant_removals(table, flags, name);
 }
 

@@ -6,9 +6,9 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/ctl/commands/commands.h"
-#include "broker/ctl/tenant_plan.h"
+#include "broker/ctl/definitions/tenants.h"
+#include "broker/ctl/definitions/users.h"
 #include "broker/ctl/upgrade_checks.h"
-#include "broker/ctl/user_import.h"
 #include "cluster/meta/features.h"
 #include "proto/base/text_file.h"
 #include "proto/base/user_line.h"

@@ -16,10 +16,10 @@
 #include "broker/config/mosquitto/dynamic_security.h"
 #include "broker/ctl/acl_context.h"
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/definitions/users.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/rights_output.h"
 #include "broker/ctl/text.h"
-#include "broker/ctl/user_import.h"
 #include "broker/ctl/user_removal.h"
 #include "proto/base/ascii.h"
 #include "proto/base/password_input.h"
@@ -79,10 +79,9 @@ std::vector<std::string_view> group_names(std::string_view groups) {
     return names;
 }
 
-void warn_of_removed_groups(const Request& request, const ImportedUser& user) {
-    const std::string entry = user.entry.value_or("");
-    const std::vector<std::string_view> kept = group_names(groups_of_entry(entry));
-    std::vector<std::string_view> removed = group_names(user.groups_before);
+void warn_of_removed_groups(const Request& request, const Definition& user) {
+    const std::vector<std::string_view> kept = group_names(groups_of_entry(user.text));
+    std::vector<std::string_view> removed = group_names(user.before);
     std::erase_if(removed, [&](std::string_view name) {
         return std::ranges::count(kept, name) > 0 || name.starts_with(kTenantGroup);
     });
@@ -92,7 +91,7 @@ void warn_of_removed_groups(const Request& request, const ImportedUser& user) {
                     request.dry_run ? "would be" : "was", removed.size() == 1 ? "group" : "groups",
                     fmt::join(removed, ","));
     if (user.line == 0) return remark(warning);
-    remark(TextLine{user.file, user.line, {}}.error(warning).message +
+    remark(user.error(warning).message +
            "; `quoratectl user set-password` changes a password and keeps the groups");
 }
 
@@ -109,9 +108,9 @@ void foretell_groups(AdminClient& client, const Request& request, const std::str
     v1::User before;
     if (!request.dry_run || client.call({"Admin.UserShow"}, asked, before)) return;
     const std::string given = fmt::to_string(fmt::join(group_names(groups), ","));
-    const ImportedUser user{.name = request.name,
-                            .entry = "!:" + keeping_client_ids(given, before.groups()),
-                            .groups_before = before.groups()};
+    const Definition user{.name = request.name,
+                          .text = "!:" + keeping_client_ids(given, before.groups()),
+                          .before = before.groups()};
     foretell_rights(client, request, std::span(&user, 1));
 }
 
@@ -130,7 +129,7 @@ Answer<ExitCode> put_without_password(const PutFlags& flags, AdminClient& client
     asked.set_name(request.name);
     asked.set_no_password(true);
     asked.set_groups(keeping_client_ids(groups, before.groups()));
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
     tell_opens(reply.opens());
@@ -139,8 +138,7 @@ Answer<ExitCode> put_without_password(const PutFlags& flags, AdminClient& client
         remark(fmt::format("warning: the password of user \"{}\" {} removed", request.name,
                            request.dry_run ? "would be" : "was"));
     warn_of_removed_groups(
-        request,
-        {.name = request.name, .entry = "!:" + asked.groups(), .groups_before = before.groups()});
+        request, {.name = request.name, .text = "!:" + asked.groups(), .before = before.groups()});
     return ExitCode::Ok;
 }
 
@@ -152,7 +150,7 @@ Answer<ExitCode> put_users(const PutFlags& flags, AdminClient& client, const Req
         return Refusal{ExitCode::Usage,
                        "expected either lines from -f FILE or standard input, or NAME with "
                        "--no-password; --groups and --login belong to the latter"};
-    const Answer<std::string> bytes = read_input(request.file, kPasswordFileBytesMax);
+    const Answer<std::string> bytes = read_input(request.file, kUsers.file_bytes_max);
     if (const auto* refusal = std::get_if<Refusal>(&bytes)) return *refusal;
     const std::string file = input_name(request.file);
     if (broker::mosquitto_conf::is_dynamic_security(std::get<std::string>(bytes)))
@@ -160,18 +158,18 @@ Answer<ExitCode> put_users(const PutFlags& flags, AdminClient& client, const Req
                        file +
                            " is a file of mosquitto's dynamic security; `quoratectl apply -f FILE` "
                            "imports its users with their rights"};
-    std::vector<ImportedUser> users;
+    Definitions users;
     const Status read = read_user_lines(std::get<std::string>(bytes), file, users);
     if (!read.ok()) return Refusal{ExitCode::Usage, read.error().message};
-    for (ImportedUser& user : users)
-        user.entry = entry_in_tenant(user.entry.value_or(""), request.tenant.name);
+    for (Definition& user : users)
+        user.text = entry_in_tenant(user.text, request.tenant.name);
     // Neighbours share the work of a batch. The last line of a name still counts.
-    if (users.size() > kUsersPerPage) std::ranges::stable_sort(users, {}, &ImportedUser::name);
+    if (users.size() > kUsersPerPage) std::ranges::stable_sort(users, {}, &Definition::name);
     if (auto refusal =
             import_users(client, request, users,
                          request.dry_run ? ImportStep::Check : ImportStep::CheckAndStore))
         return *refusal;
-    for (const ImportedUser& user : users)
+    for (const Definition& user : users)
         warn_of_removed_groups(request, user);
     foretell_rights(client, request, users);
     if (!users.empty()) return ExitCode::Ok;
@@ -188,7 +186,7 @@ struct GenerateFlags {
 
 // `rows` gets each name with its secret.
 Status read_device_names(std::string_view bytes, std::string_view file, const std::string& groups,
-                         std::vector<ImportedUser>& users, Rows& rows) {
+                         Definitions& users, Rows& rows) {
     std::set<std::string> seen;
     return for_each_line(bytes, file, [&](const TextLine& line) -> Status {
         const std::string name(line.text);
@@ -199,17 +197,18 @@ Status read_device_names(std::string_view bytes, std::string_view file, const st
                 "comment");
         if (!seen.insert(name).second) return line.error("the name is listed twice");
         GeneratedSecret made = generate_secret();
-        users.push_back({name, groups.empty() ? made.hash : made.hash + ":" + groups, file,
-                         static_cast<uint32_t>(line.number)});
         rows.rows.push_back({name, std::move(made.secret)});
-        return {};
+        return add_definition(kUsers,
+                              {name, groups.empty() ? made.hash : made.hash + ":" + groups, file,
+                               static_cast<uint32_t>(line.number)},
+                              users);
     });
 }
 
 // Of lines that may mean something other than they say. `users` are in the order of the file.
 void warn_of_doubtful_lines(std::string_view text, std::string_view file,
-                            const std::vector<ImportedUser>& users) {
-    const auto lacks_digit = [](const ImportedUser& user) {
+                            const Definitions& users) {
+    const auto lacks_digit = [](const Definition& user) {
         return user.name.find_first_of("0123456789") == std::string::npos;
     };
     // The title of a column is a usual word, or the only name without a digit.
@@ -234,9 +233,9 @@ void warn_of_doubtful_lines(std::string_view text, std::string_view file,
     }
 }
 
-std::string rotated_entry(const GenerateFlags& flags, const ImportedUser& user,
+std::string rotated_entry(const GenerateFlags& flags, const Definition& user,
                           std::string_view before) {
-    const std::string entry = user.entry.value_or("");
+    const std::string& entry = user.text;
     const std::string_view tenant = tenant_of_groups(groups_of_entry(entry));
     const std::string groups = groups_in_tenant(
         flags.groups.empty() ? std::string(before) : keeping_client_ids(flags.groups, before),
@@ -245,9 +244,8 @@ std::string rotated_entry(const GenerateFlags& flags, const ImportedUser& user,
 }
 
 // The password file with the new hashes of `users`. Other lines stay, and new users go to its end.
-Result<std::string> with_new_hashes(const GenerateFlags& flags,
-                                    const std::vector<ImportedUser>& users) {
-    const Result<std::string> bytes = read_file_bytes(flags.hashes, kPasswordFileBytesMax);
+Result<std::string> with_new_hashes(const GenerateFlags& flags, const Definitions& users) {
+    const Result<std::string> bytes = read_file_bytes(flags.hashes, kUsers.file_bytes_max);
     const Result<std::string> text = bytes ? decode_text(*bytes, flags.hashes) : bytes;
     if (!text) return text.error();
     const char* const end = bytes->find("\r\n") == std::string::npos ? "\n" : "\r\n";
@@ -261,7 +259,7 @@ Result<std::string> with_new_hashes(const GenerateFlags& flags,
             const UserLine old = split_user_line(line).value_or(UserLine());
             if (old.entry.empty() || kept.starts_with("{\""))
                 return line.error("expected name:HASH or name:HASH:group,group");
-            const auto user = std::ranges::lower_bound(users, old.name, {}, &ImportedUser::name);
+            const auto user = std::ranges::lower_bound(users, old.name, {}, &Definition::name);
             if (user != users.end() && user->name == old.name) {
                 out += *present.insert(old.name).first + ":" +
                        rotated_entry(flags, *user, groups_of_entry(old.entry));
@@ -270,18 +268,17 @@ Result<std::string> with_new_hashes(const GenerateFlags& flags,
         }
         out.append(kept).append(end);
     }
-    for (const ImportedUser& user : users) {
-        if (!present.contains(user.name)) out += user.name + ":" + user.entry.value_or("") + end;
+    for (const Definition& user : users) {
+        if (!present.contains(user.name)) out += user.name + ":" + user.text + end;
     }
     return out;
 }
 
-std::optional<Refusal> write_hashes(const std::string& file,
-                                    const std::vector<ImportedUser>& users) {
+std::optional<Refusal> write_hashes(const std::string& file, const Definitions& users) {
     const InputFile out(std::fopen(file.c_str(), "wxe"), std::fclose);
     if (out == nullptr) return file_error(file);
-    for (const ImportedUser& user : users)
-        std::fputs((user.name + ":" + user.entry.value_or("") + "\n").c_str(), out.get());
+    for (const Definition& user : users)
+        std::fputs((user.name + ":" + user.text + "\n").c_str(), out.get());
     if (std::fflush(out.get()) != 0 || std::ferror(out.get()) != 0) return file_error(file);
     return std::nullopt;
 }
@@ -291,10 +288,12 @@ Answer<ExitCode> generate_users(const GenerateFlags& flags, AdminClient& client,
     if (request.quiet || request.output == OutputForm::Name)
         return Refusal{ExitCode::Usage,
                        "the secrets are shown only once, so --quiet and -o name would lose them"};
-    const Answer<std::string> bytes = read_input(request.file, kPasswordFileBytesMax);
+    if (request.if_revision && !flags.hashes.empty())
+        return Refusal{ExitCode::Usage, "--hashes stores nothing, so it takes no --if-revision"};
+    const Answer<std::string> bytes = read_input(request.file, kUsers.file_bytes_max);
     if (const auto* refusal = std::get_if<Refusal>(&bytes)) return *refusal;
     const std::string file = input_name(request.file);
-    std::vector<ImportedUser> users;
+    Definitions users;
     Rows rows{{"NAME", "SECRET"}, {}, {}};
     const Status read =
         read_device_names(std::get<std::string>(bytes), file, flags.groups, users, rows);
@@ -303,25 +302,26 @@ Answer<ExitCode> generate_users(const GenerateFlags& flags, AdminClient& client,
         return Refusal{ExitCode::Usage, "the input has no names; expected one on each line"};
     if (const Result<std::string> text = decode_text(std::get<std::string>(bytes), file))
         warn_of_doubtful_lines(*text, file, users);
-    for (ImportedUser& user : users)
-        user.entry = entry_in_tenant(user.entry.value_or(""), request.tenant.name);
-    std::ranges::sort(users, {}, &ImportedUser::name);
+    for (Definition& user : users)
+        user.text = entry_in_tenant(user.text, request.tenant.name);
+    std::ranges::sort(users, {}, &Definition::name);
     const bool stores = flags.hashes.empty();
     if (auto refusal =
             stores ? import_users(client, request, users, ImportStep::Check) : std::nullopt)
         return *refusal;
-    for (ImportedUser& user : users) {
+    for (Definition& user : users) {
         if (user.change == "updated" && !flags.replace)
             return Refusal{ExitCode::Conflict,
                            fmt::format("{}:{}: user \"{}\" exists; --replace gives it a new secret",
                                        file, user.line, user.name)};
-        user.entry = rotated_entry(flags, user, user.groups_before);
+        user.text = rotated_entry(flags, user, user.before);
     }
     std::error_code unknown;
     const bool edits = flags.replace && std::filesystem::is_regular_file(flags.hashes, unknown);
     const UniqueFd lock = edits ? lock_directory_of(flags.hashes) : UniqueFd();
     const Result<std::string> edited = edits ? with_new_hashes(flags, users) : std::string();
     if (!edited) return Refusal{ExitCode::Usage, edited.error().message};
+    if (auto refusal = stores ? std::nullopt : check_writable(flags.hashes, edits)) return *refusal;
     if (stores) foretell_rights(client, request, users);
     if (request.dry_run) return ExitCode::Ok;
     if (auto refusal = stores || edits ? std::nullopt : write_hashes(flags.hashes, users))
@@ -343,7 +343,7 @@ Answer<ExitCode> set_user_groups(AdminClient& client, const Request& request) {
     v1::UserPutRequest asked;
     asked.set_name(request.name);
     asked.set_groups(request.value);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
     tell_opens(reply.opens());
@@ -365,7 +365,7 @@ Answer<ExitCode> set_user_password(AdminClient& client, const Request& request) 
     asked.set_name(request.name);
     asked.set_password(*password);
     asked.set_hash_as(request.value);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     v1::UserReply reply;
     if (auto refusal = client.call({"Admin.UserSetPassword"}, asked, reply)) return *refusal;
     return ExitCode::Ok;
@@ -374,7 +374,7 @@ Answer<ExitCode> set_user_password(AdminClient& client, const Request& request) 
 Answer<ExitCode> remove_user(bool with_sessions, AdminClient& client, const Request& request) {
     v1::UserRemoveRequest asked;
     asked.set_name(request.name);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     v1::UserReply reply;
     const auto absent = client.call({"Admin.UserRemove"}, asked, reply);
     // With --sessions it also cleans up after an earlier removal.
@@ -452,7 +452,7 @@ void add_put_command(CommandTable& table) {
              nullptr,
              nullptr,
              {"certificate", "psk", "jwt", "password_file", "hook"}},
-        table.dry_run);
+        table.if_revision, table.dry_run);
 }
 
 void add_generate_command(CommandTable& table) {
@@ -476,7 +476,7 @@ void add_generate_command(CommandTable& table) {
              "Write a password file, for `apply` or auth.password_file, and store nothing; "
              "--replace edits an existing one",
              check_not_empty},
-        table.dry_run);
+        table.if_revision, table.dry_run);
 }
 
 void add_list_command(CommandTable& table) {
@@ -504,7 +504,7 @@ void add_removal_commands(CommandTable& table) {
         "alice\npump-7 --sessions", Flag{"NAME", &table.to.name, "", "User name"},
         Flag{"--sessions", sessions.get(), "",
              "Also delete its sessions with their queues, even if the user is gone already"},
-        table.dry_run);
+        table.if_revision, table.dry_run);
     const auto names = std::make_shared<std::vector<std::string>>();
     table.add(
         "user forget",
@@ -537,7 +537,7 @@ void add_user_commands(CommandTable& table) {
                    .type = "FORM",
                    .about = "Hash format (default: the user's SCRAM format, or else argon2id)",
                    .values = {"argon2id", "scram-sha-256", "scram-sha-512"}},
-              table.dry_run);
+              table.if_revision, table.dry_run);
     table.add(
         "user set-groups", set_user_groups,
         "Replace the groups of a user, and keep the password. The user's clients are disconnected "
@@ -545,7 +545,7 @@ void add_user_commands(CommandTable& table) {
         "alice operators,plant-7\nalice ''",
         Flag{"NAME", &table.to.name, "", "User name", check_not_empty},
         Flag{"GROUPS", &table.to.value, "", "Group names separated by commas; '' for none"},
-        table.dry_run);
+        table.if_revision, table.dry_run);
     add_removal_commands(table);
     const Flag name{"NAME", &table.to.name, "", "User name", check_not_empty};
     table.add("user ban", change_ban,

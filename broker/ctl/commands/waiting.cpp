@@ -1,11 +1,11 @@
 // The commands for declared queues, `delayed` and `command`: messages that wait.
-#include <map>
 #include <memory>
 
 #include <fmt/format.h>
 
 #include "broker/ctl/commands/commands.h"
-#include "broker/ctl/queue_file.h"
+#include "broker/ctl/definitions/key_flags.h"
+#include "broker/ctl/definitions/queues.h"
 
 namespace quorate::ctl {
 namespace {
@@ -14,11 +14,7 @@ struct WaitingFlags {
     std::string filter;
     std::string tenant;
     std::string id;
-    std::map<std::string, std::string> settings;  // by their keys in a file; empty: not given
-    bool emqx = false;
-    bool no_emqx = false;
-    bool cross_tenant = false;
-    bool no_cross_tenant = false;
+    KeyFlags settings{queue_keys()};
     bool delete_data = false;
 };
 
@@ -61,19 +57,10 @@ Answer<ExitCode> put_declared(const WaitingFlags& flags, AdminClient& client,
     asked.set_name(request.name);
     asked.set_filter(flags.filter);
     asked.set_tenant(flags.tenant);
-    asked.set_dry_run(request.dry_run);
-    for (const auto& [key, text] : flags.settings) {
-        if (const char* expected =
-                text.empty() ? nullptr : set_queue_setting(key, text, *asked.mutable_settings()))
-            return Refusal{ExitCode::Usage,
-                           fmt::format("--{}: expected {}", replaced(key, '_', "-"), expected)};
-    }
-    if (flags.emqx || flags.no_emqx) asked.mutable_settings()->set_emqx(!flags.no_emqx);
-    if (flags.cross_tenant && flags.no_cross_tenant)
-        return Refusal{ExitCode::Usage, "--cross-tenant cannot be used with --no-cross-tenant"};
-    if (flags.cross_tenant || flags.no_cross_tenant)
-        asked.mutable_settings()->set_cross_tenant(flags.cross_tenant);
-    if (!creates && !asked.has_settings())
+    set_write_flags(request, asked);
+    const Answer<bool> given = flags.settings.fill(asked);
+    if (const auto* refusal = std::get_if<Refusal>(&given)) return *refusal;
+    if (!creates && !std::get<bool>(given))
         return Refusal{ExitCode::Usage, "expected a setting to change, such as --max-deliveries 5"};
     v1::DeclaredQueueReply reply;
     if (auto refusal = client.call(
@@ -96,7 +83,7 @@ Answer<ExitCode> act_on_declared(const WaitingFlags& flags, AdminClient& client,
     asked.set_name(request.name);
     asked.set_tenant(flags.tenant);
     asked.set_delete_data(flags.delete_data);
-    asked.set_dry_run(request.dry_run);
+    set_write_flags(request, asked);
     const bool deletes = request.command == "queue delete";
     const bool redrives = request.command == "queue redrive";
     const char* const take =
@@ -175,35 +162,6 @@ Answer<ExitCode> cancel_delayed(const WaitingFlags& flags, AdminClient& client,
                      flags.id);
 }
 
-std::vector<Flag> with_queue_settings(WaitingFlags& flags, std::vector<Flag> own) {
-    auto& set = flags.settings;
-    own.insert(
-        own.end(),
-        {{"--max-messages", &set["max_messages"], "NUMBER",
-          "Its limit in messages (default: 1000000, or 12000000 with --max-bytes)"},
-         {"--max-bytes", &set["max_bytes"], "SIZE", "Its limit in bytes (default: 1GiB)"},
-         {"--full",
-          &set["full"],
-          "POLICY",
-          "What happens at a limit. pace slows publishers and then refuses them, with or "
-          "without a worker; reject only refuses (default: pace)",
-          nullptr,
-          nullptr,
-          {"pace", "reject", "drop_oldest", "drop_newest"}},
-         {"--max-age", &set["max_age"], "AGE",
-          "Drop a message that has waited this long, such as 7d (default: off)"},
-         {"--max-deliveries", &set["max_deliveries"], "NUMBER",
-          "Make a message a dead letter after this many deliveries without an "
-          "acknowledgement (default: off)"},
-         {"--emqx", &flags.emqx, "",
-          "Workers may also subscribe to $queue/NAME and $queue/NAME/FILTER"},
-         {"--cross-tenant", &flags.cross_tenant, "",
-          "Also store the messages of tenants; a worker needs a cross_tenant rule to read them"},
-         {"--no-cross-tenant", &flags.no_cross_tenant, "",
-          "Store no tenant's messages, which is the default, and do not warn of that"}});
-    return own;
-}
-
 }  // namespace
 
 void add_waiting_commands(CommandTable& table) {
@@ -225,24 +183,19 @@ void add_waiting_commands(CommandTable& table) {
         "queue create", with(put_declared),
         "Declare a queue, which keeps the messages of a shared group also while it has no member.",
         "jobs 'jobs/#'\njobs 'jobs/#' --max-age 7d --max-deliveries 5 --full reject",
-        with_queue_settings(*flags,
-                            {name,
-                             {"FILTER", &flags->filter, "", "Topic filter", check_not_empty},
-                             tenant,
-                             table.dry_run}));
-    table.add(
-        "queue set", with(put_declared),
-        "Change settings of a declared queue. The others stay as they are.",
-        "jobs --max-deliveries 3\njobs --max-age off",
-        with_queue_settings(
-            *flags,
-            {name, tenant, table.dry_run, {"--no-emqx", &flags->no_emqx, "", "Take --emqx back"}}));
+        flags->settings.between(
+            {name, {"FILTER", &flags->filter, "", "Topic filter", check_not_empty}, tenant},
+            {table.if_revision, table.dry_run}));
+    table.add("queue set", with(put_declared),
+              "Change settings of a declared queue. The others stay as they are.",
+              "jobs --max-deliveries 3\njobs --max-age off",
+              flags->settings.between({name, tenant}, {table.if_revision, table.dry_run}));
     table.add(
         "queue delete", with(act_on_declared),
         "Delete a declared queue. It is refused while the queue holds messages.",
         "jobs --yes\njobs --delete-data --dry-run", name, tenant,
         Flag{"--delete-data", &flags->delete_data, "", "Also delete its messages and dead letters"},
-        table.yes, table.dry_run);
+        table.if_revision, table.yes, table.dry_run);
     table.add("queue redrive", with(act_on_declared),
               "Put the dead letters of a declared queue back into it.", "jobs", name, tenant,
               table.dry_run);

@@ -1,10 +1,18 @@
-#include "broker/ctl/desired_state.h"
+#include "broker/ctl/definitions/desired_state.h"
 
 #include <filesystem>
 #include <fstream>
 
 #include <sys/stat.h>
 
+#include <fmt/format.h>
+
+#include "broker/config/yaml_document.h"
+#include "broker/ctl/definitions/plan.h"
+#include "broker/ctl/definitions/queues.h"
+#include "broker/ctl/definitions/tenants.h"
+#include "cluster/meta/meta_records.h"
+#include "proto/mqtt/tenant_record.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/storage/temp_dir.h"
 
@@ -24,8 +32,8 @@ struct Folder : test::TempDir {
         const Status read = read_desired_state(path(), {path() + "/skip.txt"}, state = {});
         if (!read.ok()) return read.error().message.substr(path().size() + 1);
         std::string out;
-        for (const auto& list : state.lists)
-            out += list.first + " ";
+        for (const Definition& list : state.of(kAclLists))
+            out += list.name + " ";
         for (const std::string& each : state.unread)
             out += each.substr(path().size(), each.find(": ") - path().size()) + " ";
         return out;
@@ -53,12 +61,16 @@ TEST_CASE_METHOD(Folder, "a file of tenants is read, or its fault is named", "[c
     };
     CHECK(
         read("{name: b, publish_rate: 9/s}, {name: a, prefix: x, max_queued_bytes: 1KiB}").empty());
-    REQUIRE(state.tenants.size() == 2);
-    CHECK(state.tenants[0].record == mqtt::TenantRecord{"a", "x/", {.queued_bytes = 1024}});
-    CHECK(state.tenants[1].record == mqtt::TenantRecord{"b", "tenants/b/", {.publish_rate = 9}});
+    REQUIRE(state.of(kTenants).size() == 2);
+    const auto tenant = [this](std::size_t at) {
+        return entry_of<v1::TenantPutRequest>(state.of(kTenants).at(at));
+    };
+    CHECK(key_lines(tenant_keys(), tenant(0)) == "prefix: x/\nmax_queued_bytes: 1024\n");
+    CHECK(key_lines(tenant_keys(), tenant(1)) == "prefix: tenants/b/\npublish_rate: 9\n");
+    CHECK((tenant(0).name() == "a" && !tenant(0).has_open()));
     CHECK(read("{name: a, open: true}, {name: b, open: false}").empty());
-    CHECK(state.tenants.at(0).record.access == mqtt::TenantAccess::Open);
-    CHECK(state.tenants.at(1).record.access == mqtt::TenantAccess::Closed);
+    CHECK(tenant(0).open());
+    CHECK((tenant(1).has_open() && !tenant(1).open()));
     for (const auto& [list, fault] :
          std::map<std::string, std::string>{{"{name: a}, {name: a}", "the same name"},
                                             {"{name: a, prefix: tenants}, {name: b}", "overlaps"},
@@ -67,6 +79,72 @@ TEST_CASE_METHOD(Folder, "a file of tenants is read, or its fault is named", "[c
                                             {"{name: a, open: null}", "true or false"},
                                             {"{prefix: x}", "name"}})
         CHECK(read(list).find(fault) != std::string::npos);
+}
+
+TEST_CASE_METHOD(Folder, "a file of queues is read, or its fault is named", "[ctl]") {
+    const auto read = [this](const std::string& keys) {
+        return with({{"q.yaml", "queues:\n- {name: a, filter: x}\n- {" + keys + "}"}});
+    };
+    CHECK(read("name: a, tenant: t, filter: y, max_bytes: 2KiB, max_age: 2m, emqx: true").empty());
+    const auto lines = [this](std::size_t at) {
+        return key_lines(queue_keys(),
+                         entry_of<v1::DeclaredQueuePutRequest>(state.of(kQueues).at(at)));
+    };
+    CHECK(lines(0) == fmt::format("filter: x\nmax_messages: {}\nmax_bytes: {}\nfull: pace\n"
+                                  "max_age: 0s\nmax_deliveries: 0\nemqx: false\n",
+                                  kQueueMessagesDefault, kQueueBytesDefault));
+    CHECK(lines(1) ==
+          "filter: y\nmax_messages: 12000000\nmax_bytes: 2048\nfull: pace\nmax_age: 120s\n"
+          "max_deliveries: 0\nemqx: true\n");
+    for (const auto& [keys, fault] : std::map<std::string, std::string>{
+             {"name: a, filter: y", "queue \"a\" has the same name as the one at "},
+             {"name: b", "expected a name and a filter"},
+             {"name: b, filter: ~", "filter: expected a single value"},
+             {"name: b, filter: y, filter: z", "queues.filter: set twice"},
+             {"name: b, filter: y, max_age: 1500ms", "max_age: expected a duration"},
+             {"name: b, filter: y, max_messages: 4294967296", "max_messages: expected a whole"},
+             {"name: b, filter: y, age: 1", "unknown key \"age\"; expected name, filter"}})
+        CHECK(read(keys).substr(0, 10 + fault.size()) == "q.yaml:3: " + fault);
+}
+
+TEST_CASE("every key has a field, and every setting a key", "[ctl]") {
+    v1::TenantPutRequest tenant;
+    v1::DeclaredQueuePutRequest queue;
+    const auto fill = [](std::span<const Key> keys, google::protobuf::Message& to) {
+        for (const Key& key : keys)
+            CHECK((set_key(key, "true", to) || set_key(key, "1", to) || set_key(key, "1s", to)));
+    };
+    const auto is_full = [](const google::protobuf::Message& message) {
+        std::vector<const google::protobuf::FieldDescriptor*> present;
+        message.GetReflection()->ListFields(message, &present);
+        return std::ssize(present) == message.GetDescriptor()->field_count();
+    };
+    fill(tenant_keys(), tenant);
+    fill(queue_keys(), queue);
+    CHECK(is_full(tenant.quotas()));
+    CHECK(is_full(queue.settings()));
+    for (const mqtt::TenantQuota& quota : mqtt::kTenantQuotas)
+        CHECK(key_lines(tenant_keys(), tenant).contains(fmt::format("\n{}: 1\n", quota.key)));
+}
+
+TEST_CASE_METHOD(Folder, "one definition too many is refused before the rest is parsed", "[ctl]") {
+    std::string queues = "queues:\n";
+    for (std::size_t at = 0; at < kQueues.count_max; ++at)
+        queues += fmt::format("- name: q{}\n  filter: x\n", at);
+    CHECK(with({{"q.yaml", queues + "- name: more\n- name: further\n- ]]"}}) ==
+          "q.yaml:4002: there are more than the cluster's limit of 2,000 declared queues");
+    CHECK(broker::check_yaml({"[a, b]", "f", true, 2}).ok());
+    CHECK(broker::check_yaml({"[a, b, c]", "f", true, 2}).error().message ==
+          "f:1: the text has more than the limit of 2 values");
+    CHECK(kUsers.count_max == cluster::kUsersMax);
+    CHECK(kAclLists.count_max == cluster::kAclListsMax);
+    CHECK(kAclLists.file_bytes_max == cluster::kAclListBytesMax);
+}
+
+TEST_CASE("a diff has the lines that go and come, and a moved line does both", "[ctl]") {
+    CHECK(line_diff("a\nb\nc\n", "a\nx\nc\nd\n") == "- b\n+ x\n+ d\n");
+    CHECK(line_diff("a\nb\na\n", "b\na\nb\n") == "- a\n+ b\n");
+    CHECK(line_diff("a\n\nb", "a\nb\n").empty());
 }
 
 TEST_CASE_METHOD(Folder, "a list that gets another name knows its former ones", "[ctl]") {
@@ -83,7 +161,7 @@ TEST_CASE_METHOD(Folder, "a damaged client of dynamic security has a name and a 
     CHECK(with({{"d.json", start + R"({"username": "b", "password": 1}]})"}})
               .starts_with("d.json:3: client \"b\": "));
     CHECK(with({{"d.json", start + R"({"username": "b"}]})"}}) == "d ");
-    CHECK(state.users.at(1).line == 3);
+    CHECK(state.of(kUsers).at(1).line == 3);
 }
 
 }  // namespace

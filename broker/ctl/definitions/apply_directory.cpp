@@ -1,4 +1,4 @@
-#include "broker/ctl/apply_directory.h"
+#include "broker/ctl/definitions/apply_directory.h"
 
 #include <algorithm>
 #include <filesystem>

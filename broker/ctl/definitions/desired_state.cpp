@@ -1,14 +1,16 @@
-#include "broker/ctl/desired_state.h"
+#include "broker/ctl/definitions/desired_state.h"
 
 #include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <yaml-cpp/yaml.h>
 
 #include "broker/config/mosquitto/dynamic_security.h"
 #include "broker/config/yaml_document.h"
-#include "broker/ctl/apply_directory.h"
+#include "broker/ctl/definitions/apply_directory.h"
+#include "broker/ctl/definitions/users.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
@@ -19,8 +21,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kListBytesMax = 256U << 10U;      // as in `acl put`
-constexpr std::size_t kConnectorsBytesMax = 2U << 20U;  // of a request
+// Twice what the most tenants have with all their keys. A value takes about 500 bytes of memory.
+constexpr std::size_t kDocumentValuesMax = 2'000'000;
 constexpr const char* kIgnoreHint = "; name it in .quorateignore if it is not meant for apply";
 
 Error file_problem(std::string_view file, std::string_view cause) {
@@ -84,6 +86,47 @@ std::string qualified_name(const fs::path& file) {
     return name;
 }
 
+// The first kind whose section `has` finds, or null.
+const DefinitionKind* find_kind(const auto& has) {
+    const auto found = std::ranges::find_if(kKinds, [&has](const DefinitionKind* kind) {
+        return kind->section != nullptr && has(*kind);
+    });
+    return found != kKinds.end() ? *found : nullptr;
+}
+
+Error too_large(std::string_view file) {
+    std::vector<std::string> limits;
+    for (const DefinitionKind* kind : kKinds) {
+        if (kind->section != nullptr)
+            limits.push_back(human_bytes(kind->file_bytes_max) + " for " + kind->plural);
+    }
+    return file_problem(file, fmt::format("it is larger than the limit of {}{}",
+                                          fmt::join(limits, ", "), kIgnoreHint));
+}
+
+// Asked while a file is parsed, so that one with too many entries is never held as a tree.
+std::string too_many_entries(std::string_view key, std::size_t entries) {
+    // The entries of an ACL list are its rules.
+    const DefinitionKind* kind = find_kind(
+        [key](const DefinitionKind& each) { return each.section == key && each.read != nullptr; });
+    return kind != nullptr && entries > kind->count_max
+               ? "there are more than the cluster's " + count_limit(*kind)
+               : "";
+}
+
+Status sort_and_check(const DefinitionKind& kind, Definitions& all) {
+    // The check spares most files of users a sort, which would take memory for a copy.
+    if (!std::ranges::is_sorted(all, {}, &Definition::name))
+        std::ranges::stable_sort(all, {}, &Definition::name);
+    if (const auto twice = std::ranges::adjacent_find(all, {}, &Definition::name);
+        twice != all.end())
+        return twice[1].error(fmt::format("{} \"{}\" has the same name as the one at {}:{}",
+                                          kind.name, twice->name, twice->file, twice->line));
+    if (kind.by_file && !std::ranges::is_sorted(all, {}, &Definition::file))
+        std::ranges::stable_sort(all, {}, &Definition::file);
+    return kind.check != nullptr ? kind.check(all) : Status();
+}
+
 class StateReader {
   public:
     explicit StateReader(DesiredState& out) : out_(out) {}
@@ -99,12 +142,13 @@ class StateReader {
             skip(file, "expected *.yaml, *.json or *.users");
             return {};
         }
-        const Result<std::string> bytes = read_file_bytes(file, kPasswordFileBytesMax);
+        const Result<std::string> bytes = read_file_bytes(file, kUsers.file_bytes_max);
         if (!bytes) return bytes.error();
-        const std::size_t before = out_.users.size();
-        if (Status read = read_user_lines(*bytes, keep(file), out_.users); !read.ok()) return read;
+        const std::size_t before = out_.of(kUsers).size();
+        if (Status read = read_user_lines(*bytes, keep(file), out_.of(kUsers)); !read.ok())
+            return read;
         // It may be half written, and its users would be pruned.
-        return out_.users.size() > before
+        return out_.of(kUsers).size() > before
                    ? Status()
                    : file_problem(file, "the file has no users; remove it if that is meant");
     }
@@ -119,17 +163,17 @@ class StateReader {
                                          ? qualified_name(each.path.lexically_relative(root))
                                          : each.path.stem().string();
             for (std::size_t at = 0; at < each.parts.size(); ++at) {
-                const std::string name = part_name(base, at);
-                if (!out_.lists.emplace(escaped(name), each.parts[at]).second)
-                    return file_problem(each.path.string(),
-                                        "another file defines the ACL list " + name + " too");
+                Definition list{escaped(part_name(base, at)), each.parts[at], keep(each.path), 1};
+                if (Status added = add_definition(kAclLists, std::move(list), out_.of(kAclLists));
+                    !added.ok())
+                    return added;
             }
             for (std::size_t at = each.parts.size(); at < each.parts_max; ++at)
                 out_.surplus_lists.insert(part_name(base, at));
             add_other_names(each);
         }
-        std::erase_if(out_.former_lists,
-                      [this](const std::string& name) { return out_.lists.contains(name); });
+        for (const Definition& list : out_.of(kAclLists))
+            out_.former_lists.erase(list.name);
         return {};
     }
 
@@ -158,7 +202,7 @@ class StateReader {
 
     Status add_dynamic_security(const std::string& file) {
         using broker::mosquitto_conf::RulesBy;
-        const Result<std::string> bytes = read_file_bytes(file, kPasswordFileBytesMax);
+        const Result<std::string> bytes = read_file_bytes(file, kUsers.file_bytes_max);
         if (!bytes) return bytes.error();
         const auto read = read_dynamic_security(*bytes, file, RulesBy::Group);
         if (!read) return read.error();
@@ -169,9 +213,12 @@ class StateReader {
             if (user.name.find(':') != std::string::npos)
                 return TextLine{file, line, {}}.error(
                     "a cluster user cannot have a colon in its name: " + user.name);
-            out_.users.push_back({user.name, user.entry, keep(file), line});
+            if (Status added = add_definition(kUsers, {user.name, user.entry, keep(file), line},
+                                              out_.of(kUsers));
+                !added.ok())
+                return added;
         }
-        list_files_.push_back({keep(file), read->lists, 64});
+        list_files_.push_back({keep(file), read->lists, kAclLists.count_max});
         return {};
     }
 
@@ -182,43 +229,44 @@ class StateReader {
         std::string start(512, '\0');
         start.resize(std::fread(start.data(), 1, start.size(), in.get()));
         if (broker::mosquitto_conf::is_dynamic_security(start)) return add_dynamic_security(file);
-        const Error too_large = file_problem(
-            file, fmt::format("it is larger than the limit of 256 KiB for an ACL list or 2 MiB "
-                              "for connectors or tenants{}",
-                              kIgnoreHint));
-        const Result<std::string> bytes = read_file_bytes(file, 2 * kConnectorsBytesMax);  // UTF-16
-        if (!bytes) return bytes.error().code == ErrorCode::Io ? bytes.error() : too_large;
+        std::size_t bytes_max = 0;
+        for (const DefinitionKind* kind : kKinds)
+            bytes_max = std::max(bytes_max, kind->section != nullptr ? kind->file_bytes_max : 0);
+        const Result<std::string> bytes = read_file_bytes(file, 2 * bytes_max);  // UTF-16
+        if (!bytes) return bytes.error().code == ErrorCode::Io ? bytes.error() : too_large(file);
         const Result<std::string> text = utf8_text(*bytes, file);
         if (!text) return text.error();
-        const bool large = text->find("connectors") != std::string::npos ||
-                           text->find("tenants") != std::string::npos;
-        if (text->size() > (large ? kConnectorsBytesMax : kListBytesMax)) return too_large;
-        const Result<YAML::Node> root = broker::read_yaml({*text, file});
+        const auto fits = [&text](const DefinitionKind& kind) {
+            return text->size() <= kind.file_bytes_max;
+        };
+        const auto may_be = [&](const DefinitionKind& kind) {
+            return fits(kind) && text->contains(kind.section);
+        };
+        if (!fits(kAclLists) && find_kind(may_be) == nullptr) return too_large(file);
+        const Result<YAML::Node> root =
+            broker::read_yaml({*text, file, true, kDocumentValuesMax, too_many_entries});
         if (!root) return root.error();
         const auto has = [&root](const char* key) { return root->IsMap() && (*root)[key]; };
-        if (has("rules") && !has("apiVersion")) {
-            if (const char* option = option_for((*root)["rules"])) {
-                remark(fmt::format("warning: {} is skipped; the nodes read such rules from {}",
-                                   file, option));
-                return {};
-            }
-            if (text->size() > kListBytesMax) return too_large;
-            list_files_.push_back({keep(file), {*text}});
-        } else if (has("connectors")) {
-            out_.connectors.emplace(escaped(keep(file)), *text);
-        } else if (has("tenants") && !has("apiVersion")) {
-            return read_tenants(*root, keep(file), out_.tenants);
-        } else if (has("queues") && !has("apiVersion")) {
-            return read_queues(*root, keep(file), out_.queues);
-        } else if (has("apiVersion") || is_repository_file(file)) {
+        const DefinitionKind* kind =
+            find_kind([&has](const DefinitionKind& each) { return has(each.section); });
+        if (has("apiVersion") || (kind == nullptr && is_repository_file(file))) {
             skip(file, "it is a Kubernetes manifest");
-        } else {
+            return {};
+        }
+        if (kind == nullptr)
             return file_problem(
                 file,
                 fmt::format(
                     "expected the key rules, for an ACL list, or connectors or tenants or queues{}",
                     kIgnoreHint));
+        if (const char* option = kind == &kAclLists ? option_for((*root)["rules"]) : nullptr) {
+            remark(fmt::format("warning: {} is skipped; the nodes read such rules from {}", file,
+                               option));
+            return {};
         }
+        if (!fits(*kind)) return too_large(file);
+        if (kind != &kAclLists) return kind->read(*root, {"", *text, keep(file)}, out_.of(*kind));
+        list_files_.push_back({keep(file), {*text}});
         return {};
     }
 
@@ -244,19 +292,14 @@ Status read_desired_state(const std::string& path, const std::vector<std::string
         }
     }
     if (Status named = reader.name_lists(path); !named.ok()) return named;
-    if (Status sorted = sort_tenants(out.tenants); !sorted.ok()) return sorted;
-    if (out.users.empty() && out.lists.empty() && out.connectors.empty() && out.tenants.empty() &&
-        out.queues.empty())
+    if (std::ranges::all_of(kKinds,
+                            [&out](const DefinitionKind* kind) { return out.of(*kind).empty(); }))
         return file_problem(path,
                             "it has no users, ACL lists or connectors, and no tenants or queues" +
                                 (out.unread.empty() ? "" : "; skipped " + out.unread.front()));
-    std::ranges::stable_sort(out.users, {}, &ImportedUser::name);
-    if (const auto twice = std::ranges::adjacent_find(out.users, {}, &ImportedUser::name);
-        twice != out.users.end()) {
-        return TextLine{twice[1].file, twice[1].line, {}}.error(
-            fmt::format("user \"{}\" is also at {}:{}", twice->name, twice->file, twice->line));
+    for (const DefinitionKind* kind : kKinds) {
+        if (Status valid = sort_and_check(*kind, out.of(*kind)); !valid.ok()) return valid;
     }
-    std::ranges::stable_sort(out.users, {}, &ImportedUser::file);
     return {};
 }
 
