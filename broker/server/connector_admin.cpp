@@ -200,10 +200,9 @@ class ManagedConnectors final : public ConnectorTarget {
     }
 
     std::optional<ConnectorEntry> find(const std::string& name) const override {
-        const connector::StoredConnectors all = manager_.store().read();
-        const auto found = all.find(name);
-        if (found == all.end()) return std::nullopt;
-        return connector_entry(name, found->second);
+        const std::optional<connector::StoredConnector> found = manager_.store().find(name);
+        if (!found) return std::nullopt;
+        return connector_entry(name, *found);
     }
 
     std::optional<ConnectorVersion> version_of(const std::string& name) const override {

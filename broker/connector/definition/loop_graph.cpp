@@ -100,13 +100,42 @@ LoopGraph::LoopGraph(std::vector<Flow> stored, std::vector<Flow> changed)
     if (std::ranges::none_of(flows_, &Flow::rule)) return;
     for (Flow& flow : flows_)
         std::ranges::sort(flow.inputs);
-    for (std::size_t from = 0; from < flows_.size(); ++from) {
-        for (std::size_t to = 0; to < flows_.size(); ++to) {
-            if (feeding_output(flows_[from], flows_[to]) == nullptr) continue;
-            feeds_[from].push_back(to);
-            fed_by_[to].push_back(from);
+    find_edges();
+}
+
+// A flow that no edges connect to a change has no part in its faults or in its order.
+void LoopGraph::find_edges() {
+    Path queue;
+    Members queued(flows_.size(), false);
+    const auto enqueue = [&](std::size_t flow) {
+        if (flow == kNoFlow || queued[flow]) return;
+        queued[flow] = true;
+        queue.push_back(flow);
+    };
+    for (std::size_t flow = replaced_.empty() ? 0 : first_changed_; flow < flows_.size(); ++flow)
+        enqueue(flow);
+    std::ranges::for_each(replaced_, enqueue);
+    const auto compare = [&](std::size_t from, std::size_t to) {
+        ++comparisons_;
+        if (feeding_output(flows_[from], flows_[to]) == nullptr) return;
+        feeds_[from].push_back(to);
+        fed_by_[to].push_back(from);
+        enqueue(from);
+        enqueue(to);
+    };
+    Members done(flows_.size(), false);
+    for (std::size_t next = 0; next < queue.size();) {
+        const std::size_t flow = queue[next++];
+        done[flow] = true;
+        compare(flow, flow);
+        for (std::size_t other = 0; other < flows_.size(); ++other) {
+            if (done[other]) continue;
+            compare(flow, other);
+            compare(other, flow);
         }
     }
+    // So that the path in an error does not depend on where the search began.
+    std::ranges::for_each(feeds_, std::ranges::sort);
 }
 
 LoopGraph::Path LoopGraph::search(std::size_t start, const Members& members) const {

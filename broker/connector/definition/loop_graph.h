@@ -5,6 +5,7 @@
 //
 // Without a rule it compares no filters. With one, each output is compared with the inputs that
 // share its literal first levels, which for an output that begins with a wildcard are all of them.
+// A change is followed only as far as its edges lead.
 //
 // Pure. Thread: any but an event loop. Errors: as texts for operators.
 #pragma once
@@ -46,13 +47,16 @@ class LoopGraph {
     [[nodiscard]] std::optional<Fault> fault() const;
     // The indexes of `changed`, in an order whose steps make no loop, if it finds one.
     [[nodiscard]] std::vector<std::size_t> safe_order() const;
-    // The rules that are on a loop after all changes, by name, each with that loop.
+    // The rules that are on a loop, by name, each with that loop. Requires: no change.
     [[nodiscard]] std::map<std::string, std::string> looping_rules() const;
+    // How many pairs of connectors were compared.
+    [[nodiscard]] std::size_t comparisons() const { return comparisons_; }
 
   private:
     using Members = std::vector<bool>;      // by index of flows_
     using Path = std::vector<std::size_t>;  // of such indexes
 
+    void find_edges();
     // Element i is the predecessor of i on a shortest path from `start`, which is reached only by
     // a cycle.
     [[nodiscard]] Path search(std::size_t start, const Members& members) const;
@@ -68,6 +72,7 @@ class LoopGraph {
     Path replaced_;  // by index of `changed`
     std::vector<Path> feeds_;
     std::vector<Path> fed_by_;
+    std::size_t comparisons_ = 0;
 };
 
 }  // namespace quorate::broker::connector

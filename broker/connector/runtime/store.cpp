@@ -209,29 +209,41 @@ std::map<std::string, std::string> looping_rules(const StoredConnectors& all) {
     return graph_of(all, {}, {}).looping_rules();
 }
 
+StoredConnector Store::parse(std::string_view name, const std::string& bytes) const {
+    StoredConnector stored;
+    std::optional<Record> record = decode_record(bytes);
+    if (!record) {
+        stored.error = "its record is of a later version, or damaged";
+        return stored;
+    }
+    stored.record = std::move(*record);
+    stored.record.held_until_ms = 0;
+    const auto same = last_read_.find(name);
+    if (same != last_read_.end() && same->second.definition &&
+        same->second.record.text == stored.record.text) {
+        stored.definition = same->second.definition;
+    } else if (Result<Definition> read = definition_of(stored.record); read.ok()) {
+        stored.definition = std::move(read).value();
+    } else {
+        stored.error = read.error().message;
+    }
+    return stored;
+}
+
 StoredConnectors Store::read(const cluster::MetaTexts& records) const {
     const std::lock_guard lock(mutex_);
     StoredConnectors out;
-    for (const auto& [name, bytes] : records) {
-        StoredConnector& stored = out[name];
-        std::optional<Record> record = decode_record(bytes);
-        if (!record) {
-            stored.error = "its record is of a later version, or damaged";
-            continue;
-        }
-        stored.record = std::move(*record);
-        stored.record.held_until_ms = 0;
-        const auto same = last_read_.find(name);
-        if (same != last_read_.end() && same->second.definition &&
-            same->second.record.text == stored.record.text) {
-            stored.definition = same->second.definition;
-        } else if (Result<Definition> read = definition_of(stored.record); read.ok()) {
-            stored.definition = std::move(read).value();
-        } else {
-            stored.error = read.error().message;
-        }
-    }
+    for (const auto& [name, bytes] : records)
+        out[name] = parse(name, bytes);
     return last_read_ = std::move(out);
+}
+
+std::optional<StoredConnector> Store::find(const std::string& name) const {
+    const auto records = cluster_.connectors();
+    const auto found = records->find(name);
+    if (found == records->end()) return std::nullopt;
+    const std::lock_guard lock(mutex_);
+    return last_read_[name] = parse(name, found->second);
 }
 
 Result<PutResult::Entry> Store::update(const std::string& name, const Edit& edit, bool dry_run) {
@@ -433,7 +445,7 @@ Result<bool> Store::empties_for_good(const std::string& name, const StoredConnec
 }
 
 Status Store::finish_prune(const std::string& name) {
-    const StoredConnector stored = read()[name];
+    const StoredConnector stored = find(name).value_or(StoredConnector());
     const Record& pruned = stored.record;
     if (pruned.pruned_at_ms == 0 || pruned.state == Record::State::Removing) return {};
     const Result<bool> may_go = pruned.discards ? true : empties_for_good(name, stored);
@@ -534,8 +546,8 @@ Result<uint64_t> Store::set_paused(const std::string& name, bool paused) {
             return invalid(name,
                            "the configuration file that defined it has dropped it; define "
                            "it again, or remove it");
-        if (const std::optional<Definition> defined = read()[name].definition;
-            paused && defined && defined->is_history())
+        if (const std::optional<StoredConnector> stored = find(name);
+            paused && stored && stored->definition && stored->definition->is_history())
             return invalid(name, "a history cannot be paused; change its `from`, or remove it");
         record->state = paused ? Record::State::Paused : Record::State::Active;
         if (!paused) {

@@ -70,6 +70,7 @@ class Store {
     // A large definition takes a second to parse, so those that are unchanged are kept.
     [[nodiscard]] StoredConnectors read() const { return read(*cluster_.connectors()); }
     [[nodiscard]] StoredConnectors read(const cluster::MetaTexts& records) const;
+    [[nodiscard]] std::optional<StoredConnector> find(const std::string& name) const;
 
     // Checks all definitions before it stores the first. It waits for their subscriptions only
     // if one may publish to another.
@@ -104,6 +105,8 @@ class Store {
     // Changes the record, or resets it to remove it. It is called again after a concurrent change.
     using Edit = std::function<Status(std::optional<Record>& record)>;
 
+    // Requires: the lock.
+    [[nodiscard]] StoredConnector parse(std::string_view name, const std::string& bytes) const;
     [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
                                             const std::string& source, bool dry_run);
     [[nodiscard]] Result<bool> empties_for_good(const std::string& name,

@@ -115,6 +115,18 @@ TEST_CASE("Changes are ordered so that no step makes a loop, and none is left ou
     CHECK(swap.safe_order() == Order{0, 1});
 }
 
+TEST_CASE("The check of a change does not compare unrelated connectors with each other") {
+    std::vector<Flow> stored;
+    for (int i = 0; i < 200; ++i) {
+        const std::string number = std::to_string(i);
+        stored.push_back(rule_flow("r" + number, "in/" + number, "out/" + number));
+    }
+    const LoopGraph graph(std::move(stored), {rule_flow("new", "out/7", "in/7")});
+    CHECK(graph.fault().has_value());
+    // The new rule and r7, each with all the others in both directions.
+    CHECK(graph.comparisons() == 2 * 2 * 200);
+}
+
 TEST_CASE("A loop is found among 256 connectors with 1,000 filters each") {
     std::vector<Flow> stored;
     for (int i = 0; i < 255; ++i) {
