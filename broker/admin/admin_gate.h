@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "broker/admin/admin_access.h"
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/services/call_meter.h"
 #include "proto/base/log.h"
 

@@ -31,6 +31,7 @@
 #include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/services/user_calls.h"
 #include "broker/admin/topic_views.h"
+#include "broker/security/cluster_tokens.h"
 #include "cluster/link/system/bounded_port.h"
 
 namespace quorate::broker {
@@ -86,13 +87,18 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions&
 
 class AdminServer::Impl final : public v1::Admin::Service {
   public:
-    Impl(AdminTarget target, std::optional<AdminTokens> tokens, int console_tails, const Log& log)
-        : access(std::move(tokens), target.tokens, target.jwt),
+    Impl(AdminTarget target, std::optional<AdminTokens> tokens, const AdminOptions& options,
+         const Log& log)
+        : access(
+              std::move(tokens), [this] { return tokens_among(*target_.definitions.users()); },
+              options.jwt),
           target_(std::move(target)),
           nodes_(target_.nodes),
-          tails_(console_tails),
+          tails_(options.console.tails),
           log_(log),
-          gate_(access, calls_, target_.audit, log) {}
+          calls_(options.calls != nullptr ? *options.calls : own_calls_),
+          gate_(access, calls_, options.audit, log),
+          health_service_(make_health_service(options.health)) {}
 
     [[nodiscard]] const AdminGate& gate() const { return gate_; }
 
@@ -107,7 +113,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status ClusterStatus(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                                v1::ClusterStatusReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         fill(*summary, *reply);
         return grpc::Status::OK;
@@ -116,7 +122,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status NodeList(grpc::ServerContext* context, const v1::NodeListRequest*,
                           v1::NodeListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const NodeSummary& each : summary->nodes)
             fill(each, summary->stale, *reply->add_nodes());
@@ -126,7 +132,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status GroupList(grpc::ServerContext* context, const v1::GroupListRequest*,
                            v1::GroupListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const GroupSummary& each : summary->groups)
             fill(each, summary->stale, *reply->add_groups());
@@ -161,7 +167,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status UserPut(grpc::ServerContext* context, const v1::UserPutRequest* request,
                          v1::UserReply* reply) override {
         AdminChange told;
-        const auto before = target_.users();
+        const auto before = target_.definitions.users();
         grpc::Status status = users_.put(*context, *request, told);
         if (status.ok()) users_.name_opened(*request, before, *reply);
         reply->set_created(told.before == "none" && !request->dry_run());
@@ -218,7 +224,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         NodeId node;
         if (!request->node().empty()) {
-            const auto summary = target_.summary();
+            const auto summary = target_.membership.summary();
             if (!summary.ok()) return status_of(summary.error());
             const NodeSummary* found = find_node(*summary, request->node());
             if (found == nullptr) return not_found("node", request->node());
@@ -246,13 +252,13 @@ class AdminServer::Impl final : public v1::Admin::Service {
         // The rules judge whether it is a topic at all.
         std::vector<std::string> words{"publish", request->topic()};
         words.insert(words.end(), request->publisher().begin(), request->publisher().end());
-        const auto verdict = target_.test_rules(words);
+        const auto verdict = target_.access.test_rules(words);
         if (!verdict.ok()) return status_of(verdict.error());
         if (request->publisher_size() > 0) {
             reply->mutable_access()->set_allowed(verdict->allowed);
             reply->mutable_access()->set_reason(verdict->text);
         }
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         reply->set_topic(request->topic());
         explain_topic(nodes_, *summary, *reply);
@@ -295,7 +301,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
                               grpc::ServerWriter<v1::BackupPiece>* writer) override {
         return gate_.perform({*context}, "", [&] {
             v1::BackupPiece piece;
-            const Status made = target_.backup([&](std::string_view bytes) {
+            const Status made = target_.data.backup([&](std::string_view bytes) {
                 piece.set_bytes(bytes.data(), bytes.size());
                 return writer->Write(piece);
             });
@@ -313,11 +319,9 @@ class AdminServer::Impl final : public v1::Admin::Service {
         builder.RegisterService(upkeep_service_.get());
         builder.RegisterService(tenant_service_.get());
         builder.RegisterService(queue_service_.get());
-        if (target_.connectors != nullptr) {
-            builder.RegisterService(apply_service_.get());
-            builder.RegisterService(connector_service_.get());
-            builder.RegisterService(history_service_.get());
-        }
+        builder.RegisterService(apply_service_.get());
+        builder.RegisterService(connector_service_.get());
+        builder.RegisterService(history_service_.get());
         builder.RegisterService(health_service_.get());
         calls_.watch(builder);
     }
@@ -342,13 +346,13 @@ class AdminServer::Impl final : public v1::Admin::Service {
             return {grpc::StatusCode::INVALID_ARGUMENT,
                     fmt::format("the note is longer than {} bytes", kNoteBytesMax)};
         }
-        const auto before = target_.summary();
+        const auto before = target_.membership.summary();
         if (!before.ok()) return status_of(before.error());
         const NodeSummary* node = find_node(*before, request.node());
         if (node == nullptr) return not_found("node", request.node());
         const NodeOrder order{verb, node->node, request.note(), request.force(), request.dry_run()};
         change = {told_state(node->state, node->note), told_state(state_after(verb), order.note)};
-        const auto code = target_.order(order);
+        const auto code = target_.membership.order(order);
         if (!code.ok()) return status_of(code.error());
         if (grpc::Status refused = status_of(*code, order); !refused.ok()) return refused;
         if (verb == NodeOrder::Verb::Forget) return grpc::Status::OK;
@@ -365,7 +369,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     TailLimit tails_;
     const Log log_;
     CallMeter own_calls_;
-    CallMeter& calls_ = target_.calls != nullptr ? *target_.calls : own_calls_;
+    CallMeter& calls_;
     const AdminGate gate_;
     const UserCalls users_{target_, gate_};
     const AclCalls lists_{target_, gate_, log_};
@@ -382,7 +386,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         make_connector_service(target_, gate_);
     const std::unique_ptr<grpc::Service> apply_service_ = make_apply_service(target_, gate_, log_);
     const std::unique_ptr<grpc::Service> history_service_ = make_history_service(target_, gate_);
-    const std::unique_ptr<grpc::Service> health_service_ = make_health_service(target_.health);
+    const std::unique_ptr<grpc::Service> health_service_;
 };
 
 AdminServer::AdminServer(Passkey, std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -400,8 +404,7 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
         if (!read.ok()) return read.error();
         tokens = std::move(*read);
     }
-    auto impl =
-        std::make_unique<Impl>(std::move(target), std::move(tokens), options.console.tails, log);
+    auto impl = std::make_unique<Impl>(std::move(target), std::move(tokens), options, log);
     auto made = credentials(options);
     if (!made.ok()) return made.error();
     grpc::ServerBuilder builder;

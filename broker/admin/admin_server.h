@@ -10,7 +10,6 @@
 // Spec: design §6 (Join, drain, leave); interfaces (admin).
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -18,25 +17,16 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "broker/admin/admin_access.h"
-#include "broker/admin/connector_target.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/console_channel.h"
-#include "broker/admin/node_asker.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/health_service.h"
-#include "broker/admin_types/acl_target.h"
-#include "broker/admin_types/security.h"
-#include "broker/admin_types/test_message.h"
-#include "broker/tenants/tenant_report.h"
-#include "cluster/runtime/cluster.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker {
-
-class Rebalancer;
 
 // Plain PEM files. gRPC reads them every second, and uses them unchecked.
 struct AdminTls {
@@ -54,82 +44,10 @@ struct AdminOptions {
     ConsoleShare console{};
     std::optional<std::string> socket_of_node{};  // opens an AdminSocket with this node's name
     bool has_logins = false;  // then loopback is not open to every account of the machine
-};
-
-// What the service Overview needs besides the nodes' answers.
-struct OverviewTarget {
-    // Unlike AdminTarget::summary it asks no other node, so it never waits.
-    std::function<Result<cluster::ClusterSummary>()> summary;
-    bool standalone = false;
-    std::chrono::milliseconds history{0};   // console.history
-    std::function<bool()> acl_left_open{};  // see AclStore::left_open(); may be null
-};
-
-// What it needs of the cluster.
-struct AdminTarget {
-    using Sink = std::function<bool(std::string_view)>;  // false: no more
-
-    std::function<Result<cluster::ClusterSummary>()> summary;
-    // Whether the cluster's feature level allows it.
-    std::function<bool(cluster::Feature)> has = [](cluster::Feature) { return true; };
-    std::function<std::string(NodeId)> why_needed;  // see Cluster::why_needed
-    std::function<Result<cluster::MetaCode>(const cluster::NodeOrder&)> order;
-    std::function<Result<cluster::MetaCode>(const cluster::PlaceGroup&)> place;
-    std::function<ClusterBans()> bans;
-    // Without a time it is taken back.
-    std::function<Result<cluster::MetaCode>(const Banned&,
-                                            std::optional<std::chrono::milliseconds>)>
-        change_ban;
-    std::function<std::shared_ptr<const cluster::MetaUsers>()> users;
-    // Whether the tombstone of a name refuses it on some node: see LineTombstones::is_in_force().
-    std::function<bool(std::string_view name, std::string_view tombstone)> tombstone_in_force =
-        [](std::string_view, std::string_view) { return true; };
-    // These two write what `meta` keeps beside the users, unchecked: see Cluster::change_users.
-    std::function<Result<cluster::MetaCode>(std::vector<cluster::TextChange>)> change_records;
-    std::function<Result<cluster::MetaCode>(const cluster::ReplaceUser&)> replace_record;
-    // Null: this node does not ask them.
-    std::function<Result<cluster::MetaCode>(const UserOrder&)> change_user;
-    std::function<Result<cluster::MetaCode>(const UserForm&)> put_user;            // null likewise
-    std::function<Result<cluster::MetaCode>(const PasswordChange&)> set_password;  // likewise
-    std::function<Result<cluster::MetaCode>(UserBatch&)> change_users;             // likewise
-    std::function<cluster::MetaRules()> rules;
-    // The --owner that has applied a record; empty: none.
-    std::function<std::string(cluster::RecordKind, std::string_view name)> owner_of =
-        [](cluster::RecordKind, std::string_view) { return std::string(); };
-    std::function<cluster::BrokerRecords()> records;
-    std::function<uint64_t(cluster::RecordKind, std::string_view text)> fingerprint;
-    // It sets StageChanges::bytes_max.
-    std::function<Result<cluster::MetaCode>(cluster::StageChanges)> stage;
-    std::function<Result<cluster::MetaCode>(const cluster::SwitchStage&)> switch_stage;
-    std::function<Result<CheckedRules>(const std::string& name, const std::string& text)>
-        check_rules;
-    std::function<Result<cluster::MetaCode>(const RulesChanges&, bool dry_run)> change_rules;
-    // See AclStore::joined_warnings; may be null.
-    std::function<std::vector<std::string>(const RulesChanges&)> joined_warnings;
-    // publish TOPIC or subscribe FILTER, then NAME=VALUE.
-    std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;
-    AclTarget acl{};
-    std::function<Status(const Sink&)> backup;
-    PublishTestMessage publish;
-    IssuedTokens tokens;
-    // Without a hash it is revoked.
-    std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;
-    std::unique_ptr<ConnectorTarget> connectors;  // null: their service is not offered
-    // As NodeLook::read_history.
-    std::function<cluster::HistoryPage(const cluster::HistoryQuery&, std::chrono::milliseconds)>
-        read_history;
-    // Never null.
-    std::function<std::shared_ptr<const TenantReport>()> tenant_report = [] {
-        return std::make_shared<const TenantReport>();
-    };
-    OverviewTarget overview;
-    HealthProbes health;
-    CallMeter* calls = nullptr;  // null: nobody reads the counts
-    NodeDoor nodes;
-    Rebalancer* rebalancer = nullptr;  // outlives the service
-    cluster::ShardLayout layout{};
-    std::function<void(const AdminAct&)> audit;  // null: nobody wants to know
-    JwtLogin jwt{};                              // null: no JWT is accepted
+    JwtLogin jwt{};           // null: no JWT is accepted
+    std::function<void(const AdminAct&)> audit{};  // null: nobody wants to know
+    CallMeter* calls = nullptr;                    // null: nobody reads the counts
+    HealthProbes health{};
 };
 
 class AdminServer {

@@ -1,6 +1,6 @@
 // What the administration service needs of the cluster's connectors.
 //
-// Thread: gRPC's; a change blocks until every node follows it. Owner: the AdminTarget.
+// Thread: gRPC's; a change blocks until every node follows it. Owner: the DefinitionTarget.
 // Errors: texts for operators; Unavailable without a quorum.
 #pragma once
 

@@ -15,7 +15,7 @@ namespace quorate::broker {
 Status check_meaning(const AdminTarget& target, const std::string& name, const CheckedRules& rules,
                      const v1::AclContext& context) {
     if (!rules.refusal.empty()) return Error{ErrorCode::InvalidArgument, rules.refusal};
-    const auto records = target.users();
+    const auto records = target.definitions.users();
     for (const auto& [tenant, line] : rules.tenants) {
         if (context.tenants().contains(tenant)) continue;
         const std::string key = mqtt::tenant_key(tenant);
@@ -46,8 +46,8 @@ bool leaves_no_list(const cluster::MetaRules& stored, const RulesChanges& change
 Status prepare_rules_change(const AdminTarget& target, const RulesChanges& changes, bool open,
                             const Log& log) {
     if (Status marked = mark_tenants(target, log); !marked.ok()) return marked;
-    const cluster::MetaRules stored = target.rules();
-    const auto records = target.users();
+    const cluster::MetaRules stored = target.definitions.rules();
+    const auto records = target.definitions.users();
     std::vector<cluster::TextChange> notes;
     const auto note = [&](const char* key, bool wanted) {
         if (records->contains(key) != wanted)
@@ -57,7 +57,7 @@ Status prepare_rules_change(const AdminTarget& target, const RulesChanges& chang
     const bool removes = std::ranges::any_of(changes, [&](const auto& each) {
         return each.second.empty() && stored.contains(each.first);
     });
-    const bool closes = target.has(cluster::Feature::ClosedRights);
+    const bool closes = target.membership.has(cluster::Feature::ClosedRights);
     if (leaves_no_list(stored, changes) && (open || !closes)) {
         note(kAclRemovedKey, true);
         note(kAclClosedKey, false);
@@ -66,7 +66,7 @@ Status prepare_rules_change(const AdminTarget& target, const RulesChanges& chang
         notes.push_back({kAclClosedKey, "1"});
     }
     if (notes.empty()) return {};
-    const Result<cluster::MetaCode> code = target.change_records(std::move(notes));
+    const Result<cluster::MetaCode> code = target.definitions.change_records(std::move(notes));
     if (!code.ok()) return code.error();
     if (*code == cluster::MetaCode::Applied) return {};
     return Error{
@@ -90,7 +90,7 @@ std::vector<std::string> opened_by_users(const AdminTarget& target,
             changes.push_back(
                 {order.name, groups_before(before, order.name), groups_of_entry(*order.text)});
     }
-    return target.acl.opened_by_groups(changes);
+    return target.access.opened_by_groups(changes);
 }
 
 }  // namespace quorate::broker

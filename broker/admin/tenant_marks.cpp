@@ -27,7 +27,7 @@ struct SelectedTenants {
 };
 
 Result<SelectedTenants> ask_for_selected(const AdminTarget& target) {
-    const Result<cluster::ClusterSummary> summary = target.overview.summary();
+    const Result<cluster::ClusterSummary> summary = target.membership.local_summary();
     if (!summary.ok()) return summary.error();
     v1::NodeQuestion question;
     question.mutable_rules_trial()->set_selected_tenants(true);
@@ -65,14 +65,14 @@ Result<cluster::MetaCode> store_marks(const AdminTarget& target,
                                     texts.emplace_back(mqtt::tenant_text(marked.front())),
                                     hash64(*records.users->find(key))});
         }
-        Result<cluster::MetaCode> code = target.stage(std::move(part));
+        Result<cluster::MetaCode> code = target.definitions.stage(std::move(part));
         if (!code.ok() || *code != cluster::MetaCode::Applied) return code;
     }
-    return target.switch_stage({stage.id(), parts});
+    return target.definitions.switch_stage({stage.id(), parts});
 }
 
 Status try_marking(const AdminTarget& target, const Log& log) {
-    const cluster::BrokerRecords records = target.records();
+    const cluster::BrokerRecords records = target.definitions.records();
     const auto tenants = TenantTable::read(*records.users);
     if (!awaits_marks(tenants.get())) return {};
     const Result<SelectedTenants> selected = ask_for_selected(target);
@@ -111,7 +111,7 @@ Status try_marking(const AdminTarget& target, const Log& log) {
 
 Status mark_tenants(const AdminTarget& target, const Log& log) {
     Status done;
-    if (!target.has(cluster::Feature::ClosedRights)) return done;
+    if (!target.membership.has(cluster::Feature::ClosedRights)) return done;
     for (int attempt = 0; attempt < kMarkingAttempts; ++attempt) {
         done = try_marking(target, log);
         if (done.ok() || done.error().code != ErrorCode::Stale) return done;
@@ -121,12 +121,13 @@ Status mark_tenants(const AdminTarget& target, const Log& log) {
 }
 
 void TenantMarker::supervise(const TenantTable* tenants) {
-    if (stopped_ || busy_ || !awaits_marks(tenants) || !target_.has(cluster::Feature::ClosedRights))
+    if (stopped_ || busy_ || !awaits_marks(tenants) ||
+        !target_.membership.has(cluster::Feature::ClosedRights))
         return;
-    const Result<cluster::ClusterSummary> summary = target_.overview.summary();
+    const Result<cluster::ClusterSummary> summary = target_.membership.local_summary();
     if (!summary.ok() || summary->meta_leader != summary->self) return;
     // Its switch would end the stage of an apply that is under way.
-    if (!target_.records().staging->stages().empty()) return;
+    if (!target_.definitions.records().staging->stages().empty()) return;
     if (!thread_) {
         // The node whose start has raised the level answers only a moment later.
         next_warning_ = std::chrono::steady_clock::now() + kMarkingWarnsEvery / 4;

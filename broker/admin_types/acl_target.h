@@ -1,10 +1,8 @@
-// What the admin API asks of this node's access rules, beside checking and storing lists.
+// What the admin API asks of this node's access rules, and what they answer.
 //
-// Thread: any. Owner: the AdminTarget. Errors: none.
+// Thread: any; plain values.
 #pragma once
 
-#include <functional>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,20 +31,6 @@ struct GroupChange {
     std::string_view user;
     std::string_view before;
     std::string_view after;
-};
-
-struct AclTarget {
-    using Lines = std::vector<std::string>;
-
-    std::function<TenantRules(std::string_view tenant)> tenant_rules = [](std::string_view) {
-        return TenantRules();
-    };
-    // These two name what a change opens by taking a `deny` away. An empty text removes its list,
-    // and `open` says that no ACL is left.
-    std::function<Lines(const std::map<std::string, std::string>& lists, bool open)>
-        opened_by_lists = [](const std::map<std::string, std::string>&, bool) { return Lines(); };
-    std::function<Lines(const std::vector<GroupChange>&)> opened_by_groups =
-        [](const std::vector<GroupChange>&) { return Lines(); };
 };
 
 }  // namespace quorate::broker

@@ -1,4 +1,4 @@
-// A message that an administrator publishes, and the interface that the admin service uses for it.
+// A message that an administrator publishes.
 //
 // Thread: any; plain values.
 #pragma once
@@ -21,10 +21,5 @@ struct TestMessage {
 struct TestMessageAck {
     bool no_subscribers = false;
 };
-
-// Waits for the acknowledgement, or until `cancelled` is true. Errors: InvalidArgument and
-// LimitExceeded for a refusal; Unavailable when the outcome is not known.
-using PublishTestMessage =
-    std::function<Result<TestMessageAck>(TestMessage, const std::function<bool()>& cancelled)>;
 
 }  // namespace quorate::broker

@@ -73,7 +73,7 @@ class AclStore {
     // The last list was removed, and that has left a listener of this node without an ACL.
     [[nodiscard]] bool left_open() const { return left_open_; }
     [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;
-    // See AclTarget for these three.
+    // See AccessTarget for these three.
     [[nodiscard]] TenantRules tenant_rules(std::string_view tenant) const;
     [[nodiscard]] std::vector<std::string> opened_by_lists(const RulesChanges& changes,
                                                            bool open) const;

@@ -11,7 +11,6 @@
 #include <fmt/format.h>
 
 #include "broker/admin/status_page.h"
-#include "broker/edge/publish/admin_publisher.h"
 #include "broker/metrics/memory_watch.h"
 #include "broker/metrics/queue_metrics.h"
 #include "broker/metrics/tenant_metrics.h"
@@ -131,6 +130,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
         raft_summary_.observe(*summary, node_.clock.now(), node_.log.as("cluster"));
     open_tenants();
     open_inspector();
+    open_admin_target();
     if (auto failure = failure_of(1, open_admin())) return failure;
     if (auto failure = failure_of(1, open_console())) return failure;
     loops_.start();
@@ -511,10 +511,15 @@ Status Broker::open_http() {
 void Broker::open_tenants() {
     node_.status.tenants.follow(credentials_->tenants());
     usage_exchange_.emplace(*cluster_, node_.status.tenants, node_door(*cluster_)).start();
-    tenant_marker_.emplace(admin_target(node_, *cluster_, *acl_, audit_), node_.log.as("admin"));
-    AdminTarget target = admin_target(node_, *cluster_, *acl_, audit_);
-    target.connectors = make_connector_target(*cluster_, *connectors_);
-    tenant_remover_.emplace(std::move(target), node_.log.as("admin"));
+}
+
+void Broker::open_admin_target() {
+    admin_target_ = std::make_unique<NodeAdminTarget>(
+        node_, NodeAdminTarget::Parts{*cluster_, *acl_, credentials_->lines(),
+                                      make_connector_target(*cluster_, *connectors_), *rebalancer_,
+                                      *usage_exchange_, *loops_.front_ends().front()});
+    tenant_marker_.emplace(admin_target_->target(), node_.log.as("admin"));
+    tenant_remover_.emplace(admin_target_->target(), node_.log.as("admin"));
 }
 
 void Broker::open_inspector() {
@@ -581,6 +586,12 @@ Status Broker::open_admin() {
     }
     if (for_console)
         options.console = console::ConsoleServer::admin_share(node_.config.console.max_streams);
+    if (AdminJwt* const jwt = carried_.admin_jwt.get())
+        options.jwt = std::bind_front(&AdminJwt::log_in, jwt);
+    if (audit_.log() != nullptr)
+        options.audit = [this](const AdminAct& act) { audit_.note_admin(act); };
+    options.calls = &node_.admin_calls;
+    options.health = health_.health_probes();
     Status opened = start_admin(options);
     // Several nodes of one machine that say nothing of it have the same one.
     const bool by_default = admin.listen.text() == AdminConfig().listen.text();
@@ -594,21 +605,11 @@ Status Broker::open_admin() {
 }
 
 Status Broker::start_admin(const AdminOptions& options) {
-    AdminTarget target = admin_target(node_, *cluster_, *acl_, audit_);
-    target.publish =
-        std::bind_front(publish::publish_as_admin, std::ref(*loops_.front_ends().front()));
-    target.connectors = make_connector_target(*cluster_, *connectors_);
-    if (AdminJwt* const jwt = carried_.admin_jwt.get())
-        target.jwt = std::bind_front(&AdminJwt::log_in, jwt);
-    target.rebalancer = &*rebalancer_;
-    target.tombstone_in_force =
-        std::bind_front(&LineTombstones::is_in_force, &credentials_->lines());
-    target.tenant_report = [this] { return usage_exchange_->report(); };
+    AdminTarget target = admin_target_->target();
     if (const auto& files = carried_.certificates->link_files()) {
         target.nodes.certificate_fault = std::bind_front(
             &LinkDiagnosis::explain, std::make_shared<LinkDiagnosis>(*cluster_, *files));
     }
-    target.health = health_.health_probes();
     auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));
     if (!opened.ok()) return opened.error();
     admin_ = std::move(opened).value();

@@ -33,6 +33,8 @@
 
 namespace quorate::broker {
 
+class NodeAdminTarget;
+
 class Broker {
   public:
     // What a failed start must exit with.
@@ -80,6 +82,7 @@ class Broker {
     void await_connectors(const std::function<bool()>& interrupted);
     [[nodiscard]] std::string metrics_page();
     void open_tenants();
+    void open_admin_target();
     void open_inspector();
     void supervise_rebalance();
     [[nodiscard]] Status open_admin_jwt();
@@ -131,6 +134,7 @@ class Broker {
     std::optional<OwnerSurvey> owner_survey_;
     std::shared_ptr<ClientIdLookup> client_ids_;
     std::optional<UsageExchange> usage_exchange_;
+    std::unique_ptr<NodeAdminTarget> admin_target_;
     std::optional<TenantRemover> tenant_remover_;
     std::optional<TenantMarker> tenant_marker_;
     std::unique_ptr<Inspector> inspector_;

@@ -43,7 +43,7 @@ TenantTable new_tenants_of(const cluster::UserTable& records,
 grpc::Status stage_queues(const AdminTarget& target, const v1::ApplyStageRequest& request,
                           StageBuilder& builder) {
     constexpr auto kRefused = grpc::StatusCode::FAILED_PRECONDITION;
-    const auto records = target.users();
+    const auto records = target.definitions.users();
     const auto tenants = request.queues().empty() ? nullptr : TenantTable::read(*records);
     const TenantTable fresh = new_tenants_of(*records, request);
     std::vector<cluster::QueueRecord> aliased;

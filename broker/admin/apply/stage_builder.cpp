@@ -4,6 +4,7 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/apply/ownership.h"
+#include "broker/security/record_fingerprint.h"
 #include "cluster/meta/queue_table.h"
 #include "proto/base/bytes.h"
 #include "proto/base/environment.h"
@@ -25,32 +26,30 @@ bool is_tenant_tombstone(std::string_view name, std::string_view text) {
 }
 
 // The upgrade to level 18 gives a tenant its mark, and that is no command which has changed it.
-std::string last_writer(const AdminTarget& target, const StageBuilder::Wanted& wanted,
-                        std::string_view writer) {
+std::string last_writer(const StageBuilder::Wanted& wanted, std::string_view writer) {
     auto tenant = wanted.kind == cluster::RecordKind::User && !writer.empty()
                       ? mqtt::parse_tenant(wanted.name, wanted.stored)
                       : std::nullopt;
     if (!tenant) return std::string(writer);
     tenant->access = mqtt::TenantAccess::Unmarked;
     const RecordWriterNote last = read_writer(writer);
-    if (last.fingerprint != target.fingerprint(wanted.kind, mqtt::tenant_text(*tenant)))
+    if (last.fingerprint != fingerprint_of(wanted.kind, mqtt::tenant_text(*tenant)))
         return std::string(writer);
     std::string marked;
-    RecordWriter(marked).u64(target.fingerprint(wanted.kind, wanted.stored));
+    RecordWriter(marked).u64(fingerprint_of(wanted.kind, wanted.stored));
     return marked.append(last.owner);
 }
 
 // To confirm a queue's policy changes no setting, so it must not conflict with the next apply.
-uint64_t fingerprint_of_settings(const AdminTarget& target, const StageBuilder::Wanted& wanted,
-                                 std::string_view text) {
+uint64_t fingerprint_of_settings(const StageBuilder::Wanted& wanted, std::string_view text) {
     if (wanted.kind == cluster::RecordKind::User && is_tenant_tombstone(wanted.name, text))
         return 0;
     auto queue = wanted.kind == cluster::RecordKind::User
                      ? cluster::QueueRecord::parse(wanted.name, text)
                      : std::nullopt;
-    if (!queue) return target.fingerprint(wanted.kind, text);
+    if (!queue) return fingerprint_of(wanted.kind, text);
     queue->settings.chosen = false;
-    return target.fingerprint(wanted.kind, queue->text());
+    return fingerprint_of(wanted.kind, queue->text());
 }
 
 }  // namespace
@@ -92,12 +91,12 @@ grpc::Status stage_status(const Result<cluster::MetaCode>& code) {
 std::string StageBuilder::judge(const Wanted& wanted) {
     constexpr uint32_t kConflictsListedMax = 100;
     v1::Stage& stage = *reply_.mutable_stage();
-    const uint64_t fingerprint = fingerprint_of_settings(target_, wanted, wanted.text);
+    const uint64_t fingerprint = fingerprint_of_settings(wanted, wanted.text);
     OverwriteVerdict verdict = judge_overwrite(
-        last_writer(target_, wanted, staging_->writer_of(wanted.kind, wanted.name)),
+        last_writer(wanted, staging_->writer_of(wanted.kind, wanted.name)),
         {stage.options().owner(), stage.options().force(),
          wanted.stored == wanted.text ? fingerprint
-                                      : fingerprint_of_settings(target_, wanted, wanted.stored),
+                                      : fingerprint_of_settings(wanted, wanted.stored),
          fingerprint});
     if (!verdict.conflict.empty()) {
         stage.set_conflicts(stage.conflicts() + 1);
@@ -140,7 +139,7 @@ void StageBuilder::push(cluster::StagedChange change) {
 
 void StageBuilder::forget_removed(cluster::RecordKind kind) {
     constexpr std::size_t kForgottenMax = 50'000;
-    const cluster::BrokerRecords records = target_.records();
+    const cluster::BrokerRecords records = target_.definitions.records();
     const auto& texts = kind == cluster::RecordKind::Rules ? records.rules : records.connectors;
     if (texts == nullptr) return;
     staging_->scan_writers(kind, [&](std::string_view name, std::string_view writer) {
@@ -165,7 +164,8 @@ grpc::Status StageBuilder::send() {
             bytes += next->name.size() + next->writer.size() + next->text.size();
             part.changes.push_back(*next);
         }
-        if (grpc::Status sent = stage_status(target_.stage(std::move(part))); !sent.ok())
+        if (grpc::Status sent = stage_status(target_.definitions.stage(std::move(part)));
+            !sent.ok())
             return sent;
         stage.set_parts(stage.parts() + 1);
     }

@@ -13,7 +13,7 @@
 
 #include <quorate/v1/apply.pb.h>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace quorate::broker {
 
@@ -35,7 +35,7 @@ class StageBuilder {
 
     // It keeps `reply.stage` up to date, and adds the conflicts.
     StageBuilder(const AdminTarget& target, v1::ApplyReply& reply)
-        : target_(target), staging_(target.records().staging), reply_(reply) {}
+        : target_(target), staging_(target.definitions.records().staging), reply_(reply) {}
 
     // For a user, a tenant or an ACL list.
     void add(const Wanted& wanted);

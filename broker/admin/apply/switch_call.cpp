@@ -77,7 +77,7 @@ Status check_staged_lists(const AdminTarget& target, const RulesChanges& lists,
     }
     for (const auto& [name, text] : lists) {
         if (text.empty()) continue;
-        const Result<CheckedRules> checked = target.check_rules(name, text);
+        const Result<CheckedRules> checked = target.access.check_rules(name, text);
         if (!checked.ok()) return checked.error();
         if (Status meant = check_meaning(target, name, *checked, context); !meant.ok())
             return meant;
@@ -121,7 +121,7 @@ grpc::Status SwitchCall::read_stage() {
     const auto deadline = clock.now() + std::chrono::seconds(5);
     ChangeWait wait(parts_.context);
     do {
-        before_ = parts_.target.records();
+        before_ = parts_.target.definitions.records();
         // The caller repeats a switch whose node has failed, so only the connectors are left.
         if (before_.staging->switched() == stage.id()) begin_stage(stage.id(), stage);
         if (before_.staging->switched() != stage.base() || before_.rules == nullptr) break;
@@ -136,7 +136,7 @@ grpc::Status SwitchCall::read_stage() {
 }
 
 grpc::Status SwitchCall::prepare_connectors() {
-    ConnectorTarget& store = *parts_.target.connectors;
+    ConnectorTarget& store = parts_.target.definitions.connectors();
     const Result<std::string> text = joined_text(store, request_.connectors());
     if (!text.ok()) return connector_refusal(text.error());
     if (!text->empty()) {
@@ -160,7 +160,8 @@ grpc::Status SwitchCall::prepare_connectors() {
 
 grpc::Status SwitchCall::check_pruned() const {
     for (const std::string& name : request_.remove_connectors()) {
-        const std::optional<ConnectorEntry> entry = parts_.target.connectors->find(name);
+        const std::optional<ConnectorEntry> entry =
+            parts_.target.definitions.connectors().find(name);
         if (request_.delete_data() || !entry || entry->version.removing ||
             holds_nothing(*entry, waits_.gather(name).status))
             continue;
@@ -199,7 +200,8 @@ grpc::Status SwitchCall::switch_all(AdminChange& audited) {
     const v1::Stage& stage = reply_.stage();
     if (stage.parts() == 0) return grpc::Status::OK;
     const std::vector<Act> acts = describe(audited);
-    grpc::Status status = stage_status(parts_.target.switch_stage({stage.id(), stage.parts()}));
+    grpc::Status status =
+        stage_status(parts_.target.definitions.switch_stage({stage.id(), stage.parts()}));
     if (!status.ok()) return status;
     const std::string who = parts_.gate.caller(parts_.context).name;
     const std::string peer = parts_.gate.peer_of(parts_.context);
@@ -242,7 +244,8 @@ std::vector<SwitchCall::Act> SwitchCall::describe(AdminChange& sum) const {
     }
     for (const ConnectorSwitch::Entry& each : planned_) {
         if (each.stored_text == each.wanted_text) continue;
-        const std::optional<ConnectorEntry> stored = parts_.target.connectors->find(each.name);
+        const std::optional<ConnectorEntry> stored =
+            parts_.target.definitions.connectors().find(each.name);
         const auto wanted = std::ranges::find(definitions_, each.name, &ConnectorEntry::name);
         acts.push_back(text_act("connector", each.name, stored ? stored->redacted_text : "",
                                 wanted != definitions_.end() ? wanted->redacted_text : ""));
@@ -267,7 +270,7 @@ grpc::Status SwitchCall::start_connectors() {
         status = waits_.await_in_force(wait, std::move(awaited), {});
     for (const std::string& name : request_.remove_connectors()) {
         const auto is_removing = [&] {
-            const auto version = parts_.target.connectors->version_of(name);
+            const auto version = parts_.target.definitions.connectors().version_of(name);
             return version && version->removing;
         };
         while (status.ok() && is_removing()) {

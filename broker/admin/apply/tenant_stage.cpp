@@ -34,7 +34,7 @@ class TenantWarning {
 
 grpc::Status prune_tenants(const AdminTarget& target, const v1::ApplyStageRequest& request,
                            StageBuilder& builder, v1::ApplyReply& reply) {
-    const auto records = target.users();
+    const auto records = target.definitions.users();
     std::vector<mqtt::TenantRecord> pruned;
     for (const std::string& name : request.remove_tenants()) {
         std::optional<mqtt::TenantRecord> record = stored_tenant(*records, name);
@@ -103,7 +103,7 @@ void stage_new_tenants(const cluster::UserTable& records,
 grpc::Status stage_tenants(const AdminTarget& target, const v1::ApplyStageRequest& request,
                            StageBuilder& builder, v1::ApplyReply& reply,
                            const std::function<bool()>& go_on) {
-    const auto records = target.users();
+    const auto records = target.definitions.users();
     std::vector<mqtt::TenantRecord> fresh;
     TenantWarning left_open;
     for (const v1::TenantPutRequest& each : request.tenants()) {

@@ -39,13 +39,13 @@ v1::NodeQuestion session_question(const AdminTarget& target, const std::string& 
 }
 
 grpc::Status HistorySource::open(const std::string& name) {
-    const auto summary = target_.overview.summary();
+    const auto summary = target_.membership.local_summary();
     if (!summary.ok()) return status_of(summary.error());
     cluster_ = cluster::link_cluster_id(summary->cluster_id);
-    const std::optional<ConnectorEntry> entry = target_.connectors->find(name);
+    const std::optional<ConnectorEntry> entry = target_.definitions.connectors().find(name);
     if (!entry || entry->version.removing || !entry->history) return not_found("history", name);
     name_ = name;
-    client_id_ = target_.connectors->queue_of(name, 0);
+    client_id_ = target_.definitions.connectors().queue_of(name, 0);
     shard_ = shard_of(client_id_, target_.layout.shards);
     return grpc::Status::OK;
 }
@@ -93,7 +93,7 @@ grpc::Status HistorySource::foreign_position() const {
 
 grpc::Status HistorySource::read(const cluster::HistoryQuery& query, cluster::HistoryPage& page) {
     using enum grpc::StatusCode;
-    page = target_.read_history(query, kHistoryPageWithin);
+    page = target_.data.read_history(query, kHistoryPageWithin);
     if (page.code == cluster::HistoryCode::Ok || page.code == cluster::HistoryCode::Future) {
         timelines_ = page.timelines;
         for (const HistoryPosition& each : std::exchange(unchecked_, {})) {
@@ -104,7 +104,7 @@ grpc::Status HistorySource::read(const cluster::HistoryQuery& query, cluster::Hi
         case cluster::HistoryCode::Ok:
             return grpc::Status::OK;
         case cluster::HistoryCode::NotFound:
-            if (const auto stored = target_.connectors->version_of(name_);
+            if (const auto stored = target_.definitions.connectors().version_of(name_);
                 !stored || stored->removing)
                 return not_found("history", name_);
             return {UNAVAILABLE, fmt::format("history {0} is stored, but has not begun to record; "

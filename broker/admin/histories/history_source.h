@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/history/history_position.h"
 #include "cluster/history/history_query.h"
 

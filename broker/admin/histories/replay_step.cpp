@@ -91,7 +91,8 @@ class ReplayStep {
         if (!request_.has_to_connector())
             return {INVALID_ARGUMENT, "a replay needs a client or a connector as its target"};
         const std::string& name = request_.to_connector();
-        const std::optional<ConnectorEntry> entry = call_.target.connectors->find(name);
+        const std::optional<ConnectorEntry> entry =
+            call_.target.definitions.connectors().find(name);
         if (!entry || entry->version.removing) return not_found("connector", name);
         if (!entry->error.empty()) {
             return {FAILED_PRECONDITION,
@@ -105,7 +106,7 @@ class ReplayStep {
         }
         dead_letter_topic_ = entry->dead_letter_topic;
         for (uint32_t partition = 0; partition < entry->partitions; ++partition)
-            queues_.push_back({call_.target.connectors->queue_of(name, partition)});
+            queues_.push_back({call_.target.definitions.connectors().queue_of(name, partition)});
         return grpc::Status::OK;
     }
 
@@ -114,7 +115,7 @@ class ReplayStep {
             return {INVALID_ARGUMENT, "dead letters can be replayed only to their connector"};
         if (client_id.empty() || client_id.size() > UINT16_MAX)
             return {INVALID_ARGUMENT, "expected a client ID of 1 to 65535 bytes"};
-        if (call_.target.connectors->is_reserved(client_id)) {
+        if (call_.target.definitions.connectors().is_reserved(client_id)) {
             return {INVALID_ARGUMENT,
                     "this client ID is reserved for the queue of a connector; name the connector "
                     "with --to-connector"};

@@ -8,7 +8,7 @@
 // one page at most, and begins nothing more after a second.
 #pragma once
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/histories/wait_slots.h"
 
 namespace quorate::v1 {

@@ -20,7 +20,7 @@ grpc::Status purge_group(const AdminTarget& target, const grpc::ServerContext& c
     if (grpc::Status complete = survey.check_complete(); !complete.ok()) return complete;
     const v1::WaitingPart::Group& found = survey.group(named.group());
     if (found.group().empty()) return not_found("shared group", request.name());
-    if (found.settings().empty() && !target.has(cluster::Feature::ClosedRights))
+    if (found.settings().empty() && !target.membership.has(cluster::Feature::ClosedRights))
         return {grpc::StatusCode::FAILED_PRECONDITION,
                 "only a declared queue can be purged until every node has been upgraded"};
     reply.set_removed(found.queued());

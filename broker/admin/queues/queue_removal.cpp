@@ -44,8 +44,8 @@ void discard_queue(const AdminTarget& target, const QueueSurvey& survey,
 
 grpc::Status define_again(const AdminTarget& target, std::span<const cluster::QueueRecord> queues) {
     for (const cluster::QueueRecord& each : queues) {
-        grpc::Status written =
-            change_status("queue", each.name, target.change_records({{each.key(), each.text()}}));
+        grpc::Status written = change_status(
+            "queue", each.name, target.definitions.change_records({{each.key(), each.text()}}));
         if (!written.ok()) return written;
     }
     return {grpc::StatusCode::FAILED_PRECONDITION,

@@ -60,7 +60,7 @@ const char* take_cross_tenant(const AdminTarget& target, const v1::DeclaredQueue
         return given.cross_tenant() ? "cross_tenant: a tenant's queue gets only its own topics"
                                     : nullptr;
     // Below that level every queue stores the messages of tenants.
-    if (!target.has(cluster::Feature::ClosedRights))
+    if (!target.membership.has(cluster::Feature::ClosedRights))
         return given.has_cross_tenant() && !given.cross_tenant()
                    ? "cross_tenant: false requires feature level 18; finish the upgrade first"
                    : nullptr;
@@ -146,7 +146,7 @@ Result<cluster::QueueRecord> wanted_queue(const AdminTarget& target,
                             : filter;
     }
     if (const char* const fault = take_settings(request.settings(), record)) return invalid(fault);
-    if (request.settings().has_full() && target.has(cluster::Feature::KeptMessages))
+    if (request.settings().has_full() && target.membership.has(cluster::Feature::KeptMessages))
         record.settings.chosen = true;
     if (const char* const fault = take_cross_tenant(target, request, !base, record.settings))
         return invalid(fault);
@@ -271,14 +271,14 @@ std::optional<cluster::QueueRecord> QueueSurvey::undefined(const std::string& na
 
 std::vector<std::string> QueueSurvey::aliased_groups(const cluster::QueueRecord& record) const {
     if (!record.emqx) return {};
-    const mqtt::Mount mount = mount_of_queue(*target_.users(), record);
+    const mqtt::Mount mount = mount_of_queue(*target_.definitions.users(), record);
     const std::string group =
         mount.share_name("$queue") + "/" + mount.topic(mount.own_share_name(record.name));
     return {group, group + "/" + std::string(mount.own_topic(record.filter))};
 }
 
 void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue& out) const {
-    const mqtt::Mount mount = mount_of_queue(*target_.users(), record);
+    const mqtt::Mount mount = mount_of_queue(*target_.definitions.users(), record);
     out.set_name(std::string(mount.own_share_name(record.name)));
     out.set_filter(std::string(mount.own_topic(record.filter)));
     out.set_tenant(std::string(mount.tenant()));
@@ -294,7 +294,7 @@ void QueueSurvey::describe(const cluster::QueueRecord& record, v1::DeclaredQueue
     if (crossing == cluster::CrossTenant::Yes || crossing == cluster::CrossTenant::No)
         settings.set_cross_tenant(crossing == cluster::CrossTenant::Yes);
     out.set_stores_tenants(mount.tenant().empty() && !record.settings.skips_tenants());
-    out.set_owner(target_.owner_of(cluster::RecordKind::User, record.key()));
+    out.set_owner(target_.definitions.owner_of(cluster::RecordKind::User, record.key()));
     const std::string dead = cluster::dead_letter_group(record.group());
     out.set_group("$share/" + record.group());
     out.set_dead_letter_group("$share/" + dead);

@@ -11,7 +11,7 @@
 
 #include <quorate/v1/queues.pb.h>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "cluster/meta/queue_table.h"
 #include "cluster/runtime/node_look.h"
 #include "proto/mqtt/tenant_record.h"

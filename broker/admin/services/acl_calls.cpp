@@ -23,7 +23,8 @@ v1::RulesTrialQuestion trial_of(bool dry_run) {
 }
 
 bool is_closed_without_lists(const AdminTarget& target) {
-    return target.rules().empty() && target.users()->contains(kAclClosedKey);
+    return target.definitions.rules().empty() &&
+           target.definitions.users()->contains(kAclClosedKey);
 }
 
 grpc::Status no_such_list(const AdminTarget& target, const std::string& name) {
@@ -38,11 +39,11 @@ grpc::Status no_such_list(const AdminTarget& target, const std::string& name) {
 grpc::Status AclCalls::list(const grpc::ServerContext& context,
                             const v1::AclListRequest& /*request*/, v1::AclListReply& reply) const {
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-    for (const auto& [name, text] : target_.rules()) {
+    for (const auto& [name, text] : target_.definitions.rules()) {
         v1::AclSummary& list = *reply.add_lists();
         list.set_name(name);
         list.set_bytes(static_cast<uint32_t>(text.size()));
-        list.set_owner(target_.owner_of(cluster::RecordKind::Rules, name));
+        list.set_owner(target_.definitions.owner_of(cluster::RecordKind::Rules, name));
     }
     return grpc::Status::OK;
 }
@@ -50,7 +51,7 @@ grpc::Status AclCalls::list(const grpc::ServerContext& context,
 grpc::Status AclCalls::get(const grpc::ServerContext& context, const v1::AclGetRequest& request,
                            v1::AclGetReply& reply) const {
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-    const cluster::MetaRules rules = target_.rules();
+    const cluster::MetaRules rules = target_.definitions.rules();
     const auto found = rules.find(request.name());
     if (found == rules.end()) return no_such_list(target_, request.name());
     reply.set_text(found->second);
@@ -60,7 +61,8 @@ grpc::Status AclCalls::get(const grpc::ServerContext& context, const v1::AclGetR
 grpc::Status AclCalls::test(const grpc::ServerContext& context, const v1::AclTestRequest& request,
                             v1::AclTestReply& reply) const {
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-    const auto verdict = target_.test_rules({request.words().begin(), request.words().end()});
+    const auto verdict =
+        target_.access.test_rules({request.words().begin(), request.words().end()});
     if (!verdict.ok()) return status_of(verdict.error());
     reply.set_allowed(verdict->allowed);
     reply.set_reason(verdict->text);
@@ -118,7 +120,7 @@ grpc::Status AclCalls::apply(const grpc::ServerContext& context, const v1::AclAp
         v1::RulesTrialQuestion trial = trial_of(request.dry_run());
         if (request.dry_run()) *trial.mutable_context() = request.context();
         // Until then, a new tenant gets no mark and needs no rule.
-        if (trial.has_context() && !target_.has(cluster::Feature::ClosedRights)) {
+        if (trial.has_context() && !target_.membership.has(cluster::Feature::ClosedRights)) {
             for (auto& tenant : *trial.mutable_context()->mutable_tenants())
                 tenant.second.clear();
         }
@@ -157,13 +159,12 @@ grpc::Status AclCalls::check(const v1::AclApplyRequest& request, RulesChanges& c
 }
 
 void AclCalls::check_joined(const RulesChanges& changes, v1::AclReply& reply) const {
-    if (!target_.joined_warnings) return;
-    for (const std::string& warning : target_.joined_warnings(changes))
+    for (const std::string& warning : target_.access.joined_warnings(changes))
         reply.add_warnings(warning);
 }
 
 std::string AclCalls::rules_now(const std::string& name) const {
-    const cluster::MetaRules rules = target_.rules();
+    const cluster::MetaRules rules = target_.definitions.rules();
     const auto found = rules.find(name);
     return found == rules.end() ? "none" : found->second;
 }
@@ -171,7 +172,7 @@ std::string AclCalls::rules_now(const std::string& name) const {
 grpc::Status AclCalls::check(const std::string& name, const std::string& text,
                              const v1::AclContext* context, RulesChanges& changes,
                              v1::AclReply& reply) const {
-    Result<CheckedRules> checked = target_.check_rules(name, text);
+    Result<CheckedRules> checked = target_.access.check_rules(name, text);
     if (!checked.ok()) return status_of(checked.error());
     // An empty text would remove the list.
     if (checked->text.empty()) return change_status("ACL", name, cluster::MetaCode::Invalid);
@@ -197,7 +198,8 @@ grpc::Status AclCalls::reopen(const v1::RulesTrialQuestion& trial, v1::AclReply&
             "them");
     if (trial.rights()) return grpc::Status::OK;
     grpc::Status status = change_status(
-        "ACL", "", target_.change_records({{kAclRemovedKey, "1"}, {kAclClosedKey, std::nullopt}}));
+        "ACL", "",
+        target_.definitions.change_records({{kAclRemovedKey, "1"}, {kAclClosedKey, std::nullopt}}));
     if (status.ok() && reply.opens_all_topics())
         log_.warn({"acl_last_list_removed", "the last ACL list was removed; every topic is open"},
                   {{"list", ""}});
@@ -208,8 +210,9 @@ grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQ
                               v1::AclReply& reply) const {
     const std::string& name = changes.begin()->first;
     const bool dry_run = trial.rights();
-    const bool none_left = leaves_no_list(target_.rules(), changes);
-    const bool opens = none_left && (trial.open() || !target_.has(cluster::Feature::ClosedRights));
+    const bool none_left = leaves_no_list(target_.definitions.rules(), changes);
+    const bool opens =
+        none_left && (trial.open() || !target_.membership.has(cluster::Feature::ClosedRights));
     try_rules_on_nodes(NodeAsker(target_.nodes), changes, trial, reply);
     // A node that has not answered may have no ACL file.
     reply.set_opens_all_topics(opens && (reply.opens_all_topics() || !reply.counted_all()));
@@ -223,13 +226,14 @@ grpc::Status AclCalls::change(const RulesChanges& changes, const v1::RulesTrialQ
             "file, a token, the auth hook or an open tenant allows; `quoratectl acl remove --open` "
             "opens every topic");
     }
-    for (const std::string& line : target_.acl.opened_by_lists(changes, opens))
+    for (const std::string& line : target_.access.opened_by_lists(changes, opens))
         reply.add_opens(line);
-    if (dry_run) return change_status("ACL", name, target_.change_rules(changes, true));
+    if (dry_run) return change_status("ACL", name, target_.definitions.change_rules(changes, true));
     if (const Status ready = prepare_rules_change(target_, changes, trial.open(), log_);
         !ready.ok())
         return status_of(ready.error());
-    grpc::Status status = change_status("ACL", name, target_.change_rules(changes, false));
+    grpc::Status status =
+        change_status("ACL", name, target_.definitions.change_rules(changes, false));
     if (!status.ok()) return status;
     if (reply.opens_all_topics())
         log_.warn({"acl_last_list_removed", "the last ACL list was removed; every topic is open"},

@@ -33,7 +33,7 @@ class ApplyService final : public v1::Apply::Service {
         v1::Stage& stage = *reply->mutable_stage();
         *stage.mutable_options() = *request;
         if (grpc::Status refused = check_options(stage); !refused.ok()) return refused;
-        begin_stage(target_.records().staging->switched(), stage);
+        begin_stage(target_.definitions.records().staging->switched(), stage);
         StageBuilder builder(target_, *reply);
         for (const std::string& name : request->prunes()) {
             const std::optional<cluster::RecordKind> kind = kind_named(name);
@@ -58,7 +58,8 @@ class ApplyService final : public v1::Apply::Service {
                                    [context] { return !context->IsCancelled(); });
         if (status.ok()) status = stage_queues(target_, *request, builder);
         // After the comparison, which another switch would have made wrong.
-        if (status.ok() && target_.records().staging->switched() != request->stage().base())
+        if (status.ok() &&
+            target_.definitions.records().staging->switched() != request->stage().base())
             status = stage_status(cluster::MetaCode::Stale);
         return status.ok() ? builder.send() : status;
     }
@@ -69,14 +70,15 @@ class ApplyService final : public v1::Apply::Service {
         AdminChange audited;
         const auto act = [&] {
             if (grpc::Status refused = check_stage(request->stage()); !refused.ok()) return refused;
-            const auto before = cluster::QueueTable::read(*target_.users());
+            const auto before = cluster::QueueTable::read(*target_.definitions.users());
             std::vector pruned(before->all().begin(), before->all().end());
             grpc::Status switched =
                 SwitchCall({target_, gate_, log_, *context}, *request, *reply).run(audited);
             if (!switched.ok() || options.dry_run()) return switched;
-            std::erase_if(pruned, [records = target_.users()](const cluster::QueueRecord& each) {
-                return stored_queue(*records, each.name).has_value();
-            });
+            std::erase_if(
+                pruned, [records = target_.definitions.users()](const cluster::QueueRecord& each) {
+                    return stored_queue(*records, each.name).has_value();
+                });
             return finish_queue_removal(target_, *context, pruned, request->delete_data());
         };
         return gate_.perform({*context, options.dry_run(), {}, options.force() ? " --force" : ""},
@@ -99,7 +101,7 @@ class ApplyService final : public v1::Apply::Service {
                                          StageBuilder& builder, v1::ApplyReply& reply) const {
         v1::Stage& stage = *reply.mutable_stage();
         if (request.lines().empty() && request.remove().empty()) return grpc::Status::OK;
-        if (!target_.change_users)
+        if (!target_.definitions.has_cluster_users())
             return {grpc::StatusCode::FAILED_PRECONDITION,
                     "cluster users are disabled on this node; see auth.cluster_users"};
         UserBatch batch{{}, request.file().substr(0, 512), true, stage.users_created(), true};
@@ -112,9 +114,10 @@ class ApplyService final : public v1::Apply::Service {
         }
         for (const std::string& name : request.remove())
             batch.orders.push_back({name, std::nullopt});
-        grpc::Status valid = change_status("user", "", target_.change_users(batch));
+        grpc::Status valid = change_status("user", "", target_.definitions.change_users(batch));
         if (!valid.ok()) return valid;
-        for (const std::string& line : opened_by_users(target_, *target_.users(), batch.orders))
+        for (const std::string& line :
+             opened_by_users(target_, *target_.definitions.users(), batch.orders))
             reply.add_opens(line);
         for (const UserOrder& order : batch.orders) {
             if (order.text && !order.before && !order.replaces_tombstone)
@@ -128,7 +131,7 @@ class ApplyService final : public v1::Apply::Service {
     [[nodiscard]] grpc::Status add_lists(const v1::AclApplyRequest& request, StageBuilder& builder,
                                          v1::ApplyReply& reply) const {
         if (request.put().empty() && request.remove().empty()) return grpc::Status::OK;
-        cluster::MetaRules stored = target_.rules();
+        cluster::MetaRules stored = target_.definitions.rules();
         RulesChanges changes;
         for (const std::string& name : request.remove()) {
             builder.add({cluster::RecordKind::Rules, name, stored[name], ""});
@@ -137,7 +140,7 @@ class ApplyService final : public v1::Apply::Service {
         // In order, so that a repeated request makes the same part.
         for (const auto& [name, text] :
              cluster::MetaRules(request.put().begin(), request.put().end())) {
-            const Result<CheckedRules> checked = target_.check_rules(name, text);
+            const Result<CheckedRules> checked = target_.access.check_rules(name, text);
             if (!checked.ok()) return status_of(checked.error());
             if (checked->text.empty())
                 return change_status("ACL", name, cluster::MetaCode::Invalid);
@@ -145,7 +148,7 @@ class ApplyService final : public v1::Apply::Service {
             if (checked->text != stored[name]) changes[name] = checked->text;
         }
         if (changes.empty()) return grpc::Status::OK;
-        for (const std::string& line : target_.acl.opened_by_lists(changes, false))
+        for (const std::string& line : target_.access.opened_by_lists(changes, false))
             reply.add_opens(line);
         return grpc::Status::OK;
     }

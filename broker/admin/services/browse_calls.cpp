@@ -42,9 +42,9 @@ grpc::Status BrowseCalls::browse(const grpc::ServerContext& context, const Conne
                 fmt::format("connector {} is of the kind {}; {}", entry.name, entry.kind,
                             entry.why_not_browsable)};
     }
-    const auto summary = target_.summary();
+    const auto summary = target_.membership.summary();
     if (!summary.ok()) return status_of(summary.error());
-    const std::vector<std::string> placed = target_.connectors->placement(entry);
+    const std::vector<std::string> placed = target_.definitions.connectors().placement(entry);
     const std::vector<cluster::NodeSummary> members = chosen(*summary, "");
     const auto node = std::ranges::find_if(members, [&placed](const cluster::NodeSummary& each) {
         return each.replaced_by == NodeId() && std::ranges::count(placed, each.name) > 0;

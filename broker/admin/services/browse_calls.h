@@ -8,7 +8,7 @@
 #include <atomic>
 #include <chrono>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/services/call_queue.h"
 
 namespace grpc {

@@ -93,7 +93,7 @@ class ClientService final : public v1::Clients::Service {
     grpc::Status ClientSearch(grpc::ServerContext* context, const v1::ClientSearchRequest* request,
                               v1::ClientSearchReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const Status searched = search_clients(target_.nodes, *summary, *request, *reply);
         return searched.ok() ? grpc::Status::OK : status_of(searched.error());
@@ -103,7 +103,7 @@ class ClientService final : public v1::Clients::Service {
                                v1::ClientHistoryReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         NodeSurvey nodes(target_.nodes, *summary);
         v1::NodeQuestion question;
@@ -121,7 +121,7 @@ class ClientService final : public v1::Clients::Service {
         if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
         if (!mqtt::valid_topic_name(request->topic()))
             return {grpc::StatusCode::INVALID_ARGUMENT, "expected a topic name without wildcards"};
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         NodeSurvey nodes(target_.nodes, *summary);
         const v1::DeliveryPart facts = gather_delivery_facts(nodes, *request);

@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "broker/admin/admin_gate.h"
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace grpc {
 class Service;

@@ -64,7 +64,8 @@ class ConnectorService final : public v1::Connectors::Service {
             reply->add_connectors()->Swap(view.mutable_connector());
         }
         for (v1::Connector& each : *reply->mutable_connectors())
-            each.set_owner(target_.owner_of(cluster::RecordKind::Connector, each.name()));
+            each.set_owner(
+                target_.definitions.owner_of(cluster::RecordKind::Connector, each.name()));
         *reply->mutable_missing() = reports.status.missing();
         return grpc::Status::OK;
     }
@@ -76,7 +77,7 @@ class ConnectorService final : public v1::Connectors::Service {
         const Reports reports = gather_for(*context, entry->name);
         describe_connector(*entry, reports.status, reports.complete, *reply);
         reply->mutable_connector()->set_owner(
-            target_.owner_of(cluster::RecordKind::Connector, entry->name));
+            target_.definitions.owner_of(cluster::RecordKind::Connector, entry->name));
         const bool admin = gate_.caller(*context).role == AdminRole::Admin;
         reply->set_definition(admin ? entry->text : entry->redacted_text);
         *reply->mutable_missing() = reports.status.missing();
@@ -219,7 +220,7 @@ class ConnectorService final : public v1::Connectors::Service {
         }
     };
 
-    [[nodiscard]] ConnectorTarget& store() const { return *target_.connectors; }
+    [[nodiscard]] ConnectorTarget& store() const { return target_.definitions.connectors(); }
 
     [[nodiscard]] bool sees_payloads(const grpc::ServerContext& context) const {
         return includes(gate_.caller(context).role, AdminRole::Inspect);
@@ -386,7 +387,7 @@ class ConnectorService final : public v1::Connectors::Service {
         if (!entries.ok()) return connector_refusal(entries.error());
         if (entries->empty()) return not_found("connector", request.name());
         audited.note(*entries);
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const ConnectorEntry& entry : *entries) {
             if (context.IsCancelled()) return cancelled();

@@ -75,7 +75,7 @@ Result<std::string> joined_text(const ConnectorTarget& store,
 
 ConnectorWait::Reports ConnectorWait::gather(const std::string& name) const {
     Reports out;
-    const auto summary = target_.summary();
+    const auto summary = target_.membership.summary();
     if (!summary.ok()) return out;
     v1::NodeQuestion question;
     question.mutable_connector_status()->set_name(name);
@@ -86,14 +86,16 @@ ConnectorWait::Reports ConnectorWait::gather(const std::string& name) const {
 grpc::Status ConnectorWait::check_in_force(const Awaited& awaited,
                                            const v1::ConnectorStatusPart& status) const {
     const ConnectorEntry& entry = awaited.entry;
-    const std::optional<ConnectorVersion> stored = target_.connectors->version_of(entry.name);
+    const std::optional<ConnectorVersion> stored =
+        target_.definitions.connectors().version_of(entry.name);
     if (!stored || stored->removing) {
         return {grpc::StatusCode::ABORTED,
                 fmt::format("connector {} was removed meanwhile", entry.name)};
     }
     const std::string why = why_not_in_force(entry, awaited.revision, status);
     if (why.empty()) return grpc::Status::OK;
-    if (!runs_anywhere(entry.name, status) && target_.connectors->placement(entry).empty()) {
+    if (!runs_anywhere(entry.name, status) &&
+        target_.definitions.connectors().placement(entry).empty()) {
         if (!awaited.must_run) return grpc::Status::OK;
         return {grpc::StatusCode::FAILED_PRECONDITION,
                 fmt::format("connector {} is stored, but no node may run it: {}. It takes "

@@ -10,7 +10,7 @@
 #include <quorate/v1/connectors.pb.h>
 #include <quorate/v1/inspect.pb.h>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/change_wait.h"
 

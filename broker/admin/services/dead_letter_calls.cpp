@@ -37,7 +37,7 @@ class LetterQueues {
 
     // Before any other method.
     [[nodiscard]] grpc::Status open(const std::string& name) {
-        std::optional<ConnectorEntry> entry = target_.connectors->find(name);
+        std::optional<ConnectorEntry> entry = target_.definitions.connectors().find(name);
         if (!entry || entry->version.removing) return not_found("connector", name);
         if (entry->history) {
             return {grpc::StatusCode::INVALID_ARGUMENT,
@@ -70,7 +70,7 @@ class LetterQueues {
     [[nodiscard]] Result<v1::DeadLetterPart> ask(uint32_t partition,
                                                  v1::DeadLetterQuestion about) const {
         about.set_partition(partition);
-        about.set_client_id(target_.connectors->queue_of(entry_.name, partition));
+        about.set_client_id(target_.definitions.connectors().queue_of(entry_.name, partition));
         v1::NodeQuestion question;
         question.mutable_shard()->set_shard(
             shard_of(about.client_id(), target_.layout.shards).value());
@@ -214,7 +214,7 @@ Result<uint32_t> partition_to_skip(const DeadLetterCall& call, const ConnectorEn
     if (entry.partitions == 1) return 0U;
     if (request.through() != 0)
         return invalid("each partition numbers its own messages, so name the partition too");
-    const auto summary = call.target.summary();
+    const auto summary = call.target.membership.summary();
     if (!summary.ok()) return summary.error();
     v1::NodeQuestion question;
     question.mutable_connector_status()->set_name(entry.name);
@@ -366,7 +366,7 @@ grpc::Status skip_head(const DeadLetterCall& call, const v1::ConnectorSkipReques
                           reply.skipped(), reply.through()),
               "dead letters"};
     if (reply.skipped() == 0) return grpc::Status::OK;
-    if (call.target.connectors->placement(queues.entry()).empty()) {
+    if (call.target.definitions.connectors().placement(queues.entry()).empty()) {
         return {FAILED_PRECONDITION,
                 fmt::format("no node may run connector {}, so none can skip its messages; see "
                             "`nodes` in its definition",

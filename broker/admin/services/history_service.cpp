@@ -43,11 +43,11 @@ class HistoryService final : public v1::Histories::Service {
     grpc::Status HistoryList(grpc::ServerContext* context, const v1::HistoryListRequest*,
                              v1::HistoryListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        std::vector<ConnectorEntry> entries = target_.connectors->all();
+        std::vector<ConnectorEntry> entries = target_.definitions.connectors().all();
         std::erase_if(entries,
                       [](const auto& each) { return !each.history || each.version.removing; });
         if (entries.empty()) return grpc::Status::OK;
-        const auto summary = target_.overview.summary();
+        const auto summary = target_.membership.local_summary();
         if (!summary.ok()) return status_of(summary.error());
         v1::NodeQuestion question;
         question.mutable_connector_status();

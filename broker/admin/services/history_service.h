@@ -7,11 +7,11 @@
 #include <memory>
 
 #include "broker/admin/admin_gate.h"
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace quorate::broker {
 
-// Both outlive it. Its methods require `target.connectors` and `target.read_history`.
+// Both outlive it.
 [[nodiscard]] std::unique_ptr<grpc::Service> make_history_service(const AdminTarget& target,
                                                                   const AdminGate& gate);
 

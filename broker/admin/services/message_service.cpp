@@ -64,17 +64,15 @@ class MessageService final : public v1::Messages::Service {
                          v1::TopicPublishReply& reply) {
         if (const char* problem = problem_of(request))
             return {grpc::StatusCode::INVALID_ARGUMENT, problem};
-        if (!target_.publish)
-            return {grpc::StatusCode::FAILED_PRECONDITION, "this node cannot publish messages"};
         if (publishes_.fetch_add(1) >= kPublishesMax) {
             --publishes_;
             return {grpc::StatusCode::RESOURCE_EXHAUSTED,
                     "too many test messages await an acknowledgement on this node; try again"};
         }
         const Result<TestMessageAck> ack =
-            target_.publish({request.topic(), request.payload(),
-                             static_cast<mqtt::QoS>(request.qos()), request.retain()},
-                            [&context] { return context.IsCancelled(); });
+            target_.data.publish({request.topic(), request.payload(),
+                                  static_cast<mqtt::QoS>(request.qos()), request.retain()},
+                                 [&context] { return context.IsCancelled(); });
         --publishes_;
         if (ack.ok()) {
             reply.set_no_subscribers(ack->no_subscribers);

@@ -16,6 +16,7 @@
 #include "broker/admin/services/gathering.h"
 #include "broker/admin/services/hash_samples.h"
 #include "broker/admin/services/leader_moves.h"
+#include "broker/security/cluster_bans.h"
 
 namespace quorate::broker {
 namespace {
@@ -117,13 +118,13 @@ class NodeService final : public v1::Nodes::Service {
     grpc::Status ClusterHealth(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                                v1::HealthReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         v1::NodeShowReply nodes;
         gather(chosen(*summary, ""), &v1::OwnQuestion::set_detail, nodes);
         add_problems(nodes, *reply);
         // Asking the nodes may have taken seconds.
-        const auto after = target_.summary();
+        const auto after = target_.membership.summary();
         add_problems(after.ok() ? *after : *summary, *reply);
         reply->set_healthy(reply->problems().empty());
         return grpc::Status::OK;
@@ -131,7 +132,7 @@ class NodeService final : public v1::Nodes::Service {
     grpc::Status ClusterTopology(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                                  v1::TopologyReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const NodeSummary& each : chosen(*summary, ""))
             fill(each, summary->stale, *reply->add_nodes());
@@ -142,7 +143,7 @@ class NodeService final : public v1::Nodes::Service {
     grpc::Status NodeShow(grpc::ServerContext* context, const v1::NodeRequest* request,
                           v1::NodeShowReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request->node());
         if (nodes.empty()) return not_found("node", request->node());
@@ -180,14 +181,14 @@ class NodeService final : public v1::Nodes::Service {
     grpc::Status ReplicaList(grpc::ServerContext* context, const v1::GroupRequest* request,
                              v1::ReplicaListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         return replicas(*summary, request->group(), *reply);
     }
     grpc::Status StateHash(grpc::ServerContext* context, const v1::GroupRequest* request,
                            v1::StateHashReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         std::map<std::string, HashSamples> samples;
         const auto deadline = Clock::now() + kHashWithin;
@@ -250,7 +251,7 @@ class NodeService final : public v1::Nodes::Service {
     grpc::Status BanList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                          v1::BanListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        for (const auto& [banned, until] : target_.bans()) {
+        for (const auto& [banned, until] : bans_among(*target_.definitions.users())) {
             if (until > SystemClock().wall())
                 *(banned.user ? reply->add_user_bans() : reply->add_bans()) = ban_of(banned, until);
         }
@@ -266,7 +267,7 @@ class NodeService final : public v1::Nodes::Service {
     }
     template <typename Reply>
     grpc::Status ask(const v1::NodeRequest& request, About about, Reply& reply) const {
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request.node());
         if (nodes.empty()) return not_found("node", request.node());
@@ -316,7 +317,7 @@ class NodeService final : public v1::Nodes::Service {
         const auto deadline = again + kTransferWithin;
         for (; Clock::now() < deadline && !context.IsCancelled();
              std::this_thread::sleep_for(kPoll)) {
-            const auto summary = target_.summary();
+            const auto summary = target_.membership.summary();
             if (!summary.ok()) return status_of(summary.error());
             const GroupSummary* group = find_group(*summary, request.group());
             if (group == nullptr) return not_found("Raft group", request.group());
@@ -341,7 +342,7 @@ class NodeService final : public v1::Nodes::Service {
     }
     Status begin(const GroupSummary& group, NodeId to, const LeaderMoves& moves) const {
         for (const cluster::PlaceGroup& place : moves.places) {
-            const auto code = target_.place(place);
+            const auto code = target_.membership.place(place);
             if (!code.ok()) return code.error();
             if (*code != MetaCode::Applied) break;
         }
@@ -359,7 +360,7 @@ class NodeService final : public v1::Nodes::Service {
                        const v1::BanRequest& request, v1::Ban& reply) const {
         AdminChange change;
         const auto act = [&] {
-            const ClusterBans bans = target_.bans();
+            const ClusterBans bans = bans_among(*target_.definitions.users());
             const auto found = bans.find(id);
             if (found == bans.end())
                 return not_found(id.user ? "ban for user" : "ban for client ID", id.name);
@@ -388,7 +389,7 @@ class NodeService final : public v1::Nodes::Service {
         const milliseconds now = SystemClock().wall();
         const std::chrono::seconds lasts(request.seconds());
         const milliseconds until = request.seconds() == 0 ? milliseconds::max() : now + lasts;
-        const ClusterBans bans = target_.bans();
+        const ClusterBans bans = bans_among(*target_.definitions.users());
         reply = ban_of(id, until);
         change = {bans.contains(id) ? told(ban_of(id, bans.at(id))) : "none", told(reply)};
         if (!bans.contains(id) && bans.size() >= kBansMax) {
@@ -405,7 +406,7 @@ class NodeService final : public v1::Nodes::Service {
         return request.dry_run() ? grpc::Status::OK : change_ban(id, until);
     }
     grpc::Status change_ban(const Banned& id, std::optional<milliseconds> until) const {
-        const auto code = target_.change_ban(id, until);
+        const auto code = target_.definitions.change_record(ban_order(id, until));
         if (!code.ok()) return status_of(code.error());
         if (*code == MetaCode::Applied || *code == MetaCode::NotFound) return grpc::Status::OK;
         return {grpc::StatusCode::FAILED_PRECONDITION,

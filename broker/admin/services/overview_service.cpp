@@ -56,22 +56,22 @@ class OverviewSource {
 
   private:
     Status gather(v1::OverviewReply& out) {
-        const auto before = target_.overview.summary();
+        const auto before = target_.membership.local_summary();
         if (!before.ok()) return before.error();
         v1::NodeQuestion question;
         question.set_overview(true);
         OverviewInput input;
-        input.standalone = target_.overview.standalone;
+        input.standalone = target_.membership.standalone();
         input.answers = reports_.ask(nodes_in_contact(*before), question);
         find_stopped_replicas(input);
         judge_connectors(input, out);
-        if (target_.overview.acl_left_open && target_.overview.acl_left_open())
+        if (target_.access.acl_left_open())
             describe_problem(ProblemKind::AclRemoved,
                              "The last ACL list was removed, so every topic is open.", "",
                              *out.add_problems());
-        add_tenant_problem(*target_.tenant_report(), out);
+        add_tenant_problem(*target_.data.tenant_report(), out);
         // A node may have turned out to be unreachable meanwhile.
-        auto after = target_.overview.summary();
+        auto after = target_.membership.local_summary();
         if (!after.ok()) return after.error();
         input.summary = std::move(*after);
         make_overview(input, out);
@@ -112,8 +112,7 @@ class OverviewSource {
     }
 
     void judge_connectors(OverviewInput& input, v1::OverviewReply& out) {
-        if (target_.connectors == nullptr) return;
-        const std::vector<ConnectorEntry> entries = target_.connectors->all();
+        const std::vector<ConnectorEntry> entries = target_.definitions.connectors().all();
         if (entries.empty()) return;
         std::vector<NodeId> responsive;
         for (const NodeAnswer& report : input.answers) {
@@ -150,7 +149,7 @@ class OverviewSource {
 class SampleSource {
   public:
     explicit SampleSource(const AdminTarget& target)
-        : target_(target), asker_(target.nodes, kReportsWithin), merged_(target.overview.history) {}
+        : target_(target), asker_(target.nodes, kReportsWithin), merged_(target.console_history) {}
 
     Status read(uint64_t after_ms, v1::HistoryReply& out) {
         const std::lock_guard lock(mutex_);
@@ -165,7 +164,7 @@ class SampleSource {
 
   private:
     Status fetch() {
-        const auto summary = target_.overview.summary();
+        const auto summary = target_.membership.local_summary();
         if (!summary.ok()) return summary.error();
         merged_.advance(SystemClock().wall());
         running_ = nodes_in_contact(*summary);

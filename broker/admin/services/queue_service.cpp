@@ -45,7 +45,7 @@ class QueueService final : public v1::Queues::Service {
     grpc::Status DeclaredQueueList(Context* context, const v1::DeclaredQueueListRequest* request,
                                    v1::DeclaredQueueListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto table = cluster::QueueTable::read(*target_.users());
+        const auto table = cluster::QueueTable::read(*target_.definitions.users());
         if (table->all().empty()) return grpc::Status::OK;
         const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
         for (const QueueRecord& each : table->all()) {
@@ -78,13 +78,15 @@ class QueueService final : public v1::Queues::Service {
                                    reply->queue().queued(), reply->queue().dead_letters()),
                        "none"};
             if (request->dry_run()) return grpc::Status::OK;
-            const grpc::Status written = change_status(
-                "queue", record.name, target_.change_records({{record.key(), std::nullopt}}));
+            const grpc::Status written =
+                change_status("queue", record.name,
+                              target_.definitions.change_records({{record.key(), std::nullopt}}));
             if (!written.ok()) return written;
             return finish_queue_removal(target_, *context, {&record, 1}, request->delete_data());
         };
         const auto act = [&] {
-            const bool defined = stored_queue(*target_.users(), name_of(*request)).has_value();
+            const bool defined =
+                stored_queue(*target_.definitions.users(), name_of(*request)).has_value();
             if (defined || !request->delete_data()) return with_queue(*request, *reply, remove);
             // A restore, or a deletion that was cut off, can leave messages without a definition.
             const QueueSurvey survey(target_, {}, QueueSurvey::Shards::All);
@@ -144,7 +146,7 @@ class QueueService final : public v1::Queues::Service {
 
     template <typename Act>
     grpc::Status with_queue(const Named& request, Reply& reply, const Act& act) const {
-        const auto record = stored_queue(*target_.users(), name_of(request));
+        const auto record = stored_queue(*target_.definitions.users(), name_of(request));
         if (!record) return not_found("queue", request.name());
         const QueueSurvey survey(target_, {&*record, 1}, QueueSurvey::Shards::All);
         survey.describe(*record, *reply.mutable_queue());
@@ -166,7 +168,7 @@ class QueueService final : public v1::Queues::Service {
     grpc::Status put(const Context& context, const Put& request, Reply& reply, bool creates) const {
         AdminChange audited;
         const auto act = [&]() -> grpc::Status {
-            const auto records = target_.users();
+            const auto records = target_.definitions.users();
             const auto stored = stored_queue(*records, name_of(request));
             if (!creates && !stored) return not_found("queue", request.name());
             if (creates && stored)
@@ -218,8 +220,9 @@ class QueueService final : public v1::Queues::Service {
     [[nodiscard]] grpc::Status write(const std::optional<QueueRecord>& before,
                                      const QueueRecord& after) const {
         const Result<cluster::MetaCode> code =
-            before ? target_.replace_record({after.key(), after.text(), hash64(before->text())})
-                   : target_.change_records({{after.key(), after.text()}});
+            before ? target_.definitions.replace_record(
+                         {after.key(), after.text(), hash64(before->text())})
+                   : target_.definitions.change_records({{after.key(), after.text()}});
         if (code.ok() && (*code == cluster::MetaCode::Stale || *code == cluster::MetaCode::Exists))
             return {grpc::StatusCode::ABORTED, "the queue was changed at the same time; try again"};
         return change_status("queue", after.name, code);
@@ -269,7 +272,7 @@ class QueueService final : public v1::Queues::Service {
         from = *parsed;
         if (!asked.topic().empty() && !mqtt::valid_topic_filter(asked.topic()))
             return {grpc::StatusCode::INVALID_ARGUMENT, "expected a topic filter"};
-        const auto tenant = stored_tenant(*target_.users(), asked.tenant());
+        const auto tenant = stored_tenant(*target_.definitions.users(), asked.tenant());
         if (!tenant && !asked.tenant().empty()) return not_found("tenant", asked.tenant());
         if (tenant && !asked.topic().empty())
             asked.set_topic(

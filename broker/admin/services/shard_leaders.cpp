@@ -62,7 +62,7 @@ std::map<ShardId, std::string> Leaders::first_pages(const v1::NodeQuestion& ques
 
 NodeId Leaders::leader_of(ShardId shard) {
     if (groups_.empty()) {
-        if (auto summary = target_.summary(); summary.ok()) groups_ = summary->groups;
+        if (auto summary = target_.membership.summary(); summary.ok()) groups_ = summary->groups;
     }
     const auto found =
         std::ranges::find(groups_, cluster::group_of(shard), &cluster::GroupSummary::group);

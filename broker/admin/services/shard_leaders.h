@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace quorate::broker {
 

@@ -312,8 +312,7 @@ class ShardService final : public v1::Shards::Service {
     }
     [[nodiscard]] grpc::Status spare_connector(const std::string& client_id,
                                                grpc::StatusCode code) const {
-        const std::string name =
-            target_.connectors != nullptr ? target_.connectors->owner_of(client_id) : "";
+        const std::string name = target_.definitions.connectors().owner_of(client_id);
         if (name.empty()) return grpc::Status::OK;
         if (grpc::Status refused = spare_history(client_id, code); !refused.ok()) return refused;
         return {code, fmt::format("this session is the queue of connector {0}; use `quoratectl "
@@ -322,9 +321,9 @@ class ShardService final : public v1::Shards::Service {
     }
     [[nodiscard]] grpc::Status spare_history(const std::string& client_id,
                                              grpc::StatusCode code) const {
-        const std::string name =
-            target_.connectors != nullptr ? target_.connectors->owner_of(client_id) : "";
-        const auto entry = name.empty() ? std::nullopt : target_.connectors->find(name);
+        const std::string name = target_.definitions.connectors().owner_of(client_id);
+        const auto entry =
+            name.empty() ? std::nullopt : target_.definitions.connectors().find(name);
         if (!entry || !entry->history) return grpc::Status::OK;
         return {code, fmt::format("this session holds history {0}; use `quoratectl history purge "
                                   "{0}`, or `quoratectl connector remove {0}`",
@@ -375,8 +374,9 @@ class ShardService final : public v1::Shards::Service {
     grpc::Status tell(const grpc::ServerContext& context, v1::ListRequest request,
                       grpc::ServerWriter<Reply>& writer, const List<Reply>& list) const {
         if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-        const Status known =
-            request.tenant().empty() ? Status() : use_stored_names(*target_.users(), request);
+        const Status known = request.tenant().empty()
+                                 ? Status()
+                                 : use_stored_names(*target_.definitions.users(), request);
         if (!known.ok()) return status_of(known.error());
         auto part = list.parts.begin();
         if (!request.after().empty()) {

@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "broker/admin/admin_gate.h"
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/services/tail_limit.h"
 
 namespace grpc {

@@ -57,9 +57,9 @@ class TenantService final : public v1::Tenants::Service {
     grpc::Status TenantList(grpc::ServerContext* context, const v1::TenantListRequest* request,
                             v1::TenantListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto tenants = TenantTable::read(*target_.users());
+        const auto tenants = TenantTable::read(*target_.definitions.users());
         if (tenants == nullptr) return grpc::Status::OK;
-        const auto report = target_.tenant_report();
+        const auto report = target_.data.tenant_report();
         const std::string wanted = lower_case(request->text());
         const uint32_t limit =
             request->limit() == 0 ? kTenantsListed : std::min(request->limit(), kTenantsListedMax);
@@ -81,11 +81,12 @@ class TenantService final : public v1::Tenants::Service {
     grpc::Status TenantShow(grpc::ServerContext* context, const v1::TenantShowRequest* request,
                             v1::TenantReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto stored = request->removed() ? tombstone(request->name())
-                                               : stored_tenant(*target_.users(), request->name());
+        const auto stored = request->removed()
+                                ? tombstone(request->name())
+                                : stored_tenant(*target_.definitions.users(), request->name());
         if (!stored && request->removed()) return no_tombstone(request->name());
         if (!stored) return not_found("tenant", request->name());
-        const auto report = target_.tenant_report();
+        const auto report = target_.data.tenant_report();
         describe(*stored, *report, *reply->mutable_tenant());
         name_uncounted(*report, *reply);
         if (stored->active()) return grpc::Status::OK;
@@ -136,14 +137,15 @@ class TenantService final : public v1::Tenants::Service {
 
   private:
     [[nodiscard]] std::optional<mqtt::TenantRecord> tombstone(const std::string& name) const {
-        const auto stored = tenant_or_tombstone(*target_.users(), name);
+        const auto stored = tenant_or_tombstone(*target_.definitions.users(), name);
         return stored && stored->removed ? stored : std::nullopt;
     }
 
     void describe(const mqtt::TenantRecord& record, const TenantReport& report,
                   v1::Tenant& out) const {
         describe_tenant(record, report.use_of(record.name), out);
-        out.set_owner(target_.owner_of(cluster::RecordKind::User, mqtt::tenant_key(record.name)));
+        out.set_owner(
+            target_.definitions.owner_of(cluster::RecordKind::User, mqtt::tenant_key(record.name)));
     }
 
     Result<TenantFindings> holdings_of(const mqtt::TenantRecord& record,
@@ -158,7 +160,7 @@ class TenantService final : public v1::Tenants::Service {
     // Unless somebody has changed it since it was read.
     [[nodiscard]] grpc::Status replace(const mqtt::TenantRecord& before,
                                        std::string_view text) const {
-        const Result<cluster::MetaCode> code = target_.replace_record(
+        const Result<cluster::MetaCode> code = target_.definitions.replace_record(
             {mqtt::tenant_key(before.name), text, hash64(mqtt::tenant_text(before))});
         if (code.ok() && *code == cluster::MetaCode::Stale)
             return {grpc::StatusCode::ABORTED,
@@ -171,7 +173,7 @@ class TenantService final : public v1::Tenants::Service {
         mqtt::TenantRecord wanted;
         grpc::Status status = requested_tenant(target_, request, std::nullopt, wanted);
         if (!status.ok()) return status;
-        if (const auto stored = stored_tenant(*target_.users(), wanted.name)) {
+        if (const auto stored = stored_tenant(*target_.definitions.users(), wanted.name)) {
             if (!stored->active()) return being_removed(stored->name);
             return tenant_conflict(fmt::format(
                 "tenant {} exists; `quoratectl tenant set` changes its quotas", stored->name));
@@ -196,7 +198,8 @@ class TenantService final : public v1::Tenants::Service {
         for (const mqtt::TenantRecord& each : tombstones)
             changes.push_back(
                 {keys.emplace_back(mqtt::tenant_key(each.name)), mqtt::kForgetTenant});
-        const Result<cluster::MetaCode> code = target_.change_records(std::move(changes));
+        const Result<cluster::MetaCode> code =
+            target_.definitions.change_records(std::move(changes));
         if (code.ok() && (*code == cluster::MetaCode::Exists || *code == cluster::MetaCode::Stale))
             return tenant_conflict("another tenant has just taken this name or prefix");
         reply.set_created(true);
@@ -210,7 +213,7 @@ class TenantService final : public v1::Tenants::Service {
 
     grpc::Status update(const v1::TenantPutRequest& request, v1::TenantReply& reply,
                         AdminChange& audited) const {
-        const auto stored = stored_tenant(*target_.users(), request.name());
+        const auto stored = stored_tenant(*target_.definitions.users(), request.name());
         if (!stored) return not_found("tenant", request.name());
         if (!stored->active()) return being_removed(stored->name);
         mqtt::TenantRecord wanted;
@@ -219,7 +222,7 @@ class TenantService final : public v1::Tenants::Service {
             return refused;
         if (wanted.prefix != stored->prefix)
             return tenant_conflict("the prefix of a tenant cannot change; it is " + stored->prefix);
-        const auto report = target_.tenant_report();
+        const auto report = target_.data.tenant_report();
         describe(wanted, *report, *reply.mutable_tenant());
         if (wanted.access != stored->access) add_hint(wanted, reply);
         const uint64_t most = wanted.quotas.queued_bytes;
@@ -232,7 +235,7 @@ class TenantService final : public v1::Tenants::Service {
 
     grpc::Status remove(const grpc::ServerContext& context, const v1::TenantRemoveRequest& request,
                         v1::TenantReply& reply, AdminChange& audited) const {
-        const auto stored = stored_tenant(*target_.users(), request.name());
+        const auto stored = stored_tenant(*target_.definitions.users(), request.name());
         if (!stored) return not_found("tenant", request.name());
         const Result<TenantFindings> found = holdings_of(*stored, reply);
         if (!request.delete_data() && !stored->removing) {
@@ -257,7 +260,7 @@ class TenantService final : public v1::Tenants::Service {
             left = await_removal(context, stored->name);
             if (left && left->active() && leaving->closing) return stays(*left);
         }
-        if (left) describe(*left, *target_.tenant_report(), *reply.mutable_tenant());
+        if (left) describe(*left, *target_.data.tenant_report(), *reply.mutable_tenant());
         return grpc::Status::OK;
     }
 
@@ -301,7 +304,8 @@ class TenantService final : public v1::Tenants::Service {
         const auto until = std::chrono::steady_clock::now() + kRemovalAwaited;
         ChangeWait wait(context);
         for (;;) {
-            std::optional<mqtt::TenantRecord> stored = stored_tenant(*target_.users(), name);
+            std::optional<mqtt::TenantRecord> stored =
+                stored_tenant(*target_.definitions.users(), name);
             if (!stored || stored->active() || std::chrono::steady_clock::now() >= until ||
                 !wait.pause())
                 return stored;

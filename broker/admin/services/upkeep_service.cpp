@@ -11,6 +11,7 @@
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/rebalance/rebalancer.h"
 #include "broker/admin/services/gathering.h"
+#include "broker/security/cluster_tokens.h"
 #include "broker/tracing/trace_join.h"
 
 namespace quorate::broker {
@@ -42,11 +43,11 @@ class UpkeepService final : public v1::Upkeep::Service {
     grpc::Status RestartCheck(grpc::ServerContext* context, const v1::PickRequest* request,
                               v1::Node* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const NodeSummary* node = find_node(*summary, request->node());
         if (node == nullptr) return not_found("node", request->node());
-        if (const std::string why = target_.why_needed(node->node); !why.empty())
+        if (const std::string why = target_.membership.why_needed(node->node); !why.empty())
             return {grpc::StatusCode::FAILED_PRECONDITION, why};
         fill(*node, summary->stale, *reply);
         return grpc::Status::OK;
@@ -72,7 +73,7 @@ class UpkeepService final : public v1::Upkeep::Service {
     grpc::Status OptionExplain(grpc::ServerContext* context, const v1::PickRequest* request,
                                v1::OptionListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         grpc::Status status = ask(std::to_string(summary->self.value()),
                                   of(&Question::mutable_options, *request), *reply);
@@ -132,7 +133,8 @@ class UpkeepService final : public v1::Upkeep::Service {
             }
             *reply = latest_rebalance(false);
             if (reply->state() == "running") return grpc::Status::OK;
-            auto started = target_.rebalancer->start(request->rate(), request->dry_run());
+            auto started =
+                target_.membership.rebalancer().start(request->rate(), request->dry_run());
             if (!started.ok()) {
                 return {grpc::StatusCode::FAILED_PRECONDITION,
                         "cannot rebalance: " + started.error().message};
@@ -199,7 +201,7 @@ class UpkeepService final : public v1::Upkeep::Service {
                              v1::Token* reply) override {
         AdminChange change;
         const auto act = [&] {
-            const std::vector<IssuedToken> all = target_.tokens();
+            const std::vector<IssuedToken> all = tokens_among(*target_.definitions.users());
             const auto found = std::ranges::find(all, request->name(), &IssuedToken::name);
             if (found == all.end()) return not_found("issued token", request->name());
             describe(*found, *reply);
@@ -211,14 +213,14 @@ class UpkeepService final : public v1::Upkeep::Service {
     grpc::Status TokenList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                            v1::TokenListReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        for (const IssuedToken& each : target_.tokens())
+        for (const IssuedToken& each : tokens_among(*target_.definitions.users()))
             describe(each, *reply->add_tokens());
         return grpc::Status::OK;
     }
     grpc::Status RoleShow(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                           v1::RoleReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const AdminTokens::Holder caller = gate_.caller(*context);
         reply->set_role(std::string(to_string(caller.role)));
@@ -249,7 +251,7 @@ class UpkeepService final : public v1::Upkeep::Service {
 
     grpc::Status ask(const std::string& node, const v1::NodeQuestion& question,
                      google::protobuf::Message& reply, Needs needs = Needs::Any) const {
-        const auto summary = target_.summary();
+        const auto summary = target_.membership.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, node);
         if (nodes.empty()) return not_found("node", node);
@@ -276,7 +278,7 @@ class UpkeepService final : public v1::Upkeep::Service {
             record.until = SystemClock().wall() + std::chrono::seconds(request.seconds());
         const auto token = make_token(record);
         if (!token.ok()) return status_of(token.error());
-        const std::vector<IssuedToken> all = target_.tokens();
+        const std::vector<IssuedToken> all = tokens_among(*target_.definitions.users());
         if (std::ranges::count(all, record.name, &IssuedToken::name) > 0) {
             return {grpc::StatusCode::ALREADY_EXISTS,
                     "token \"" + record.name + "\" already exists; revoke it first"};
@@ -292,7 +294,7 @@ class UpkeepService final : public v1::Upkeep::Service {
         return keep(record);
     }
     grpc::Status keep(const IssuedToken& token) const {
-        const auto code = target_.change_token(token);
+        const auto code = target_.definitions.change_record(token_order(token));
         if (!code.ok()) return status_of(code.error());
         if (*code == cluster::MetaCode::Applied) return grpc::Status::OK;
         return {grpc::StatusCode::FAILED_PRECONDITION,

@@ -34,7 +34,7 @@ bool has_new_password(std::string_view before, std::string_view after) {
 }
 
 std::optional<std::string> stored_entry(const AdminTarget& target, const std::string& name) {
-    const auto users = target.users();
+    const auto users = target.definitions.users();
     const std::string* const text = cluster::is_user(name) ? users->find(name) : nullptr;
     return text != nullptr ? std::optional(*text) : std::nullopt;
 }
@@ -72,7 +72,7 @@ void describe_user(const AdminTarget& target, const std::string& name, std::stri
     out.set_groups(std::string(groups_of_entry(entry)));
     out.set_no_password(!has_password(entry));
     out.set_tenant(std::string(tenant_of_groups(groups_of_entry(entry))));
-    out.set_owner(target.owner_of(cluster::RecordKind::User, name));
+    out.set_owner(target.definitions.owner_of(cluster::RecordKind::User, name));
 }
 
 void describe_removed(std::string_view name, std::string_view tombstone, v1::User& out) {
@@ -101,7 +101,7 @@ bool page_has_room(const v1::UserListRequest& request, v1::UserListReply& reply)
 grpc::Status UserCalls::list(const grpc::ServerContext& context, const v1::UserListRequest& request,
                              v1::UserListReply& reply) const {
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-    const auto users = target_.users();
+    const auto users = target_.definitions.users();
     const std::string wanted = lower_case(request.text());
     reply.set_total(static_cast<uint32_t>(users->user_count()));
     users->scan(request.after(), [&](const cluster::UserTable::Entry& entry) {
@@ -119,7 +119,7 @@ grpc::Status UserCalls::list_removed(const grpc::ServerContext& context,
                                      const v1::UserListRequest& request,
                                      v1::UserListReply& reply) const {
     if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
-    const auto users = target_.users();
+    const auto users = target_.definitions.users();
     const std::string wanted = lower_case(request.text());
     reply.set_total(static_cast<uint32_t>(users->removed_count()));
     users->scan(cluster::removed_key(request.after()), [&](const cluster::UserTable::Entry& entry) {
@@ -127,7 +127,7 @@ grpc::Status UserCalls::list_removed(const grpc::ServerContext& context,
         if (!key.starts_with(cluster::kRemovedKeyPrefix)) return false;
         const std::string_view name =
             std::string_view(key).substr(cluster::kRemovedKeyPrefix.size());
-        if (!target_.tombstone_in_force(name, text) ||
+        if (!target_.access.tombstone_in_force(name, text) ||
             !is_selected(request, wanted, name, groups_of_entry(text)))
             return true;
         if (!page_has_room(request, reply)) return false;
@@ -147,19 +147,19 @@ grpc::Status UserCalls::forget(const grpc::ServerContext& context,
         if (std::cmp_greater(names.size(), kUserBatchMax))
             return {grpc::StatusCode::INVALID_ARGUMENT,
                     "expected at most 5,000 names in one request"};
-        const auto users = target_.users();
+        const auto users = target_.definitions.users();
         std::vector<std::string> keys;
         for (const std::string& name : names) {
             const std::string* const text =
                 users->find(keys.emplace_back(cluster::removed_key(name)));
-            if (text == nullptr || !target_.tombstone_in_force(name, *text))
+            if (text == nullptr || !target_.access.tombstone_in_force(name, *text))
                 return not_found("removed user", name);
             describe_removed(name, *text, *reply.add_users());
         }
         std::vector<GroupChange> left;
         for (const v1::User& user : reply.users())
             left.push_back({user.name(), user.groups(), ""});
-        for (const std::string& each : target_.acl.opened_by_groups(left))
+        for (const std::string& each : target_.access.opened_by_groups(left))
             reply.add_opens(each);
         audited = {names.size() == 1 ? "a tombstone" : fmt::format("{} tombstones", names.size()),
                    "none"};
@@ -169,7 +169,7 @@ grpc::Status UserCalls::forget(const grpc::ServerContext& context,
         for (const std::string& key : keys)
             changes.push_back({key, std::nullopt});
         return change_status("removed user", names.front(),
-                             target_.change_records(std::move(changes)));
+                             target_.definitions.change_records(std::move(changes)));
     };
     const std::string on = names.size() > kAuditedSinglyMax
                                ? names.front() + " to " + names.back()
@@ -217,7 +217,7 @@ void UserCalls::name_opened(const v1::UserPutRequest& request,
             line.empty() ? request.groups() : groups_of_entry(line.substr(name.size() + 1)),
             request.tenant()),
         had);
-    for (const std::string& each : target_.acl.opened_by_groups({{name, had, has}}))
+    for (const std::string& each : target_.access.opened_by_groups({{name, had, has}}))
         reply.add_opens(each);
 }
 
@@ -227,12 +227,12 @@ grpc::Status UserCalls::set_password(const grpc::ServerContext& context,
     const std::string name = request.name().substr(0, request.name().find(':'));
     AdminChange audited;
     const auto set = [&]() -> grpc::Status {
-        if (!target_.set_password) return users_disabled();
+        if (!target_.definitions.has_cluster_users()) return users_disabled();
         const std::string entry = stored_entry(target_, name).value_or("");
         grpc::Status status =
             change_status("user", name,
-                          target_.set_password({request.name(), request.password(),
-                                                request.hash_as(), request.dry_run()}));
+                          target_.definitions.set_password({request.name(), request.password(),
+                                                            request.hash_as(), request.dry_run()}));
         if (!status.ok()) return status;
         audited = {without_hash(entry), without_hash(":" + std::string(groups_of_entry(entry))) +
                                             ", with a new password"};
@@ -245,7 +245,7 @@ grpc::Status UserCalls::remove(const grpc::ServerContext& context,
                                const v1::UserRemoveRequest& request, v1::UserReply& reply) const {
     AdminChange told;
     const auto remove = [&] {
-        reply.set_no_tombstone(!target_.has(cluster::Feature::ClosedRights));
+        reply.set_no_tombstone(!target_.membership.has(cluster::Feature::ClosedRights));
         told = {user_now(request.name()), "none"};
         return change({request.name(), std::nullopt, request.dry_run()});
     };
@@ -265,7 +265,7 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
     std::string on = line.substr(0, line.find(':') == line.npos ? 0 : line.find(':'));
     AdminChange audited;
     const auto act = [&] {
-        const auto before = target_.users();
+        const auto before = target_.definitions.users();
         grpc::Status status = change_all(request, batch, on);
         if (!status.ok() || batch.orders.empty()) return status;
         for (const UserOrder& order : batch.orders)
@@ -300,7 +300,7 @@ grpc::Status UserCalls::import_users(const grpc::ServerContext& context,
 
 grpc::Status UserCalls::change_all(const v1::UserImportRequest& request, UserBatch& batch,
                                    std::string& on) const {
-    if (!target_.change_users) return users_disabled();
+    if (!target_.definitions.has_cluster_users()) return users_disabled();
     if (request.lines_size() + request.remove_size() > kUserBatchMax)
         return {grpc::StatusCode::INVALID_ARGUMENT, "expected at most 5,000 users in one request"};
     for (const v1::UserImportRequest::Line& each : request.lines()) {
@@ -313,7 +313,7 @@ grpc::Status UserCalls::change_all(const v1::UserImportRequest& request, UserBat
     for (const std::string& name : request.remove())
         batch.orders.push_back({name, std::nullopt});
     if (!batch.orders.empty()) on = batch.orders.front().name;
-    return change_status("user", on, target_.change_users(batch));
+    return change_status("user", on, target_.definitions.change_users(batch));
 }
 
 std::string UserCalls::user_now(const std::string& name) const {
@@ -322,8 +322,8 @@ std::string UserCalls::user_now(const std::string& name) const {
 }
 
 grpc::Status UserCalls::change(const UserOrder& order) const {
-    if (!target_.change_user) return users_disabled();
-    return change_status("user", order.name, target_.change_user(order));
+    if (!target_.definitions.has_cluster_users()) return users_disabled();
+    return change_status("user", order.name, target_.definitions.change_user(order));
 }
 
 grpc::Status UserCalls::put_user_form(const grpc::ServerContext& context,
@@ -336,13 +336,13 @@ grpc::Status UserCalls::put_user_form(const grpc::ServerContext& context,
             return {grpc::StatusCode::INVALID_ARGUMENT,
                     "expected either `line`, or `name` with `password` and `groups`"};
         }
-        if (!target_.put_user) return users_disabled();
+        if (!target_.definitions.has_cluster_users()) return users_disabled();
         const auto before = stored_entry(target_, name);
         const std::string given = groups_in_tenant(request.groups(), request.tenant());
         grpc::Status status =
             change_status("user", name,
-                          target_.put_user({request.name(), request.password(), given,
-                                            request.dry_run(), request.no_password()}));
+                          target_.definitions.put_user({request.name(), request.password(), given,
+                                                        request.dry_run(), request.no_password()}));
         if (!status.ok()) return status;
         const bool without = request.no_password() ||
                              (request.password().empty() && !has_password(before.value_or("")));

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/admin/admin_gate.h"
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace quorate::v1 {
 class UserForgetReply;

@@ -120,7 +120,7 @@ void warn_of_narrow_prefix(uint32_t hashed, std::span<const mqtt::TenantRecord> 
 grpc::Status requested_tenant(const AdminTarget& target, const v1::TenantPutRequest& request,
                               const std::optional<mqtt::TenantRecord>& stored,
                               mqtt::TenantRecord& out) {
-    const bool marks = target.has(cluster::Feature::ClosedRights);
+    const bool marks = target.membership.has(cluster::Feature::ClosedRights);
     if (request.has_open() && !marks)
         return not_admitted(
             fmt::format("tenant {} cannot be marked open or closed below feature level 18; finish "
@@ -142,7 +142,7 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
                            bool reuse, const TenantCaller& caller, TenantAdmission& out,
                            const std::set<std::string>& later_queues) {
     if (tenants.empty()) return grpc::Status::OK;
-    const auto read = TenantTable::read(*target.users());
+    const auto read = TenantTable::read(*target.definitions.users());
     const TenantTable none({});
     const TenantTable& stored = read != nullptr ? *read : none;
     if (const std::string overlap = overlap_text(stored, tenants); !overlap.empty())
@@ -160,18 +160,19 @@ grpc::Status admit_tenants(const AdminTarget& target, std::span<const mqtt::Tena
                         kept == 0 ? ""
                                   : "; removed ones count too, until `quoratectl tenant forget` "
                                     "deletes their tombstones"));
-    grpc::Status status = check_no_queue_inside(*target.users(), tenants, later_queues);
+    grpc::Status status = check_no_queue_inside(*target.definitions.users(), tenants, later_queues);
     if (status.ok()) status = check_nothing_left(target, out.tombstones, caller);
     if (status.ok()) status = check_names_unused(target, tenants, caller);
     if (!status.ok()) return status;
     warn_of_narrow_prefix(target.layout.topic_hash_levels, tenants, out.warnings);
-    warn_of_skipping_queues(*target.users(), tenants.front(), later_queues, out.warnings);
+    warn_of_skipping_queues(*target.definitions.users(), tenants.front(), later_queues,
+                            out.warnings);
     return status;
 }
 
 std::string missing_rule_hint(const AdminTarget& target, const mqtt::TenantRecord& tenant) {
     if (tenant.access != mqtt::TenantAccess::Closed) return {};
-    const TenantRules rules = target.acl.tenant_rules(tenant.name);
+    const TenantRules rules = target.access.tenant_rules(tenant.name);
     if (!rules.apply || rules.allow) return {};
     return fmt::format(
         "an ACL applies and no rule allows anything in tenant {0}, so its clients can do nothing "

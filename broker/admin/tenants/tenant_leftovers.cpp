@@ -33,7 +33,7 @@ class HistorySearch {
         : target_(target), tenants_(names_of(tenants)), go_on_(go_on) {}
 
     Status run(TenantFindings& found) {
-        const std::vector<ConnectorEntry> connectors = target_.connectors->all();
+        const std::vector<ConnectorEntry> connectors = target_.definitions.connectors().all();
         for (const ConnectorEntry& each : connectors) {
             if (!each.history) continue;
             newest_ms_.clear();
@@ -97,12 +97,12 @@ class HistorySearch {
 
     // With pages of one message, it stops at the newest.
     Status read(const std::string& name, const std::string& filter, uint32_t messages) {
-        cluster::HistoryQuery query{target_.connectors->queue_of(name, 0)};
+        cluster::HistoryQuery query{target_.definitions.connectors().queue_of(name, 0)};
         query.filter = filter;
         query.messages = messages;
         query.newest_first = true;
         while (go_on_()) {
-            const cluster::HistoryPage page = target_.read_history(query, kSearchedPageWithin);
+            const cluster::HistoryPage page = target_.data.read_history(query, kSearchedPageWithin);
             if (page.code == cluster::HistoryCode::NotFound) return {};
             if (page.code != cluster::HistoryCode::Ok)
                 return Error{ErrorCode::Unavailable, "cannot read history " + name};
@@ -299,7 +299,7 @@ grpc::Status check_nothing_left(const AdminTarget& target,
 }
 
 void foresee_removal(const AdminTarget& target, bool delete_data, v1::TenantHoldings& holdings) {
-    if (!delete_data || !target.has(cluster::Feature::ClosedRights))
+    if (!delete_data || !target.membership.has(cluster::Feature::ClosedRights))
         return holdings.clear_group_messages();
     auto& places = *holdings.mutable_leftovers();
     const auto groups =

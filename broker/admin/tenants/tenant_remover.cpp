@@ -52,7 +52,7 @@ void TenantRemover::supervise(const TenantTable* tenants) {
     }
     if (newest == now) next_warning_ = now + kRemovalWarnsAfter;
     if (seen_since_.empty() || (newest != now && now < next_run_)) return;
-    const Result<cluster::ClusterSummary> summary = target_.overview.summary();
+    const Result<cluster::ClusterSummary> summary = target_.membership.local_summary();
     if (!summary.ok() || summary->meta_leader != summary->self) return;
     busy_ = true;
     const bool taken = thread_.submit(
@@ -73,7 +73,7 @@ void TenantRemover::run(const std::vector<mqtt::TenantRecord>& tenants) {
     const std::string& first = tenants.front().name;
     if (const Status removed = remove_users(tenants); !removed.ok())
         return note_waiting(first, removed.error().message);
-    const bool buries = target_.has(cluster::Feature::ClosedRights);
+    const bool buries = target_.membership.has(cluster::Feature::ClosedRights);
     TenantSweep sweep{TenantSweep::Purpose::Deletion, tenants, [this] { return !stopped_; }};
     TenantFindings left;
     for (int pass = 0; pass < 3; ++pass) {
@@ -116,11 +116,12 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
         held.merge(*found);
     }
     // A queue that was just declared may not have its group yet.
-    visit_tenant_records(*target_.users(), tenants, [&](std::string_view name, const std::string&) {
-        v1::TenantHoldings queue;
-        queue.set_shared_queues(1);
-        held.try_emplace(std::string(name), queue);
-    });
+    visit_tenant_records(*target_.definitions.users(), tenants,
+                         [&](std::string_view name, const std::string&) {
+                             v1::TenantHoldings queue;
+                             queue.set_shared_queues(1);
+                             held.try_emplace(std::string(name), queue);
+                         });
     std::vector<std::string> keys;
     for (const mqtt::TenantRecord& each : tenants) {
         const auto found = held.find(each.name);
@@ -138,7 +139,7 @@ Status TenantRemover::settle_closing(const std::vector<mqtt::TenantRecord>& tena
 }
 
 Status TenantRemover::replace(const mqtt::TenantRecord& from, const mqtt::TenantRecord& to) const {
-    const Result<cluster::MetaCode> code = target_.replace_record(
+    const Result<cluster::MetaCode> code = target_.definitions.replace_record(
         {mqtt::tenant_key(to.name), mqtt::tenant_text(to), hash64(mqtt::tenant_text(from))});
     if (!code.ok()) return code.error();
     if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
@@ -146,7 +147,7 @@ Status TenantRemover::replace(const mqtt::TenantRecord& from, const mqtt::Tenant
 }
 
 Status TenantRemover::remove_users(const std::vector<mqtt::TenantRecord>& tenants) const {
-    const auto records = target_.users();
+    const auto records = target_.definitions.users();
     std::vector<std::string> names;
     visit_tenant_records(*records, tenants, [&](std::string_view tenant, const std::string& key) {
         const std::optional<mqtt::TenantRecord> stored = stored_tenant(*records, tenant);
@@ -170,7 +171,8 @@ Status TenantRemover::write(const std::vector<std::string>& removed) const {
         std::vector<cluster::TextChange> changes;
         while (next != removed.end() && changes.size() < kRecordsPerChange)
             changes.push_back({*next++, std::nullopt});
-        const Result<cluster::MetaCode> code = target_.change_records(std::move(changes));
+        const Result<cluster::MetaCode> code =
+            target_.definitions.change_records(std::move(changes));
         if (!code.ok()) return code.error();
         if (*code != cluster::MetaCode::Applied) return Error{ErrorCode::Stale, to_string(*code)};
     }

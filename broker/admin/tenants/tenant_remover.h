@@ -15,9 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/auth/work_pool.h"
 #include "broker/tenants/tenant_table.h"
+#include "proto/base/log.h"
 
 namespace quorate::broker {
 

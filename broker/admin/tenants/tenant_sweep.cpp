@@ -126,7 +126,7 @@ Result<TenantFindings> sweep_tenants(const AdminTarget& target, const TenantSwee
     const bool with_users = sweep.purpose == TenantSweep::Purpose::Removal ||
                             sweep.purpose == TenantSweep::Purpose::Search;
     if (with_users && !sweep.tenants.empty())
-        count_tenant_users(*target.users(), sweep.tenants, found);
+        count_tenant_users(*target.definitions.users(), sweep.tenants, found);
     return found;
 }
 
@@ -154,7 +154,7 @@ grpc::Status check_empty_tenants(const TenantFindings& findings) {
 
 Result<mqtt::TenantRecord> leaving_tenant(const AdminTarget& target, mqtt::TenantRecord stored,
                                           bool delete_data) {
-    const Result<cluster::ClusterSummary> summary = target.overview.summary();
+    const Result<cluster::ClusterSummary> summary = target.membership.local_summary();
     if (!summary.ok()) return summary.error();
     stored.closing = !delete_data && !stored.removing &&
                      cluster::allows(summary->feature_level, cluster::Feature::KeptMessages);

@@ -12,7 +12,7 @@
 
 #include <quorate/v1/tenants.pb.h>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "proto/mqtt/tenant_record.h"
 
 namespace quorate::broker {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace quorate::v1 {
 class TopicTreeReply;

@@ -6,7 +6,7 @@
 
 #include <functional>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 
 namespace quorate::v1 {
 class TopicWatchReply;

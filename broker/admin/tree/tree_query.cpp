@@ -40,7 +40,7 @@ std::set<uint32_t> TreeQuery::all_shards() const {
 
 std::map<uint32_t, NodeId> TreeQuery::leaders_of(const std::set<uint32_t>& shards) const {
     std::map<uint32_t, NodeId> out;
-    const auto summary = target_.summary();
+    const auto summary = target_.membership.summary();
     if (!summary.ok()) return out;
     for (const uint32_t shard : shards) {
         const auto found = std::ranges::find(summary->groups, cluster::group_of(ShardId(shard)),

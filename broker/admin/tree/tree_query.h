@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin/admin_target.h"
 #include "broker/admin/tree/level.h"
 #include "broker/admin/tree/values.h"
 

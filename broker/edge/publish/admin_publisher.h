@@ -1,7 +1,7 @@
 // Publishes an administrator's test message as an internal client without a session, which exists
 // only until the message is acknowledged. Authentication, ACLs and rate limits do not apply to it.
 //
-// Thread: one that may wait, for 8 seconds at most. Errors: see PublishTestMessage.
+// Thread: one that may wait, for 8 seconds at most. Errors: see DataTarget::publish.
 #pragma once
 
 #include <functional>

@@ -11,6 +11,7 @@
 #include <quorate/v1/admin.pb.h>
 
 #include "broker/admin/admin_server.h"
+#include "tests/unit/admin/fake_target.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/storage/temp_dir.h"
 
@@ -30,12 +31,8 @@ std::unique_ptr<AdminServer> serve(Logger& logger, const std::string& line) {
     AdminOptions options;
     options.listen = "127.0.0.1:0";
     options.tokens_file = file;
-    AdminTarget target;
-    const Error reached{ErrorCode::Corrupt, "reached the cluster"};
-    target.summary = [reached] { return reached; };
-    target.order = [reached](const cluster::NodeOrder&) { return reached; };
-    target.users = [] { return std::make_shared<const cluster::MetaUsers>(); };
-    auto opened = AdminServer::open(options, std::move(target), Log(logger, "admin"));
+    static FakeTarget cluster;
+    auto opened = AdminServer::open(options, cluster.target(), Log(logger, "admin"));
     REQUIRE(opened.ok());
     return std::move(*opened);
 }

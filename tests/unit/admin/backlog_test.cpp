@@ -4,11 +4,11 @@
 
 #include <quorate/v1/inspect.pb.h>
 
-#include "broker/admin/admin_server.h"
 #include "broker/admin/overview/backlog_problems.h"
 #include "broker/admin/overview/fill_forecast.h"
 #include "broker/admin/overview/node_problems.h"
 #include "broker/admin/queues/queue_views.h"
+#include "tests/unit/admin/fake_target.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -156,11 +156,11 @@ TEST_CASE("refusals and losses are counted over five minutes, and are critical",
 }
 
 TEST_CASE("a named policy is stored as chosen once every node can read that", "[admin]") {
-    AdminTarget target;
+    FakeTarget fake;
     v1::DeclaredQueuePutRequest request;
     request.set_name("jobs");
     request.set_filter("jobs/#");
-    const auto wanted = [&] { return wanted_queue(target, request, nullptr, {}).value(); };
+    const auto wanted = [&] { return wanted_queue(fake.target(), request, nullptr, {}).value(); };
     const std::string plain = "1 1000000 1073741824 3 0 0 0 jobs/#";
     CHECK(wanted().text() == "3 1000000 1073741824 3 0 0 0 0 1 jobs/#");
     request.mutable_settings()->set_full("pace");
@@ -169,7 +169,7 @@ TEST_CASE("a named policy is stored as chosen once every node can read that", "[
     CHECK(chosen.text() == "3 1000000 1073741824 3 0 0 0 1 1 jobs/#");
     CHECK(cluster::QueueRecord::parse(chosen.key(), chosen.text()) == chosen);
     CHECK_FALSE(cluster::QueueRecord::parse(chosen.key(), "3" + plain.substr(1)));
-    target.has = [](cluster::Feature) { return false; };
+    fake.has_features = false;
     CHECK(wanted().text() == plain);
 }
 

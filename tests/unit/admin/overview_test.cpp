@@ -17,6 +17,7 @@
 #include "broker/admin/tenants/tenant_views.h"
 #include "broker/admin_types/quotes.h"
 #include "broker/frontend/denied_clients.h"
+#include "tests/unit/admin/fake_target.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -344,9 +345,9 @@ TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "
     Scene scene(5);
     scene.parts[2].add_problems()->set_code("replica_stopped");
     std::atomic<int> asked_for_replicas = 0;
-    AdminTarget target;
-    target.overview.summary = [&scene] { return scene.input.summary; };
-    target.nodes.ask = [&](NodeId node, const std::string& bytes, const cluster::BrokerReply& to) {
+    FakeTarget fake;
+    fake.cluster_summary = scene.input.summary;
+    fake.nodes.ask = [&](NodeId node, const std::string& bytes, const cluster::BrokerReply& to) {
         v1::NodeQuestion question;
         if (node == NodeId(5) || !question.ParseFromString(bytes)) return;
         if (question.has_overview()) return to(scene.parts[node.value() - 1].SerializeAsString());
@@ -363,7 +364,7 @@ TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "
     REQUIRE(logger.ok());
     AdminOptions options;
     options.listen = "127.0.0.1:0";
-    const auto server = AdminServer::open(options, std::move(target), Log(**logger, "admin"));
+    const auto server = AdminServer::open(options, fake.target(), Log(**logger, "admin"));
     REQUIRE(server.ok());
 
     const auto stub = v1::Overview::NewStub(grpc::CreateChannel(
